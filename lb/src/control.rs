@@ -172,6 +172,7 @@ impl Control {
             table_revision: self.revision,
             targets: self.registry.report(Instant::now(), saved, drains),
             counts: self.registry.counts(),
+            deployments: self.registry.deployments(),
             listeners: table.listeners.iter().map(Listener::report).collect(),
             target_groups: groups.map(|group| group.report()).collect(),
             bucket_bounds: BOUNDS.to_vec(),

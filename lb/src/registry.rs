@@ -4,13 +4,14 @@
 //! its requests, its health and its connections go on. Only the control loop uses this; the cores see the
 //! `RoutingTable` that `update` returns.
 
+mod deployments;
 mod entry;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
-use roadstead_proto::lb::{DeploymentCounts, TargetReport};
+use roadstead_proto::lb::{self, DeploymentCounts, TargetReport};
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -28,6 +29,7 @@ use crate::table::{
 use crate::target::{GroupContext, Start, Target};
 use crate::traffic::Traffic;
 use crate::waiting::Room;
+use deployments::Deployments;
 use entry::{CUT_GRACE, Entry, is_spoken_to_as};
 
 /// All targets of the newest table.
@@ -43,6 +45,7 @@ pub(crate) struct Registry {
     /// By their ports.
     listeners: BTreeMap<u16, KeptListener>,
     ledger: Ledger,
+    deployments: Deployments,
 }
 
 /// The parts of a target group that outlive a table.
@@ -85,6 +88,7 @@ impl Registry {
             groups: BTreeMap::new(),
             listeners: BTreeMap::new(),
             ledger: Ledger::new(workers),
+            deployments: Deployments::default(),
         }
     }
 
@@ -103,6 +107,7 @@ impl Registry {
         // A target that no table names any more gets no new request; what it has may end.
         leaving.extend(before.into_values().map(|entry| entry.target));
         self.groups.retain(|arn, _| groups.contains_key(arn));
+        self.deployments.retire(number);
         let ports = &draft.listeners;
         self.listeners.retain(|port, _| ports.contains_key(port));
         let listeners = draft.listeners.into_iter();
@@ -154,6 +159,12 @@ impl Registry {
             let known = before.remove(&key);
             let mut entry = self.take_target(known, &draft, check, &group_context, start);
             entry.target.set_most_requests(group.requests_per_target);
+            if !draft.deployment.is_empty() {
+                let traffic = self
+                    .deployments
+                    .of(&group.arn, &draft.deployment, number, workers);
+                entry.target.set_deployment(traffic);
+            }
             entry
                 .target
                 .set_near(self.zone.is_empty() || draft.zone == self.zone);
@@ -349,6 +360,11 @@ impl Registry {
     /// Returns the counts of every deployment.
     pub(crate) fn counts(&self) -> Vec<DeploymentCounts> {
         self.ledger.report()
+    }
+
+    /// Returns what the targets of each deployment have answered.
+    pub(crate) fn deployments(&self) -> Vec<lb::Traffic> {
+        self.deployments.report()
     }
 }
 

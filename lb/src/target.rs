@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{info, warn};
@@ -47,6 +48,8 @@ pub(crate) struct Target {
     near: AtomicBool,
     group_context: GroupContext,
     traffic: Traffic,
+    /// The counts of its deployment in its group. A rollback hands running targets to another deployment.
+    deployment: ArcSwapOption<Traffic>,
     /// Set if the target speaks TLS.
     connector: Option<Connector>,
     pool: Pool,
@@ -97,6 +100,7 @@ impl Target {
                 .then(|| Connector::new(group_context.protocol)),
             pool: Pool::new(workers, group_context.pool_size),
             traffic: Traffic::new(workers),
+            deployment: ArcSwapOption::empty(),
             group_context,
             http2_pool: Http2Pool::new(workers),
             performance: Performance::new(start),
@@ -112,11 +116,19 @@ impl Target {
         &self.traffic
     }
 
-    /// Counts one of its answers, for itself and for its group.
+    /// Counts one of its answers, for itself, its group and its deployment.
     pub(crate) fn has_answered(&self, worker: usize, answer: CountedAnswer) {
         for traffic in [&self.traffic, self.group_context.traffic.as_ref()] {
             traffic.answered(worker, answer);
         }
+        if let Some(deployment) = &*self.deployment.load() {
+            deployment.answered(worker, answer);
+        }
+    }
+
+    /// Says where the answers of its deployment are counted from now on.
+    pub(crate) fn set_deployment(&self, traffic: Arc<Traffic>) {
+        self.deployment.store(Some(traffic));
     }
 
     /// Sets the most requests that it gets at once; `None` for any number.

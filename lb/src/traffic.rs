@@ -1,4 +1,4 @@
-//! Counts answers and how long they took, for one listener, target group or target.
+//! Counts answers and how long they took, for one listener, target group, deployment or target.
 //!
 //! Each worker writes only to its own shard. A reader adds the shards up.
 
@@ -11,9 +11,11 @@ use crate::counter::Counter;
 use crate::reason::Reason;
 
 /// Upper bounds of the buckets in which the times of answers are counted, in microseconds; the last bucket has none.
-pub(crate) const BOUNDS: [u64; 15] = [
-    250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
-    2_500_000, 5_000_000, 10_000_000,
+/// From 1 ms up, a time that triples moves by two buckets or more, so it differs from one that merely crosses a bound.
+pub(crate) const BOUNDS: [u64; 28] = [
+    250, 500, 700, 1_000, 1_500, 2_500, 3_500, 5_000, 7_000, 10_000, 15_000, 25_000, 35_000,
+    50_000, 70_000, 100_000, 150_000, 250_000, 350_000, 500_000, 700_000, 1_000_000, 1_500_000,
+    2_500_000, 3_500_000, 5_000_000, 7_000_000, 10_000_000,
 ];
 const BUCKETS: usize = BOUNDS.len() + 1;
 
@@ -224,6 +226,15 @@ mod tests {
         assert_eq!(sum.microseconds, 60_000_501);
         let [first, second, .., last] = sum.buckets;
         assert_eq!((first, second, last), (1, 1, 1), "a bound is in its bucket");
+    }
+
+    #[test]
+    fn a_time_that_triples_moves_by_two_buckets() {
+        let bucket = |took| CountedAnswer::new(By::Target, StatusCode::OK, took).bucket;
+        for microseconds in (1_000..3_000_000).step_by(97) {
+            let took = Duration::from_micros(microseconds);
+            assert!(bucket(took * 3) >= bucket(took) + 2, "{took:?}");
+        }
     }
 
     #[test]

@@ -25,6 +25,8 @@ pub struct Target {
     pub suspect: bool,
     /// The availability zone of its host; empty when that is not known.
     pub zone: String,
+    /// The deployment that started its task: its answers and their times are counted for that one.
+    pub deployment: Option<DeploymentId>,
 }
 
 /// A target group with all that is behind it now.
@@ -97,6 +99,7 @@ pub fn targets_of(
             port: task.host_port(&balancer.container_name, balancer.container_port)?,
             draining_until: task.draining_until,
             suspect: !instance.agent_connected,
+            deployment: task.service.as_ref().map(|service| service.deployment),
             zone: instance
                 .attribute("ecs.availability-zone")
                 .map(str::to_owned)

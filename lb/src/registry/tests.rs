@@ -21,6 +21,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             draining_until: *draining_until,
             suspect: false,
             zone: String::new(),
+            deployment: String::new(),
         });
     Draft {
         revision: 1,

@@ -323,6 +323,7 @@ impl TargetGroup {
             drain_deadline: 0,
             suspect: false,
             zone: String::new(),
+            deployment: String::new(),
         });
         Ok(lb::TargetGroup {
             target_group_arn: self.name,

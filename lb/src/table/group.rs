@@ -60,6 +60,8 @@ pub(crate) struct TargetDraft {
     pub(crate) suspect: bool,
     /// Empty when it is not known.
     pub(crate) zone: String,
+    /// The deployment of its task; empty when that is not known.
+    pub(crate) deployment: String,
 }
 
 pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
@@ -86,6 +88,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
             draining_until: target.draining.then_some(target.drain_deadline),
             suspect: target.suspect,
             zone: target.zone.clone(),
+            deployment: target.deployment.clone(),
         });
     }
     let check = group.health_check.as_ref();

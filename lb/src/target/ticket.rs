@@ -94,6 +94,13 @@ impl Drop for Ticket {
                 End::Open | End::Served => {}
             }
         }
+        // A retry hides a failure from the client, but not from the judgement of a deployment. A cut is not the target's fault.
+        if matches!(self.end, End::Failed | End::Expired | End::PassedOn)
+            && !self.target.is_cut()
+            && let Some(deployment) = &*self.target.deployment.load()
+        {
+            deployment.failed(self.worker);
+        }
         if let Some(counts) = &self.counts {
             let shard = counts.of(self.worker);
             match self.end {

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod conversation;
 #[cfg(test)]
+mod deployments;
+#[cfg(test)]
 mod drain;
 #[cfg(test)]
 mod exchange;

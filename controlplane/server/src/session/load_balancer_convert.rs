@@ -76,6 +76,10 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         draining: target.draining_until.is_some(),
         suspect: target.suspect,
         zone: target.zone,
+        deployment: target
+            .deployment
+            .map(|id| id.to_string())
+            .unwrap_or_default(),
         drain_deadline: target.draining_until.map_or(0, |until| until.0),
     });
     let spec = &found.group.spec;

@@ -363,6 +363,7 @@ mod tests {
             port: 8080,
             draining_until: None,
             suspect: false,
+            deployment: None,
             zone: String::new(),
         };
         let draining = Target {

@@ -1,0 +1,78 @@
+//! Keeps the answers and times of each deployment's own targets, by which a rollout is judged.
+//!
+//! `counts` differs: it counts every request of a target group for the primary deployment, which is what a rollout has cost.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use roadstead_proto::lb;
+
+use crate::counts::MOST_RETIRED;
+use crate::traffic::Traffic;
+
+/// The traffic of each deployment, by the ARN of the target group and the id of the deployment.
+#[derive(Debug, Default)]
+pub(super) struct Deployments(BTreeMap<(String, String), Kept>);
+
+#[derive(Debug)]
+struct Kept {
+    traffic: Arc<Traffic>,
+    /// The number of the last table in which it has a target.
+    table: u64,
+}
+
+impl Deployments {
+    /// Returns the counters of a deployment that has a target in the table with this number.
+    pub(super) fn of(
+        &mut self,
+        group: &str,
+        deployment: &str,
+        table: u64,
+        workers: usize,
+    ) -> Arc<Traffic> {
+        let kept = self.0.entry((group.to_owned(), deployment.to_owned()));
+        let kept = kept.or_insert_with(|| Kept {
+            traffic: Arc::new(Traffic::new(workers)),
+            table,
+        });
+        kept.table = table;
+        Arc::clone(&kept.traffic)
+    }
+
+    /// Forgets the deployments that have no target in the table with this number, except the last `MOST_RETIRED`.
+    pub(super) fn retire(&mut self, table: u64) {
+        let retired = self.0.iter().filter(|(_, kept)| kept.table != table);
+        let mut retired: Vec<_> = retired
+            .map(|(key, kept)| (kept.table, key.clone()))
+            .collect();
+        retired.sort_unstable();
+        for (_, key) in retired.iter().rev().skip(MOST_RETIRED) {
+            self.0.remove(key);
+        }
+    }
+
+    pub(super) fn report(&self) -> Vec<lb::Traffic> {
+        let all = self.0.iter();
+        all.map(|((group, deployment), kept)| kept.traffic.report(group, deployment))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_longest_retired_deployments_are_forgotten_and_none_that_has_a_target() {
+        let mut deployments = Deployments::default();
+        for table in 0..300 {
+            deployments.of("web", "lasting", table, 1).failed(0);
+            deployments.of("web", &format!("{table:03}"), table, 1);
+            deployments.retire(table);
+        }
+        let report = deployments.report();
+        assert_eq!(report.len(), MOST_RETIRED + 2);
+        assert_eq!(report[0].name, "043");
+        assert_eq!(report.last().unwrap().failed, 300);
+    }
+}

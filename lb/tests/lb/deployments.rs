@@ -1,0 +1,68 @@
+//! Answers are counted for the deployment of the target that gave them.
+
+use roadstead_proto::lb::{NodeReport, Target};
+
+use crate::harness::{Backend, Lb, free_address, target, text};
+
+fn of(deployment: &str, backend: std::net::SocketAddr) -> Target {
+    Target {
+        deployment: deployment.to_owned(),
+        ..target(deployment, backend)
+    }
+}
+
+/// Returns the 2xx, the 5xx, the timed answers and the failures of a deployment.
+fn counted(report: &NodeReport, deployment: &str) -> [u64; 4] {
+    let mut all = report.deployments.iter();
+    let one = all
+        .find(|one| one.arn == "web" && one.name == deployment)
+        .unwrap();
+    [
+        one.by_target[1],
+        one.by_target[4],
+        one.buckets.iter().sum(),
+        one.failed,
+    ]
+}
+
+#[tokio::test]
+async fn two_deployments_in_one_group_are_counted_apart_and_outlive_their_targets() {
+    let good = Backend::text("good").await;
+    let bad = Backend::http(|_request| async {
+        let mut answer = text("bad");
+        *answer.status_mut() = http::StatusCode::INTERNAL_SERVER_ERROR;
+        answer
+    })
+    .await;
+    // A rollback hands a running target to another deployment.
+    let former = Target {
+        deployment: "former".to_owned(),
+        ..target("old", good.address)
+    };
+    let mut lb = Lb::start(&[former]).await;
+    lb.retarget(&[of("old", good.address), of("new", bad.address)])
+        .await;
+    let mut connection = lb.connect().await;
+    for _ in 0..6 {
+        connection.get("/").await;
+    }
+    lb.retarget(&[]).await;
+    let report = lb.until(|report| report.targets.is_empty()).await;
+    assert_eq!(counted(&report, "old"), [3, 0, 3, 0]);
+    assert_eq!(counted(&report, "new"), [0, 3, 3, 0]);
+}
+
+#[tokio::test]
+async fn a_failed_attempt_counts_against_its_deployment_although_another_one_answers() {
+    let good = Backend::text("good").await;
+    let mut lb = Lb::start(&[of("new", free_address()), of("old", good.address)]).await;
+    let mut connection = lb.connect().await;
+    for _ in 0..4 {
+        assert_eq!(connection.get("/").await.status, 200);
+    }
+    let report = lb.until(|report| report.counts[0].served == 4).await;
+    let retried = report.counts[0].retried;
+    assert!(retried > 0, "no request met the target that is gone");
+    assert_eq!(counted(&report, "new"), [0, 0, 0, retried]);
+    assert_eq!(counted(&report, "old"), [4, 0, 4, 0]);
+}
