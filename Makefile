@@ -44,6 +44,7 @@ test-long:
 	PROPTEST_CASES=4096 $(cargo) nextest run -p roadstead-core --locked --profile fuzz -E 'test(/^properties::/)' --no-fail-fast
 	released=$$(tests/released.sh) && ROADSTEAD_RELEASED_CTL="$$released" \
 	    $(cargo) nextest run -p roadstead-agent --locked --run-ignored only -E 'test(/^released::/)'
+	$(cargo) nextest run -p roadstead-store --locked --run-ignored only
 	$(MAKE) build
 	ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run -p roadstead-tests --locked --run-ignored only
 
@@ -87,6 +88,7 @@ bench:
 	tests/setup.sh build run bench
 	$(MAKE) build-optimised
 	tests/bench.sh "$(optimised)"
+	$(cargo) run --locked --profile dist -p roadstead-store --example day_of_metrics
 
 # The load balancer against nginx and HAProxy, on every kind of work, and the instructions of one request.
 bench-lb:

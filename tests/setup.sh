@@ -82,6 +82,7 @@ for_mode() {
             ;;
         long)
             need_package awscli "the AWS CLI 2, which must run services"
+            need_command promtool prometheus "Prometheus, whose answers to queries ours must equal"
             need_command node nodejs "runs AWS's SDK for JavaScript"
             need_command npm npm "installs it"
             need_module "@aws-sdk/client-ecs" "which must run services too"

@@ -1,8 +1,10 @@
-//! The logs of containers, on the disks of the servers. They are too big for raft.
+//! What is too big for raft, on the disks of the servers: the logs of containers, and metrics, which `promql` queries.
 //!
-//! When a log is lost, its lines are missing in `ctl logs`, and nothing else changes: tasks run on, for no decision reads a log. A store
-//! knows neither raft nor the orchestrator's rules.
+//! When a log is lost, its lines are missing in `ctl logs`. When metrics are lost, alarms lack data until new samples come. Tasks run
+//! on in both cases. A store knows neither raft nor the orchestrator's rules.
 
 mod logs;
+pub mod metrics;
+pub mod promql;
 
 pub use logs::{LogStore, LogStream, Part};

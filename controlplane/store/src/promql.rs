@@ -1,0 +1,92 @@
+//! The part of Prometheus' query language that dashboards mostly use, with the results of Prometheus 2.
+//!
+//! `parse` makes an expression of a text, `evaluate` computes it for all steps at once, and `function` has the arithmetic.
+//! `tests/prometheus.rs` compares the answers with Prometheus' own.
+
+mod evaluate;
+mod function;
+mod parse;
+mod selector;
+
+use std::collections::BTreeMap;
+
+use crate::metrics::{MetricStore, MetricsError};
+pub use function::quantile;
+pub use parse::duration;
+pub use selector::{Selector, labels};
+
+/// The label that holds the name of the metric.
+pub const NAME: &str = "__name__";
+/// As in Prometheus.
+const MOST_STEPS: u64 = 11_000;
+
+/// The labels of a series, with its name among them.
+pub type Labels = BTreeMap<String, String>;
+/// Milliseconds since the epoch, and a value.
+pub type Sample = (u64, f64);
+
+/// Why a query has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    #[error("{0}")]
+    Invalid(String),
+    #[error(transparent)]
+    Store(#[from] MetricsError),
+}
+
+/// When a query is evaluated: at `start`, and then at each `step` up to `end`. All are milliseconds.
+#[derive(Debug, Clone, Copy)]
+pub struct Steps {
+    pub start: u64,
+    pub end: u64,
+    pub step: u64,
+    /// Decides which tiers still have the points.
+    pub now: u64,
+}
+
+/// The type of an expression.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// One series without labels.
+    Scalar,
+    /// Series with a sample at some of the steps.
+    Vector,
+    /// Series with their samples as they were taken.
+    Matrix,
+}
+
+/// The result of a query.
+#[derive(Debug, PartialEq)]
+pub struct Answer {
+    pub kind: Kind,
+    /// In the order of their labels; each has a sample.
+    pub series: Vec<(Labels, Vec<Sample>)>,
+}
+
+/// Evaluates a query.
+///
+/// # Errors
+/// Fails when the query is malformed, not supported or too large, or the store cannot be read.
+pub fn query(store: &MetricStore, text: &str, steps: Steps) -> Result<Answer, QueryError> {
+    let span = steps
+        .end
+        .checked_sub(steps.start)
+        .ok_or_else(|| invalid("the end must not be before the start"))?;
+    let count = span
+        .checked_div(steps.step)
+        .ok_or_else(|| invalid("the step must be longer than zero"))?;
+    if count > MOST_STEPS {
+        return Err(invalid(format!(
+            "a query may have {MOST_STEPS} steps, and this one has {count}; choose a longer step"
+        )));
+    }
+    let times = (0..=count).map(|index| steps.start + index * steps.step);
+    evaluate::answer(store, &parse::parse(text)?, steps, times.collect())
+}
+
+fn invalid(text: impl Into<String>) -> QueryError {
+    QueryError::Invalid(text.into())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,100 @@
+//! Which series an expression reads: `name{label="value", other=~"pattern"}`.
+
+use std::str::FromStr;
+
+use regex::{Regex, RegexBuilder};
+
+use super::parse::{Expression, parse};
+use super::{Labels, NAME, QueryError, invalid};
+use crate::metrics::Series;
+
+/// Bytes of a compiled pattern.
+const LARGEST_PATTERN: usize = 256 << 10;
+
+/// Conditions on labels, which all must hold.
+#[derive(Debug, Default)]
+pub struct Selector(Vec<Matcher>);
+
+#[derive(Debug)]
+struct Matcher {
+    label: String,
+    value: String,
+    pattern: Option<Regex>,
+    negated: bool,
+}
+
+impl Selector {
+    /// Adds a condition; the operator is `=`, `!=`, `=~` or `!~`.
+    pub(super) fn require(
+        &mut self,
+        label: &str,
+        operator: &str,
+        value: String,
+    ) -> Result<(), QueryError> {
+        let compile = || {
+            RegexBuilder::new(&format!("^(?:{value})$"))
+                .size_limit(LARGEST_PATTERN)
+                .build()
+        };
+        let pattern = operator.ends_with('~').then(compile).transpose();
+        let pattern = pattern.map_err(|error| {
+            invalid(format!("the pattern of label {label} is invalid: {error}"))
+        })?;
+        self.0.push(Matcher {
+            label: label.to_owned(),
+            value,
+            pattern,
+            negated: operator.starts_with('!'),
+        });
+        Ok(())
+    }
+
+    /// Returns what all selected series begin with.
+    #[must_use]
+    pub fn prefix(&self) -> Series {
+        let name = self
+            .0
+            .iter()
+            .find(|one| one.label == NAME && one.pattern.is_none() && !one.negated);
+        name.map(|name| Series::new(&name.value, &[]))
+            .unwrap_or_default()
+    }
+
+    /// Tells whether a series is selected.
+    #[must_use]
+    pub fn matches(&self, series: &Series) -> bool {
+        self.0.iter().all(|one| {
+            let value = if one.label == NAME {
+                series.name()
+            } else {
+                series.label(&one.label)
+            };
+            let fits = one
+                .pattern
+                .as_ref()
+                .map_or(value == one.value, |pattern| pattern.is_match(value));
+            fits != one.negated
+        })
+    }
+}
+
+impl FromStr for Selector {
+    type Err = QueryError;
+
+    fn from_str(text: &str) -> Result<Self, QueryError> {
+        match parse(text)? {
+            Expression::Select(source) if source.range.is_none() => Ok(source.selector),
+            _ => Err(invalid(
+                "expected a selector, such as name{label=\"value\"}",
+            )),
+        }
+    }
+}
+
+/// Returns the labels of a series as Prometheus has them.
+#[must_use]
+pub fn labels(series: &Series) -> Labels {
+    let all = series.labels().chain([(NAME, series.name())]);
+    all.map(|(label, value)| (label.to_owned(), value.to_owned()))
+        .collect()
+}
