@@ -8,6 +8,7 @@
 
 pub mod arn;
 pub mod command;
+pub mod cost;
 pub mod deployment;
 pub mod event;
 pub mod id;

@@ -1,0 +1,190 @@
+//! What the services of a cluster cost a month, by the prices of its hosts.
+//!
+//! Half of a host's price is for its CPU and half for its memory, and a task pays for the shares that it reserves. `size` proposes
+//! reservations from what tasks used, and `spare` looks for a host that could go. Nothing of this is stored.
+
+mod size;
+mod spare;
+
+use std::collections::BTreeMap;
+
+use crate::ClusterState;
+use crate::id::{ClusterName, ServiceId};
+use crate::resources::Resources;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::task::Task;
+use crate::state::task_definition::TaskDefinition;
+pub use spare::{NoSpare, spare};
+
+/// The attribute of a container instance that has its price.
+pub const PRICE: &str = "price-per-month";
+
+/// CPU and memory of one task.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Amount {
+    pub cpu_units: f64,
+    pub memory_mib: f64,
+}
+
+impl From<&Resources> for Amount {
+    fn from(resources: &Resources) -> Self {
+        Self {
+            cpu_units: resources.cpu_units.into(),
+            memory_mib: resources.memory_mib.into(),
+        }
+    }
+}
+
+/// What a task of a service has used.
+#[derive(Debug, Clone, Copy)]
+pub struct Use {
+    pub mean: Amount,
+    /// Absent while there are too few samples to rely on.
+    pub peak: Option<Amount>,
+}
+
+/// The cost of a cluster.
+#[derive(Debug)]
+pub struct Bill<'a> {
+    pub total: f64,
+    /// The dearest first.
+    pub groups: Vec<Group<'a>>,
+    /// They count as free.
+    pub unpriced: Vec<&'a ContainerInstance>,
+}
+
+/// The cost of a service, or of the standalone tasks of a group.
+#[derive(Debug)]
+pub struct Group<'a> {
+    pub name: &'a str,
+    pub service: Option<ServiceId>,
+    pub tasks: usize,
+    pub cost: f64,
+    /// The part of the cost that is reserved and not used.
+    pub unused: Option<f64>,
+    /// The mean of its tasks.
+    pub reserved: Amount,
+    pub used: Option<Amount>,
+    /// The service's revision with other sizes, and what that would save.
+    pub proposal: Option<(TaskDefinition, f64)>,
+}
+
+/// Reads a price: a number from 0 to 1,000,000,000.
+#[must_use]
+pub fn parse_price(text: &str) -> Option<f64> {
+    text.parse()
+        .ok()
+        .filter(|price| (0.0..=1e9).contains(price))
+}
+
+/// Returns the price of a host, if it has a valid one.
+#[must_use]
+pub fn price(host: &ContainerInstance) -> Option<f64> {
+    parse_price(host.attribute(PRICE)?)
+}
+
+/// Returns the hosts that a cluster pays for.
+#[must_use]
+pub fn hosts<'a>(state: &'a ClusterState, cluster: &ClusterName) -> Vec<&'a ContainerInstance> {
+    let all = state
+        .container_instances
+        .values()
+        .map(AsRef::<ContainerInstance>::as_ref);
+    all.filter(|host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
+        .collect()
+}
+
+/// Returns what a month costs with the tasks that run now.
+#[must_use]
+pub fn bill<'a>(
+    state: &'a ClusterState,
+    cluster: &ClusterName,
+    uses: &BTreeMap<ServiceId, Use>,
+) -> Bill<'a> {
+    let hosts = hosts(state, cluster);
+    let mut placed = BTreeMap::<_, Vec<_>>::new();
+    for host in &hosts {
+        for task in state.live_tasks_on(&host.id) {
+            placed
+                .entry((&task.group, task.service_id()))
+                .or_default()
+                .push((*host, &**task));
+        }
+    }
+    let mut groups: Vec<_> = placed
+        .values()
+        .map(|tasks| group(state, tasks, uses))
+        .collect();
+    groups.sort_by(|one, other| other.cost.total_cmp(&one.cost));
+    Bill {
+        total: hosts.iter().filter_map(|host| price(host)).sum(),
+        groups,
+        unpriced: hosts
+            .into_iter()
+            .filter(|host| price(host).is_none())
+            .collect(),
+    }
+}
+
+/// There is at least one task.
+fn group<'a>(
+    state: &ClusterState,
+    tasks: &[(&ContainerInstance, &'a Task)],
+    uses: &BTreeMap<ServiceId, Use>,
+) -> Group<'a> {
+    let (_, first) = tasks[0];
+    let used = first.service_id().and_then(|service| uses.get(&service));
+    let cost_with = |size: &dyn Fn(Amount) -> Amount| -> f64 {
+        tasks
+            .iter()
+            .map(|(host, task)| rent(host, size((&task.reserved).into())))
+            .sum()
+    };
+    let mean = |of: fn(&Resources) -> u32| {
+        tasks
+            .iter()
+            .map(|(_, task)| f64::from(of(&task.reserved)))
+            .sum::<f64>()
+            / tasks.len() as f64
+    };
+    let cost = cost_with(&|reserved| reserved);
+    let unused = used.map(|Use { mean, .. }| {
+        cost_with(&|reserved| Amount {
+            cpu_units: (reserved.cpu_units - mean.cpu_units).max(0.0),
+            memory_mib: (reserved.memory_mib - mean.memory_mib).max(0.0),
+        })
+    });
+    let proposal = state.service_of(first).and_then(|service| {
+        let sized = size::propose(
+            state.task_definitions.get(&service.spec.task_definition)?,
+            used?.peak?,
+        )?;
+        let size = Amount::from(&sized.reservation());
+        Some((sized, cost - cost_with(&|_| size)))
+    });
+    Group {
+        name: &first.group,
+        service: first.service_id(),
+        tasks: tasks.len(),
+        cost,
+        unused,
+        reserved: Amount {
+            cpu_units: mean(|one| one.cpu_units),
+            memory_mib: mean(|one| one.memory_mib),
+        },
+        used: used.map(|used| used.mean),
+        proposal,
+    }
+}
+
+fn rent(host: &ContainerInstance, part: Amount) -> f64 {
+    let whole = Amount::from(&host.registered);
+    price(host).unwrap_or(0.0)
+        * f64::midpoint(
+            part.cpu_units / whole.cpu_units.max(1.0),
+            part.memory_mib / whole.memory_mib.max(1.0),
+        )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! Proposes the size of a task from its peaks.
+//!
+//! Use is known of whole tasks. So containers share the new reservation as they shared the old one, and the memory limit of a
+//! container is never lowered.
+
+use super::Amount;
+use crate::state::task_definition::TaskDefinition;
+
+/// The peak then lies at two thirds of the reservation, below the usual thresholds of scaling.
+const CPU_HEADROOM: f64 = 1.5;
+const MEMORY_HEADROOM: f64 = 1.25;
+/// Of CPU units and of MiB.
+const STEP: u32 = 16;
+/// ECS's least `cpu` of a task.
+const LEAST_TASK_CPU: u32 = 128;
+
+/// Returns the definition with sizes that fit, unless they are within a fifth of those that it has.
+pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskDefinition> {
+    let (old, mut sized) = (definition.reservation(), definition.clone());
+    let content = &mut sized.content;
+    let (cpu, memory) = (
+        rounded(peak.cpu_units * CPU_HEADROOM),
+        rounded(peak.memory_mib * MEMORY_HEADROOM),
+    );
+    content.cpu_units = content.cpu_units.map(|_| cpu.max(LEAST_TASK_CPU));
+    content.memory_mib = content.memory_mib.map(|_| memory);
+    if content
+        .requires_compatibilities
+        .iter()
+        .any(|one| one == "FARGATE")
+    {
+        // Its sizes are among these; the smallest that is enough stays.
+        let sizes =
+            (8..=14).flat_map(|power| (1..=240).map(move |halves| (1 << power, halves * 512)));
+        sizes
+            .filter(|size| size.0 >= cpu && size.1 >= memory)
+            .find(|size| {
+                (content.cpu_units, content.memory_mib) = (Some(size.0), Some(size.1));
+                content.fits_fargate()
+            })?;
+    }
+    let (cpu, memory) = (
+        content.cpu_units.unwrap_or(cpu),
+        content.memory_mib.unwrap_or(memory),
+    );
+    for container in &mut content.containers {
+        container.cpu_units = scaled(container.cpu_units, cpu, old.cpu_units);
+        if let Some(reserved) = container.memory_reservation_mib.or(container.memory_mib) {
+            let reserved = scaled(reserved, memory, old.memory_mib).max(1);
+            container.memory_reservation_mib = Some(reserved);
+            container.memory_mib = container.memory_mib.map(|limit| limit.max(reserved));
+        }
+    }
+    let new = sized.reservation();
+    let differs = |old: u32, new: u32| old.abs_diff(new) > old / 5;
+    (differs(old.cpu_units, new.cpu_units) || differs(old.memory_mib, new.memory_mib))
+        .then_some(sized)
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "it is whole, and the cast saturates"
+)]
+fn rounded(amount: f64) -> u32 {
+    (amount.ceil() as u32)
+        .div_ceil(STEP)
+        .max(1)
+        .saturating_mul(STEP)
+}
+
+/// Rounds down, so that the parts stay within the whole.
+fn scaled(part: u32, new: u32, old: u32) -> u32 {
+    u32::try_from(u64::from(part) * u64::from(new) / u64::from(old.max(1))).unwrap_or(u32::MAX)
+}

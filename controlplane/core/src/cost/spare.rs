@@ -1,0 +1,134 @@
+//! Looks for a host that could go while every task still finds a place with any one other host lost. The scheduler itself answers.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{hosts, price};
+use crate::ClusterState;
+use crate::id::ClusterName;
+use crate::scheduler::{Demand, Kind, Scratch, capacity};
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::task::{DesiredStatus, Task};
+
+/// The work grows with the square of the hosts and more.
+const MOST_HOSTS: usize = 200;
+
+/// Why no host can go.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoSpare {
+    #[error("the cluster needs two hosts to outlive the loss of one")]
+    TooFew,
+    #[error("clusters of more than {MOST_HOSTS} hosts are not searched")]
+    TooMany,
+    #[error("each host has a volume")]
+    Volumes,
+    #[error("without {host}, the loss of {lost} would leave no place for {group}")]
+    NoPlace {
+        host: String,
+        lost: String,
+        group: String,
+    },
+}
+
+/// Returns the dearest host that could go; of equal ones, the emptiest.
+///
+/// # Errors
+/// Says what keeps the first choice when none could.
+pub fn spare<'a>(
+    state: &'a ClusterState,
+    cluster: &ClusterName,
+) -> Result<&'a ContainerInstance, NoSpare> {
+    let mut all = hosts(state, cluster);
+    match all.len() {
+        ..3 => return Err(NoSpare::TooFew),
+        3..=MOST_HOSTS => {}
+        _ => return Err(NoSpare::TooMany),
+    }
+    // The worst loss first, so that a search that fails ends soon.
+    all.sort_by_key(|host| Reverse((host.registered.memory_mib, host.reserved.memory_mib)));
+    let mut candidates = all.clone();
+    candidates.retain(|host| {
+        !state
+            .volumes
+            .values()
+            .any(|volume| volume.container_instance == host.id)
+    });
+    candidates.sort_by_key(|host| host.reserved.memory_mib);
+    candidates.sort_by(|one, other| {
+        price(other)
+            .unwrap_or(0.0)
+            .total_cmp(&price(one).unwrap_or(0.0))
+    });
+    let mut first_obstacle = None;
+    for host in candidates {
+        let mut others = all.iter().filter(|other| other.id != host.id);
+        let Some((lost, group)) =
+            others.find_map(|lost| Some((lost, unplaced(state, [host, lost])?)))
+        else {
+            return Ok(host);
+        };
+        first_obstacle.get_or_insert(NoSpare::NoPlace {
+            host: host.host_name.clone(),
+            lost: lost.host_name.clone(),
+            group,
+        });
+    }
+    Err(first_obstacle.unwrap_or(NoSpare::Volumes))
+}
+
+/// Places the tasks of two hosts on the others, the largest first, and returns a group that finds no place.
+fn unplaced(state: &ClusterState, gone: [&ContainerInstance; 2]) -> Option<String> {
+    let (mut without, mut kinds) = (state.clone(), BTreeMap::new());
+    for host in gone {
+        let draining = ContainerInstance {
+            status: InstanceStatus::Draining,
+            ..host.clone()
+        };
+        without
+            .container_instances
+            .insert(host.id.clone(), Arc::new(draining));
+        for task in state
+            .live_tasks_on(&host.id)
+            .filter(|task| task.desired_status == DesiredStatus::Running)
+        {
+            let size = Reverse((task.reserved.memory_mib, task.reserved.cpu_units));
+            kinds
+                .entry((size, &task.group, &task.task_definition))
+                .or_insert((task, 0))
+                .1 += 1;
+        }
+    }
+    let mut scratch = Scratch::new(&without);
+    kinds.into_values().find_map(|(task, count)| {
+        let demand = demand(&without, task)?;
+        let mut places = scratch.places(&demand);
+        (0..count)
+            .any(|_| places.take().is_err())
+            .then(|| task.group.clone())
+    })
+}
+
+/// Returns what a task needs elsewhere. Its volumes do not count: no number of hosts brings a lost one back.
+fn demand<'a>(state: &'a ClusterState, task: &'a Task) -> Option<Demand<'a>> {
+    let definition = state.task_definitions.get(&task.task_definition)?;
+    let spec = state.service_of(task).map(|service| &service.spec);
+    let capacity = spec.map(|spec| {
+        capacity::groups(
+            state,
+            &task.cluster,
+            spec.settings.launch_type,
+            &spec.settings.capacity_providers,
+        )
+    });
+    Some(Demand {
+        cluster: &task.cluster,
+        kind: Kind::Group(&task.group),
+        needed: task.reserved.clone(),
+        required: definition.requirements(),
+        volumes: Vec::new(),
+        strategy: spec.map_or(&[], |spec| &spec.placement_strategy),
+        capacity: capacity.unwrap_or_default(),
+        instance: None,
+    })
+}
