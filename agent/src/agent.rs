@@ -237,7 +237,7 @@ async fn serve<R: Runtime>(
         work,
         session.run(&ending.now),
         streams.run(asked, &ending.now),
-        usage::answer(sampled, newest, usage_asked, &ending.now)
+        usage::answer(sampled, &config.data_dir, newest, usage_asked, &ending.now)
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What this host and its containers use. It is read when somebody asks, and never else.
+//! What this host and its containers use. The leader asks every ten seconds, and for `ctl top`.
 //!
 //! These are counters: whoever asks twice has a rate. Times are this host's own.
 
@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::sys::statvfs::statvfs;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{ReportUsageRequest, SampleUsage, TaskReport};
 use roadstead_client::proto::console::{ContainerUsage, InstanceUsage};
@@ -24,6 +25,8 @@ use crate::runtime::{ContainerId, Runtime};
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Linux counts times of processors in hundredths of a second, whatever its own clock does (proc(5), `USER_HZ`).
 const MICROSECONDS_OF_A_TICK: i64 = 10_000;
+/// /proc/diskstats counts in these, whatever a disk's own sectors are.
+const BYTES_OF_A_SECTOR: u64 = 512;
 
 /// What a container has used, and may.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -33,6 +36,8 @@ pub struct Usage {
     /// `None` without a limit.
     pub memory_limit_bytes: Option<u64>,
     pub processes: Vec<i32>,
+    /// Bytes read from disks and written to them; `None` where the kernel does not count them.
+    pub disk_bytes: Option<(u64, u64)>,
 }
 
 /// A question of the control plane, and the way to answer it.
@@ -45,6 +50,7 @@ pub(crate) struct Asked {
 /// Answers questions one after another until `stop`.
 pub(crate) async fn answer<R: Runtime>(
     runtime: Arc<R>,
+    data_dir: &Path,
     report: watch::Receiver<TaskReport>,
     mut asked: mpsc::Receiver<Asked>,
     stop: &CancellationToken,
@@ -62,7 +68,9 @@ pub(crate) async fn answer<R: Runtime>(
             return;
         };
         let (runtime, report) = (Arc::clone(&runtime), report.borrow().clone());
-        let sampled = tokio::task::spawn_blocking(move || read(&*runtime, &report)).await;
+        let data_dir = data_dir.to_owned();
+        let sampled =
+            tokio::task::spawn_blocking(move || read(&*runtime, &data_dir, &report)).await;
         let report = ReportUsageRequest {
             request_id: request.request_id,
             usage: sampled.ok(),
@@ -75,7 +83,7 @@ pub(crate) async fn answer<R: Runtime>(
 }
 
 /// Reads the usage of this host and of the containers that a report says are running.
-pub(crate) fn read(runtime: &impl Runtime, report: &TaskReport) -> InstanceUsage {
+pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport) -> InstanceUsage {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let (memory_total, memory) = host_memory(&text("/proc/meminfo"));
     let default_route = default_route(&text("/proc/net/route"));
@@ -104,10 +112,16 @@ pub(crate) fn read(runtime: &impl Runtime, report: &TaskReport) -> InstanceUsage
                 received_bytes: own.and_then(|(received, _)| whole(received)),
                 sent_bytes: own.and_then(|(_, sent)| whole(sent)),
                 processes: whole(usage.processes.len() as u64),
+                read_bytes: usage.disk_bytes.and_then(|(read, _)| whole(read)),
+                written_bytes: usage.disk_bytes.and_then(|(_, written)| whole(written)),
             });
         }
     }
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let (read, written) = disks(&text("/proc/diskstats"), |name| {
+        Path::new("/sys/block").join(name).join("device").exists()
+    });
+    let space = statvfs(data_dir).ok();
     InstanceUsage {
         sampled_at_microseconds: uptime(&text("/proc/uptime")),
         cpu_microseconds: busy(&text("/proc/stat")),
@@ -116,6 +130,12 @@ pub(crate) fn read(runtime: &impl Runtime, report: &TaskReport) -> InstanceUsage
         memory_total_bytes: whole(memory_total),
         received_bytes: whole(received),
         sent_bytes: whole(sent),
+        read_bytes: whole(read),
+        written_bytes: whole(written),
+        disk_bytes: space.and_then(|space| {
+            whole(space.blocks().saturating_sub(space.blocks_available()) * space.fragment_size())
+        }),
+        disk_total_bytes: space.and_then(|space| whole(space.blocks() * space.fragment_size())),
         containers,
         ..InstanceUsage::default()
     }
@@ -193,6 +213,16 @@ fn traffic(text: &str, counts: impl Fn(&str) -> bool) -> (u64, u64) {
     )
 }
 
+/// Adds up what disks have read and written, from /proc/diskstats. Partitions and mapped devices would count it again.
+fn disks(text: &str, is_disk: impl Fn(&str) -> bool) -> (u64, u64) {
+    let disks = text.lines().filter_map(|line| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let bytes = |at: usize| Some(fields.get(at)?.parse::<u64>().ok()? * BYTES_OF_A_SECTOR);
+        is_disk(fields.get(2)?).then_some((bytes(5)?, bytes(9)?))
+    });
+    disks.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -209,5 +239,7 @@ mod tests {
             "Iface\tDestination\tGateway\neth0\t00000000\t010011AC\nveth1\t000011AC\t00000000\n";
         let default = default_route(route);
         assert_eq!(traffic(dev, |name| default.contains(name)), (5, 7));
+        let stats = " 254 0 vda 7 0 2 9 8 0 4 9 0\n 254 1 vda1 7 0 2 9 8 0 4 9 0\n";
+        assert_eq!(disks(stats, |name| name == "vda"), (1024, 2048));
     }
 }

@@ -22,7 +22,7 @@ const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// CPU, memory and network of each container, the busiest first.
+    /// CPU, memory, network and disk of each container, the busiest first.
     Tasks {
         /// Only those of this service or task.
         #[arg(value_name = "TASK|SERVICE")]
@@ -30,7 +30,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         looking: Looking,
     },
-    /// CPU, memory and network of each host.
+    /// CPU, memory, network and disk of each host.
     Instances {
         #[command(flatten)]
         looking: Looking,

@@ -1,22 +1,20 @@
 //! Control groups: one for each task with the task's hard limits, and below it one for each container,
 //! which the OCI runtime makes. Works on version 1 and version 2.
 
+mod usage;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::runtime::ContainerId;
 use crate::task::{Definition, TaskId};
-use crate::usage::Usage;
 
 const ROOT: &str = "/sys/fs/cgroup";
 /// The period of the CPU quota in microseconds (ecs-agent: 100 ms).
 const PERIOD: u64 = 100_000;
 /// The kernel takes no smaller quota.
 const SMALLEST_QUOTA: u64 = 1_000;
-
-/// Version 1 writes a number that no machine has where there is none.
-const NO_LIMIT: u64 = 1 << 60;
 
 /// A limit cannot be set.
 #[derive(Debug, thiserror::Error)]
@@ -119,47 +117,6 @@ impl Cgroups {
             .lines()
             .filter_map(|pid| pid.parse().ok())
             .collect()
-    }
-
-    /// Reads what a container uses; `None` without a group or its counters.
-    #[must_use]
-    pub(super) fn usage(&self, id: &ContainerId) -> Option<Usage> {
-        let group = self.path(id);
-        let group = group.trim_start_matches('/');
-        let read = |controller: &str, file: &str| {
-            let hierarchy = if self.unified { "" } else { controller };
-            let path = self.root.join(hierarchy).join(group).join(file);
-            fs::read_to_string(path).ok()
-        };
-        let number = |text: String| text.trim().parse::<u64>().ok();
-        let counter = |text: &str, name: &str| {
-            let mut lines = text.lines();
-            let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            value.and_then(|value| value.trim().parse::<u64>().ok())
-        };
-        let (cpu_microseconds, memory, limit, files) = if self.unified {
-            (
-                counter(&read("", "cpu.stat")?, "usage_usec")?,
-                read("", "memory.current").and_then(number),
-                read("", "memory.max").and_then(number),
-                "inactive_file",
-            )
-        } else {
-            (
-                number(read("cpuacct", "cpuacct.usage")?)? / 1000,
-                read("memory", "memory.usage_in_bytes").and_then(number),
-                read("memory", "memory.limit_in_bytes").and_then(number),
-                "total_inactive_file",
-            )
-        };
-        // The kernel gives back what it keeps of files that nobody has used lately.
-        let files = read("memory", "memory.stat").and_then(|text| counter(&text, files));
-        Some(Usage {
-            cpu_microseconds,
-            memory_bytes: memory.unwrap_or(0).saturating_sub(files.unwrap_or(0)),
-            memory_limit_bytes: limit.filter(|limit| *limit < NO_LIMIT),
-            processes: self.processes(id),
-        })
     }
 
     /// Removes a task's group. What is in use stays.
@@ -324,50 +281,6 @@ mod tests {
             file(root.path(), "rs/cgroup.subtree_control"),
             "+cpu +memory"
         );
-    }
-
-    #[test]
-    fn usage_is_read_in_both_versions() {
-        let used = |files: &[(&str, &str)]| {
-            let root = tempfile::tempdir().unwrap();
-            for (path, text) in files {
-                let path = root.path().join(path);
-                fs::create_dir_all(path.parent().unwrap()).unwrap();
-                fs::write(path, text).unwrap();
-            }
-            let id = ContainerId::parse("a1-0").unwrap();
-            Cgroups::below(root.path(), "rs").usage(&id)
-        };
-        let expected = Usage {
-            cpu_microseconds: 1500,
-            memory_bytes: 700,
-            memory_limit_bytes: None,
-            processes: vec![7, 8],
-        };
-        let second = [
-            ("cgroup.controllers", "cpu memory"),
-            ("rs/a1/a1-0/cpu.stat", "usage_usec 1500\nuser_usec 9\n"),
-            ("rs/a1/a1-0/memory.current", "1000\n"),
-            ("rs/a1/a1-0/memory.max", "max\n"),
-            ("rs/a1/a1-0/memory.stat", "file 900\ninactive_file 300\n"),
-            ("rs/a1/a1-0/cgroup.procs", "7\n8\n"),
-        ];
-        assert_eq!(used(&second), Some(expected.clone()));
-        let first = [
-            ("cpuacct/rs/a1/a1-0/cpuacct.usage", "1500999\n"),
-            ("memory/rs/a1/a1-0/memory.usage_in_bytes", "1000\n"),
-            (
-                "memory/rs/a1/a1-0/memory.limit_in_bytes",
-                "9223372036854771712\n",
-            ),
-            (
-                "memory/rs/a1/a1-0/memory.stat",
-                "inactive_file 1\ntotal_inactive_file 300\n",
-            ),
-            ("memory/rs/a1/a1-0/cgroup.procs", "7\n8\n"),
-        ];
-        assert_eq!(used(&first), Some(expected));
-        assert_eq!(used(&[]), None);
     }
 
     #[test]

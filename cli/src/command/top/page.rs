@@ -16,6 +16,8 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
             of(row.memory_bytes, row.memory_limit_bytes),
             rate(row.received_bytes),
             rate(row.sent_bytes),
+            rate(row.read_bytes),
+            rate(row.written_bytes),
             row.processes
                 .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
             plain(&row.host_name),
@@ -29,6 +31,8 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
         "MEMORY",
         "RECEIVED/S",
         "SENT/S",
+        "READ/S",
+        "WRITTEN/S",
         "PROCESSES",
         "HOST",
     ];
@@ -52,6 +56,9 @@ pub(super) fn instances(rows: &[InstanceRow]) -> String {
             of(row.memory_bytes, row.memory_total_bytes),
             rate(row.received_bytes),
             rate(row.sent_bytes),
+            rate(row.read_bytes),
+            rate(row.written_bytes),
+            of(row.disk_bytes, row.disk_total_bytes),
             containers,
         ]
     });
@@ -62,6 +69,9 @@ pub(super) fn instances(rows: &[InstanceRow]) -> String {
         "MEMORY",
         "RECEIVED/S",
         "SENT/S",
+        "READ/S",
+        "WRITTEN/S",
+        "DISK",
         "CONTAINERS",
     ];
     grid(headings, rows)
@@ -124,6 +134,8 @@ mod tests {
             memory_limit_bytes: Some(64 << 20),
             received_bytes: Some(2048.0),
             sent_bytes: None,
+            read_bytes: Some(0.0),
+            written_bytes: Some(4096.0),
             processes: Some(3),
         };
         let new = ContainerRow {
@@ -131,9 +143,9 @@ mod tests {
             ..ContainerRow::default()
         };
         expect![[r#"
-            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  PROCESSES  HOST
-            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       3          host-1
-            c3d4                          -          -                  -           -       -"#]].assert_eq(&containers(&[container, new]));
+            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST
+            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1
+            c3d4                          -          -                  -           -       -       -          -"#]].assert_eq(&containers(&[container, new]));
         let host = InstanceRow {
             container_instance: "0af1".to_owned(),
             host_name: "host-1".to_owned(),
@@ -144,6 +156,10 @@ mod tests {
             memory_total_bytes: Some(24 << 30),
             received_bytes: Some(100.0),
             sent_bytes: Some(0.0),
+            read_bytes: Some(0.0),
+            written_bytes: Some(4096.0),
+            disk_bytes: Some(10 << 30),
+            disk_total_bytes: Some(80 << 30),
             trouble: None,
         };
         let silent = InstanceRow {
@@ -152,8 +168,8 @@ mod tests {
             ..InstanceRow::default()
         };
         expect![[r#"
-            INSTANCE  HOST    CPU UNITS    MEMORY             RECEIVED/S  SENT/S  CONTAINERS
-            0af1      host-1  512 of 2048  3.0 GiB of 24 GiB  100 B       0 B     4
-            0af2              -            -                  -           -       its agent did not answer"#]].assert_eq(&instances(&[host, silent]));
+            INSTANCE  HOST    CPU UNITS    MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  DISK              CONTAINERS
+            0af1      host-1  512 of 2048  3.0 GiB of 24 GiB  100 B       0 B     0 B     4.0 KiB    10 GiB of 80 GiB  4
+            0af2              -            -                  -           -       -       -          -                 its agent did not answer"#]].assert_eq(&instances(&[host, silent]));
     }
 }

@@ -21,6 +21,8 @@ pub(super) struct ContainerRow {
     /// Absent for containers that share the network of another one, or of their host.
     pub(super) received_bytes: Option<f64>,
     pub(super) sent_bytes: Option<f64>,
+    pub(super) read_bytes: Option<f64>,
+    pub(super) written_bytes: Option<f64>,
     pub(super) processes: Option<i64>,
 }
 
@@ -35,8 +37,13 @@ pub(super) struct InstanceRow {
     pub(super) cpu_units_total: Option<f64>,
     pub(super) memory_bytes: Option<i64>,
     pub(super) memory_total_bytes: Option<i64>,
+    /// Of the file system that has the agent's data.
+    pub(super) disk_bytes: Option<i64>,
+    pub(super) disk_total_bytes: Option<i64>,
     pub(super) received_bytes: Option<f64>,
     pub(super) sent_bytes: Option<f64>,
+    pub(super) read_bytes: Option<f64>,
+    pub(super) written_bytes: Option<f64>,
     /// Why nothing is known.
     pub(super) trouble: Option<String>,
 }
@@ -72,6 +79,8 @@ pub(super) fn containers(
                 memory_limit_bytes: container.memory_limit_bytes,
                 received_bytes: rate(|one| one.received_bytes),
                 sent_bytes: rate(|one| one.sent_bytes),
+                read_bytes: rate(|one| one.read_bytes),
+                written_bytes: rate(|one| one.written_bytes),
                 processes: container.processes,
             });
         }
@@ -100,8 +109,12 @@ pub(super) fn instances(before: &[InstanceUsage], after: &[InstanceUsage]) -> Ve
             cpu_units_total: cores.map(|cores| cores * UNITS_PER_CORE),
             memory_bytes: now.memory_bytes,
             memory_total_bytes: now.memory_total_bytes,
+            disk_bytes: now.disk_bytes,
+            disk_total_bytes: now.disk_total_bytes,
             received_bytes: rate(|one| one.received_bytes),
             sent_bytes: rate(|one| one.sent_bytes),
+            read_bytes: rate(|one| one.read_bytes),
+            written_bytes: rate(|one| one.written_bytes),
             trouble: now.trouble.clone(),
         }
     });

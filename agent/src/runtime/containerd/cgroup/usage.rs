@@ -1,0 +1,139 @@
+//! What a container uses, by the counters of its control group in version 1 and version 2.
+
+use std::fs;
+use std::path::Path;
+
+use super::Cgroups;
+use crate::runtime::ContainerId;
+use crate::usage::Usage;
+
+/// Version 1 writes a number that no machine has where there is none.
+const NO_LIMIT: u64 = 1 << 60;
+
+impl Cgroups {
+    /// Reads what a container uses; `None` without a group or its counters.
+    #[must_use]
+    pub(in crate::runtime::containerd) fn usage(&self, id: &ContainerId) -> Option<Usage> {
+        let group = self.path(id);
+        let group = group.trim_start_matches('/');
+        let read = |controller: &str, file: &str| {
+            let hierarchy = if self.unified { "" } else { controller };
+            let path = self.root.join(hierarchy).join(group).join(file);
+            fs::read_to_string(path).ok()
+        };
+        let number = |text: String| text.trim().parse::<u64>().ok();
+        let counter = |text: &str, name: &str| {
+            let mut lines = text.lines();
+            let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+            value.and_then(|value| value.trim().parse::<u64>().ok())
+        };
+        let (cpu_microseconds, memory, limit, files) = if self.unified {
+            (
+                counter(&read("", "cpu.stat")?, "usage_usec")?,
+                read("", "memory.current").and_then(number),
+                read("", "memory.max").and_then(number),
+                "inactive_file",
+            )
+        } else {
+            (
+                number(read("cpuacct", "cpuacct.usage")?)? / 1000,
+                read("memory", "memory.usage_in_bytes").and_then(number),
+                read("memory", "memory.limit_in_bytes").and_then(number),
+                "total_inactive_file",
+            )
+        };
+        // The kernel gives back what it keeps of files that nobody has used lately.
+        let files = read("memory", "memory.stat").and_then(|text| counter(&text, files));
+        let disks = if self.unified {
+            "io.stat"
+        } else {
+            "blkio.throttle.io_service_bytes_recursive"
+        };
+        Some(Usage {
+            cpu_microseconds,
+            memory_bytes: memory.unwrap_or(0).saturating_sub(files.unwrap_or(0)),
+            memory_limit_bytes: limit.filter(|limit| *limit < NO_LIMIT),
+            processes: self.processes(id),
+            disk_bytes: read("blkio", disks).map(|text| disk_bytes(&text)),
+        })
+    }
+}
+
+/// Adds up the bytes read and written. Version 1 has lines such as `8:0 Read 5`, and version 2 `8:0 rbytes=5 wbytes=7`.
+fn disk_bytes(text: &str) -> (u64, u64) {
+    let (mut read, mut written) = (0, 0);
+    for (device, counters) in text.lines().filter_map(|line| line.split_once(' ')) {
+        // What goes through LVM or RAID is counted again on the disks below.
+        let below = fs::read_dir(Path::new("/sys/dev/block").join(device).join("slaves"));
+        if below.is_ok_and(|mut disks| disks.next().is_some()) {
+            continue;
+        }
+        let words: Vec<&str> = counters.split([' ', '=']).collect();
+        for pair in words.windows(2) {
+            match (pair[0], pair[1].parse::<u64>()) {
+                ("Read" | "rbytes", Ok(bytes)) => read += bytes,
+                ("Write" | "wbytes", Ok(bytes)) => written += bytes,
+                _ => {}
+            }
+        }
+    }
+    (read, written)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn usage_is_read_in_both_versions() {
+        let used = |files: &[(&str, &str)]| {
+            let root = tempfile::tempdir().unwrap();
+            for (path, text) in files {
+                let path = root.path().join(path);
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                fs::write(path, text).unwrap();
+            }
+            let id = ContainerId::parse("a1-0").unwrap();
+            Cgroups::below(root.path(), "rs").usage(&id)
+        };
+        let expected = Usage {
+            cpu_microseconds: 1500,
+            memory_bytes: 700,
+            memory_limit_bytes: None,
+            processes: vec![7, 8],
+            disk_bytes: Some((6, 7)),
+        };
+        let second = [
+            ("cgroup.controllers", "cpu memory"),
+            (
+                "rs/a1/a1-0/io.stat",
+                "8:0 rbytes=5 wbytes=7 rios=1 wios=1\n8:16 rbytes=1 wbytes=0\n",
+            ),
+            ("rs/a1/a1-0/cpu.stat", "usage_usec 1500\nuser_usec 9\n"),
+            ("rs/a1/a1-0/memory.current", "1000\n"),
+            ("rs/a1/a1-0/memory.max", "max\n"),
+            ("rs/a1/a1-0/memory.stat", "file 900\ninactive_file 300\n"),
+            ("rs/a1/a1-0/cgroup.procs", "7\n8\n"),
+        ];
+        assert_eq!(used(&second), Some(expected.clone()));
+        let first = [
+            ("cpuacct/rs/a1/a1-0/cpuacct.usage", "1500999\n"),
+            (
+                "blkio/rs/a1/a1-0/blkio.throttle.io_service_bytes_recursive",
+                "8:0 Read 5\n8:0 Write 7\n8:0 Total 12\n8:16 Read 1\nTotal 13\n",
+            ),
+            ("memory/rs/a1/a1-0/memory.usage_in_bytes", "1000\n"),
+            (
+                "memory/rs/a1/a1-0/memory.limit_in_bytes",
+                "9223372036854771712\n",
+            ),
+            (
+                "memory/rs/a1/a1-0/memory.stat",
+                "inactive_file 1\ntotal_inactive_file 300\n",
+            ),
+            ("memory/rs/a1/a1-0/cgroup.procs", "7\n8\n"),
+        ];
+        assert_eq!(used(&first), Some(expected));
+        assert_eq!(used(&[]), None);
+    }
+}
