@@ -4,7 +4,7 @@
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 12] = [
+const FILES: [&str; 14] = [
     "v1/ecs.proto",
     "v1/elb.proto",
     "v1/acm.proto",
@@ -15,6 +15,8 @@ const FILES: [&str; 12] = [
     "v1/agent.proto",
     "v1/lb.proto",
     "v1/raft.proto",
+    "v1/metrics.proto",
+    "v1/metric_copies.proto",
     "v1/join.proto",
     "v1/stream.proto",
 ];

@@ -11,6 +11,7 @@ pub(crate) mod certificate;
 pub(crate) mod cluster;
 mod condition;
 pub(crate) mod context;
+mod cost;
 mod cp;
 pub(crate) mod environment_file;
 mod exec;
@@ -21,6 +22,7 @@ mod listener;
 pub(crate) mod load_balancer;
 mod log_group;
 pub(crate) mod logs;
+mod metrics;
 mod name;
 pub(crate) mod parameter;
 mod port_forward;
@@ -78,9 +80,14 @@ pub(crate) enum Command {
     Cp(cp::Cp),
     /// Reach ports of a container from this host, also those that are not published.
     PortForward(port_forward::PortForward),
-    /// Show what tasks and hosts use of CPU, memory and network.
+    /// Show what tasks and hosts use of CPU, memory, network and disk.
     #[command(subcommand)]
     Top(top::Command),
+    /// Show the history of what services and hosts use, and of their requests.
+    #[command(subcommand)]
+    Metrics(metrics::Command),
+    /// Show what each service costs a month, and what could be saved.
+    Cost(cost::Cost),
     /// List log groups, and say how long their logs are kept.
     #[command(subcommand)]
     LogGroup(log_group::Command),
@@ -159,6 +166,8 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Cp(cp) => Box::pin(cp::run(connection, cp)).await,
         Command::PortForward(forward) => Box::pin(port_forward::run(connection, forward)).await,
         Command::Top(command) => Box::pin(top::run(command, connection)).await,
+        Command::Metrics(command) => Box::pin(metrics::run(command, connection)).await,
+        Command::Cost(cost) => Box::pin(cost::run(connection, cost)).await,
         Command::LogGroup(command) => Box::pin(log_group::run(command, connection)).await,
         Command::Volume(command) => Box::pin(volume::run(command, connection)).await,
         Command::Secret(command) => Box::pin(secret::run(command, connection)).await,

@@ -12,6 +12,7 @@ use roadstead_client::proto::acm::acm_client::AcmClient;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::environment_files_client::EnvironmentFilesClient;
 use roadstead_client::proto::console::membership_client::MembershipClient;
+use roadstead_client::proto::console::metrics_client::MetricsClient;
 use roadstead_client::proto::ecs::ecs_client::EcsClient;
 use roadstead_client::proto::elb::elb_client::ElbClient;
 use roadstead_client::proto::iam::iam_client::IamClient;
@@ -119,6 +120,18 @@ impl Connection {
     ) -> Result<T, Error> {
         self.call(async |channel| operation(MembershipClient::new(channel)).await)
             .await
+    }
+
+    /// Calls one operation on metrics and cost.
+    pub(crate) async fn metrics<T>(
+        &self,
+        operation: impl AsyncFn(MetricsClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        self.call(async |channel| {
+            let metrics = MetricsClient::new(channel);
+            operation(metrics.max_decoding_message_size(MOST_BYTES)).await
+        })
+        .await
     }
 
     /// Calls one operation of Secrets Manager.

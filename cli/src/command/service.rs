@@ -1,8 +1,8 @@
 //! `ctl service`
 
 mod create;
-mod revision;
-mod update;
+pub(super) mod revision;
+pub(super) mod update;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{PauseServiceRequest, ResumeServiceRequest};
@@ -179,7 +179,7 @@ async fn describe(
 }
 
 /// Returns one service. A description lists what is missing; here that is the refusal it would be elsewhere.
-async fn find(connection: &Connection, service: &str) -> Result<Service, Error> {
+pub(super) async fn find(connection: &Connection, service: &str) -> Result<Service, Error> {
     let response = describe(connection, &[service.to_owned()]).await?;
     response
         .services

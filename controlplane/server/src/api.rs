@@ -20,6 +20,8 @@ mod join;
 mod leader;
 mod logs;
 mod membership;
+mod metric_data;
+mod metrics;
 mod page;
 mod principal;
 mod secretsmanager;
@@ -43,6 +45,7 @@ use serde::de::DeserializeOwned;
 use crate::container_logs::ContainerLogs;
 use crate::issuer::Issuers;
 use crate::leader::Reigns;
+use crate::metrics::Metrics;
 use crate::raft::Node;
 use crate::sealing::{self, Sealing, SealingError};
 pub(crate) use acm::Acm;
@@ -74,6 +77,8 @@ pub(crate) use iam::user::{Users, arn as user_arn};
 pub(crate) use join::Join;
 pub(crate) use logs::Logs;
 pub(crate) use membership::Membership;
+pub(crate) use metric_data::MetricData;
+pub(crate) use metrics::MetricsConsole;
 pub(crate) use principal::{Principal, Session, of_role as policies_of_role};
 pub(crate) use secretsmanager::SecretsManager;
 pub(crate) use secretsmanager::secret::several::SeveralSecrets;
@@ -206,6 +211,7 @@ pub(crate) struct Api {
     sealing: Arc<Sealing>,
     reigns: Reigns,
     logs: Arc<ContainerLogs>,
+    pub(crate) metrics: Arc<Metrics>,
     issuers: Arc<Issuers>,
     /// Who asks.
     caller: Arc<Principal>,
@@ -224,10 +230,12 @@ impl Api {
         sealing: &Arc<Sealing>,
         reigns: &Reigns,
         logs: &Arc<ContainerLogs>,
+        metrics: &Arc<Metrics>,
     ) -> Self {
         Self {
             reigns: reigns.clone(),
             logs: Arc::clone(logs),
+            metrics: Arc::clone(metrics),
             node: Arc::clone(node),
             sealing: Arc::clone(sealing),
             issuers: Arc::default(),

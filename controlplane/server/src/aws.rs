@@ -2,12 +2,15 @@
 //!
 //! connection, encrypted for other hosts (`tls`) → head and body → who has signed it (`caller`) → whether they may (`permission`,
 //! `resource`, `task`) → the operation's handler (`dispatch`) → answer. `terminal` is a command in a container, and `task_endpoint` what containers ask.
+//! `prometheus` serves metrics on the same port, to the same access keys.
 
 mod caller;
 #[cfg(test)]
 mod compatibility;
+mod compression;
 mod dispatch;
 mod permission;
+mod prometheus;
 mod resource;
 mod task;
 pub(crate) mod task_endpoint;
@@ -221,6 +224,9 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
         let text = "Other hosts reach this port by https:// alone.";
         Err(Fault::new("InvalidRequest", text))
     };
+    if prometheus::is_wanted(&head) {
+        return prometheus::respond(&server.api, from, &head, body).await;
+    }
     dispatch::respond_to(&server.api, from, &head, body).await
 }
 

@@ -15,6 +15,7 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use crate::log::{Leadership, Log};
+use crate::metrics::Reader;
 use crate::presence::Presence;
 use crate::raft::Node;
 use crate::{Config, id, pki, reconcile};
@@ -27,6 +28,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Reign {
     pub(crate) presence: Presence,
+    #[allow(dead_code, reason = "alarms read metrics by it")]
+    pub(crate) metrics: Reader,
     /// Cancelled when another server leads: sessions end and find it.
     pub(crate) ended: CancellationToken,
 }
@@ -70,6 +73,7 @@ impl<L: Log> Reigns<L> {
 pub(crate) fn follow<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
+    metrics: Reader,
     tasks: &TaskTracker,
     stop: CancellationToken,
 ) -> Reigns<L> {
@@ -93,7 +97,7 @@ pub(crate) fn follow<L: Log>(
             let next = match &leadership {
                 Leadership::Here { term } => {
                     info!(term, "this server leads");
-                    reign(&log, &config, &leadership, &sender, &stop).await
+                    reign(&log, &config, &metrics, &leadership, &sender, &stop).await
                 }
                 Leadership::Elsewhere(leader) => {
                     match leader {
@@ -116,6 +120,7 @@ pub(crate) fn follow<L: Log>(
 async fn reign<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
+    metrics: &Reader,
     leadership: &Leadership,
     current: &watch::Sender<Option<Arc<Reign>>>,
     stop: &CancellationToken,
@@ -128,6 +133,7 @@ async fn reign<L: Log>(
     }
     let reign = Arc::new(Reign {
         presence: Presence::new(),
+        metrics: metrics.clone(),
         ended: CancellationToken::new(),
     });
     let loops = TaskTracker::new();

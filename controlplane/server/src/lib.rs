@@ -22,6 +22,7 @@ mod leader;
     expect(unreachable_pub, reason = "the simulation brings a log of its own")
 )]
 mod log;
+mod metrics;
 mod pki;
 mod presence;
 mod raft;

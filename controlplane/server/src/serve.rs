@@ -14,11 +14,13 @@ use roadstead_proto::agent::agent_session_server::AgentSessionServer;
 use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
+use roadstead_proto::console::metrics_server::MetricsServer;
 use roadstead_proto::ecs::ecs_server::EcsServer;
 use roadstead_proto::elb::elb_server::ElbServer;
 use roadstead_proto::iam::iam_server::IamServer;
 use roadstead_proto::join::join_server::JoinServer;
 use roadstead_proto::lb::load_balancer_session_server::LoadBalancerSessionServer;
+use roadstead_proto::raft::metric_copies_server::MetricCopiesServer;
 use roadstead_proto::raft::raft_server::RaftServer;
 use roadstead_proto::secretsmanager::secrets_manager_server::SecretsManagerServer;
 use roadstead_proto::ssm::ssm_server::SsmServer;
@@ -34,15 +36,17 @@ use tonic::{Request, Status};
 use tracing::info;
 
 use crate::api::{
-    Acm, Api, Console, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership, SecretsManager, Ssm,
+    Acm, Api, Console, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership, MetricsConsole,
+    SecretsManager, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
 use crate::leader::Reigns;
+use crate::metrics::Metrics;
 use crate::pki::PkiError;
 use crate::raft::{MAX_MESSAGE, Node, RaftError, RaftService};
 use crate::sealing::{self, Sealing};
-use crate::session::{Agents, LoadBalancers, LogRelay, StreamRelay, UsageRelay};
+use crate::session::{Agents, LoadBalancers, LogRelay, StreamRelay};
 use crate::{Config, aside, authorize, aws, leader, tls};
 
 /// Streams that a client abandoned without a word are noticed after so long.
@@ -114,7 +118,9 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let node = Arc::new(Node::start(config).await?);
     let credentials = tls::load(config, &node)?;
     let tasks = TaskTracker::new();
-    let reigns = leader::follow(&node, config, &tasks, stop.clone());
+    let metrics = Arc::new(Metrics::new(&node, config));
+    let reigns = leader::follow(&node, config, metrics.reader(), &tasks, stop.clone());
+    tasks.spawn(Arc::clone(&metrics).run(reigns.clone(), stop.clone()));
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
     let sealing = Arc::new(Sealing::new(&node, &sealing_keys));
     let logs = Arc::new(ContainerLogs::new(&node, config));
@@ -123,14 +129,21 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
         let remote = config.remote.as_ref();
         let host = remote.and_then(|remote| remote.endpoint.host().map(str::to_owned));
         let server = aws::Server {
-            api: Api::new(&node, &sealing, &reigns, &logs),
+            api: Api::new(&node, &sealing, &reigns, &logs, &metrics),
             socket: config.socket.clone(),
             host,
             stop: stop.clone(),
         };
         tasks.spawn(aws::run(at, Arc::clone(&aws), server));
     }
-    let routes = routes(&node, &reigns, &sealing, sealing_keys, (&logs, &aws), &stop);
+    let routes = routes(
+        &node,
+        &reigns,
+        &sealing,
+        sealing_keys,
+        (&logs, &metrics, &aws),
+        &stop,
+    );
     {
         let stop = stop.clone();
         tasks.spawn(async move { logs.expire(&stop).await });
@@ -192,13 +205,13 @@ fn routes(
     reigns: &Reigns,
     sealing: &Arc<Sealing>,
     sealing_keys: Arc<sealing::Store>,
-    (logs, aws): (&Arc<ContainerLogs>, &aws::Address),
+    (logs, metrics, aws): (&Arc<ContainerLogs>, &Arc<Metrics>, &aws::Address),
     stop: &CancellationToken,
 ) -> Routes {
     const USERS: &[Role] = &[Role::Operator];
     let relay = LogRelay::default();
-    let (streams, usage) = (StreamRelay::default(), UsageRelay::default());
-    let api = Api::new(node, sealing, reigns, logs);
+    let (streams, usage) = (StreamRelay::default(), metrics.usage.clone());
+    let api = Api::new(node, sealing, reigns, logs, metrics);
     let agents = Agents::new(node, reigns, &relay, stop.clone())
         .answering_by(&api)
         .with_logs(logs)
@@ -220,6 +233,8 @@ fn routes(
     let raft = RaftServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE)
         .max_encoding_message_size(MAX_MESSAGE);
+    let copies =
+        MetricCopiesServer::from_arc(Arc::clone(metrics)).max_decoding_message_size(MAX_MESSAGE);
     let agents = AgentSessionServer::new(agents).max_decoding_message_size(MAX_MESSAGE);
     let load_balancers =
         LoadBalancerSessionServer::new(load_balancers).max_decoding_message_size(MAX_MESSAGE);
@@ -227,6 +242,7 @@ fn routes(
         .add_service(allow(EcsServer::new(Ecs::new(&api)), USERS))
         .add_service(allow(ElbServer::new(Elb::new(&api)), USERS))
         .add_service(allow(AcmServer::new(Acm::new(&api)), USERS))
+        .add_service(allow(MetricsServer::new(MetricsConsole::new(&api)), USERS))
         .add_service(allow(
             SecretsManagerServer::new(SecretsManager::new(&api)),
             USERS,
@@ -247,6 +263,7 @@ fn routes(
         ))
         .add_service(allow(agents, &[Role::Agent]))
         .add_service(allow(load_balancers, &[Role::LoadBalancer]))
+        .add_service(allow(copies, &[Role::Server]))
         .add_service(allow(raft, &[Role::Server]))
 }
 

@@ -19,6 +19,7 @@ use tonic::Status;
 
 use crate::leader;
 pub use crate::log::{Endpoints, Leadership, Log};
+use crate::metrics::Reader;
 use crate::session::{Agents, LoadBalancers, LogRelay};
 pub use edge::{Edge, begin, deployment_id, task_id};
 pub(crate) use edge::{draw, now};
@@ -40,7 +41,13 @@ impl<L: Log> Server<L> {
             ..crate::Config::new(0, PathBuf::new(), PathBuf::new())
         };
         let stop = CancellationToken::new();
-        let reigns = leader::follow(log, &Arc::new(config), &TaskTracker::new(), stop.clone());
+        let reigns = leader::follow(
+            log,
+            &Arc::new(config),
+            Reader::default(),
+            &TaskTracker::new(),
+            stop.clone(),
+        );
         Self {
             agents: Agents::new(log, &reigns, &LogRelay::default(), stop.clone()),
             load_balancers: LoadBalancers::new(log, &reigns, stop.clone()),

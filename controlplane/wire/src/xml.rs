@@ -2,7 +2,10 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use serde_json::Value;
+use serde_json::{Value, json};
+
+/// The only member of an answer that is a map.
+const MAP: &str = "ExtendedStatistics";
 
 /// What the elements of lists are called.
 #[derive(Debug, Clone, Copy)]
@@ -27,12 +30,22 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
         },
         Value::String(text) => escape(text, out),
         Value::Array(values) => {
+            let has_times = is_time(name);
             let name = match lists {
                 Lists::Members => "member",
                 Lists::Items => "item",
             };
             for value in values {
-                element(name, value, lists, out);
+                let time = value
+                    .as_f64()
+                    .filter(|_| has_times)
+                    .map(|seconds| date(seconds).into());
+                element(name, time.as_ref().unwrap_or(value), lists, out);
+            }
+        }
+        Value::Object(entries) if name == MAP => {
+            for (key, value) in entries {
+                element("entry", &json!({"key": key, "value": value}), lists, out);
             }
         }
         Value::Object(members) => {
@@ -46,7 +59,7 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
 
 /// JSON has seconds there, and XML a date.
 pub(crate) fn is_time(name: &str) -> bool {
-    ["Time", "Date", "Timestamp"]
+    ["Time", "Date", "Timestamp", "Timestamps"]
         .iter()
         .any(|end| name.ends_with(end))
 }
@@ -75,8 +88,6 @@ fn escape(text: &str, out: &mut String) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

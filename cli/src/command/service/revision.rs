@@ -11,7 +11,7 @@ use crate::error::Error;
 ///
 /// # Errors
 /// Fails when there is no such container, or none is named and there are several.
-pub(super) fn with_images(
+pub(crate) fn with_images(
     current: DescribeTaskDefinitionResponse,
     images: &[String],
 ) -> Result<RegisterTaskDefinitionRequest, Error> {

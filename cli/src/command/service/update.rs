@@ -137,7 +137,7 @@ async fn with_images(
     arn.ok_or_else(|| Error::Unfit("the answer does not name the new revision".to_owned()))
 }
 
-async fn send(
+pub(crate) async fn send(
     connection: &Connection,
     before: &Service,
     request: UpdateServiceRequest,

@@ -8,8 +8,8 @@ use roadstead_wire::protocol::{self, Call, Protocol, Service};
 use roadstead_wire::{Answer, Fault};
 use tracing::{debug, info};
 
-use super::caller;
 use super::permission::{self, Origin};
+use super::{caller, compression};
 use crate::api::{self, Api, Called, Operations as _, Principal};
 use crate::id;
 
@@ -40,6 +40,7 @@ pub(super) async fn respond_to(
         let body = body?;
         // Nothing is read of a request before it is known who has signed it.
         let caller = caller::identify(api, protocol, head, &body).await?;
+        let body = compression::unpacked(head, &caller, body)?;
         let asked = call.insert(protocol::read(head, &body)?);
         let (principal, seen) = caller.for_call(asked, protocol)?;
         let who = principal.arn(&api.newest());
@@ -121,7 +122,7 @@ services! {
     Ec2: Ec2;
     Ecr: Ecr;
     ApplicationAutoScaling: ApplicationAutoScaling;
-    CloudWatch: CloudWatch;
+    CloudWatch: CloudWatch, MetricData;
 }
 
 /// Services have each their own name for one thing.
@@ -149,7 +150,8 @@ fn log(call: &Call, user: &str, from: SocketAddr, fault: Option<&Fault>) {
         "UnauthorizedOperation",
     ];
     let is_denied = is_denied.contains(&outcome);
-    let mut reads = ["Describe", "List", "Get"].iter();
+    // Samples come all the time, and change no resource.
+    let mut reads = ["Describe", "List", "Get", "PutMetricData"].iter();
     if is_denied {
         info!(user, %from, service, operation, outcome, "denied by policies");
     } else if reads.any(|reads| operation.starts_with(reads)) {

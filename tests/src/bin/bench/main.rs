@@ -8,6 +8,7 @@ mod commits;
 mod failovers;
 mod losses;
 mod memory;
+mod metrics;
 mod placements;
 mod process;
 mod rollouts;
@@ -34,6 +35,8 @@ enum Part {
     Commits,
     Placements,
     Memory,
+    /// The samples of 1,000 tasks.
+    Metrics,
     /// gRPC beside the JSON of AWS's clients.
     Wires,
 }
@@ -69,6 +72,9 @@ struct Args {
     /// Seconds of writing, with one writer and with 64.
     #[arg(long, default_value_t = 5)]
     commit_seconds: u64,
+    /// Seconds of sampling; the store files its samples every 600.
+    #[arg(long, default_value_t = 600)]
+    metric_seconds: u64,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -122,6 +128,9 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     if wanted(Part::Memory) {
         memory::together().await?;
         memory::apart().await?;
+    }
+    if wanted(Part::Metrics) {
+        metrics::measure(args.metric_seconds).await?;
     }
     if wanted(Part::Wires) {
         wires::measure().await?;

@@ -9,7 +9,7 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTask, Heartbeat, ObservedTask, Register, TaskReport,
+    AgentMessage, DesiredTask, Heartbeat, ObservedTask, Register, ReportUsageRequest, TaskReport,
 };
 use roadstead_client::{ControlPlane, Endpoint};
 use roadstead_tests::cluster::Role;
@@ -92,7 +92,12 @@ pub(crate) async fn measure(agents: usize, tasks: usize, decisions: usize) -> an
     cluster.finish().await
 }
 
-async fn create(client: &Client, name: &str, revision: &str, tasks: usize) -> anyhow::Result<()> {
+pub(crate) async fn create(
+    client: &Client,
+    name: &str,
+    revision: &str,
+    tasks: usize,
+) -> anyhow::Result<()> {
     let request = CreateServiceRequest {
         service_name: Some(name.to_owned()),
         task_definition: Some(revision.to_owned()),
@@ -187,14 +192,23 @@ async fn act(channel: Channel, register: Register) -> anyhow::Result<()> {
     let opened = client.session(ReceiverStream::new(said)).await?;
     let mut instructions = opened.into_inner();
     let mut heartbeat = tokio::time::interval(HEARTBEAT);
+    let mut running = Vec::new();
     loop {
         tokio::select! {
             _ = heartbeat.tick() => say.send(message(Message::Heartbeat(Heartbeat::default()))).await?,
             instruction = instructions.message() => {
                 let instruction = instruction?.context("the session has ended")?;
-                if let Some(Instruction::Desired(desired)) = instruction.instruction {
-                    let tasks = desired.tasks.into_iter().map(observe).collect();
-                    say.send(message(Message::Report(TaskReport { tasks }))).await?;
+                match instruction.instruction {
+                    Some(Instruction::Desired(desired)) => {
+                        running = desired.tasks.iter().map(|task| task.task_id.clone()).collect();
+                        let tasks = desired.tasks.into_iter().map(observe).collect();
+                        say.send(message(Message::Report(TaskReport { tasks }))).await?;
+                    }
+                    Some(Instruction::SampleUsage(asked)) => {
+                        let usage = Some(crate::metrics::usage(&running)?);
+                        client.report_usage(ReportUsageRequest { request_id: asked.request_id, usage }).await?;
+                    }
+                    _ => {}
                 }
             }
         }

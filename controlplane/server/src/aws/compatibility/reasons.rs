@@ -121,7 +121,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 15] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 17] = [
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
@@ -161,7 +161,19 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 15] = [
         "ecs",
         &["CreateCluster", "UpdateCluster"],
         &["settings"],
-        "there are no metrics yet",
+        "metrics are always kept",
+    ),
+    (
+        "monitoring",
+        &["GetMetricData"],
+        &["MaxDatapoints"],
+        "points come whole",
+    ),
+    (
+        "monitoring",
+        &["PutMetricData"],
+        &["StorageResolution"],
+        "every metric has steps of 10 s",
     ),
     (
         "elasticloadbalancing",

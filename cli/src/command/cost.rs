@@ -1,0 +1,132 @@
+//! `ctl cost`: what services cost a month, the prices of hosts, and the rollout of a proposed size.
+
+mod page;
+
+use clap::Subcommand;
+use roadstead_client::proto::console::{
+    DescribeCostRequest, DescribeCostResponse, PutPriceRequest, SizeProposal,
+};
+use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, UpdateServiceRequest};
+
+use super::{service, task_definition};
+use crate::config;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::terminal::plain;
+use crate::rollout::Follow;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Cost {
+    /// How far back the use of tasks is looked at, at most 14d.
+    #[arg(long, global = true, value_name = "DURATION", default_value = "7d")]
+    since: String,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Say what hosts cost a month.
+    SetPrice {
+        /// Price of one host, such as 39.90, in the same currency for all.
+        price: String,
+        /// Names of hosts or ids of container instances; all of the cluster without any.
+        #[arg(value_name = "HOST")]
+        hosts: Vec<String>,
+    },
+    /// Register a revision with the proposed size, and roll the service out to it.
+    Apply {
+        /// Name or ARN of the service.
+        service: String,
+        #[command(flatten)]
+        follow: Follow,
+    },
+}
+
+pub(super) async fn run(connection: &Connection, cost: Cost) -> Result<(), Error> {
+    match cost.command {
+        None => connection.show(&describe(connection, &cost.since).await?, |bill| {
+            page::bill(bill, &cost.since)
+        }),
+        Some(Command::SetPrice { price, hosts }) => {
+            let request = PutPriceRequest {
+                cluster: connection.cluster.clone(),
+                hosts,
+                price: Some(price),
+            };
+            let response = connection
+                .metrics(async |mut metrics| metrics.put_price(request.clone()).await)
+                .await?;
+            connection.show(&response, |response| {
+                let lines = response
+                    .host_names
+                    .iter()
+                    .map(|host| format!("{} costs {} a month", plain(host), request.price()));
+                lines.collect::<Vec<_>>().join("\n")
+            })
+        }
+        Some(Command::Apply { service, follow }) => {
+            Box::pin(apply(connection, &service, &cost.since, &follow)).await
+        }
+    }
+}
+
+async fn describe(connection: &Connection, since: &str) -> Result<DescribeCostResponse, Error> {
+    let request = DescribeCostRequest {
+        cluster: connection.cluster.clone(),
+        since_seconds: Some(config::duration("since", since)?.as_secs()),
+    };
+    connection
+        .metrics(async |mut metrics| metrics.describe_cost(request.clone()).await)
+        .await
+}
+
+async fn apply(
+    connection: &Connection,
+    name: &str,
+    since: &str,
+    follow: &Follow,
+) -> Result<(), Error> {
+    let patience = follow.patience()?;
+    let before = service::find(connection, name).await?;
+    let mut groups = describe(connection, since).await?.groups.into_iter();
+    let Some(proposal) = groups
+        .find(|group| group.service == before.service_name)
+        .and_then(|group| group.proposal)
+    else {
+        return Err(Error::Unfit(format!(
+            "no size is proposed for service {name}: its size fits, or it has too few samples of the last {since}; see `ctl cost`"
+        )));
+    };
+    let current = task_definition::describe(connection, proposal.task_definition()).await?;
+    let copy = sized(service::revision::with_images(current, &[])?, &proposal);
+    let registered = task_definition::register(connection, copy)
+        .await?
+        .task_definition;
+    let request = UpdateServiceRequest {
+        cluster: connection.cluster.clone(),
+        service: Some(name.to_owned()),
+        task_definition: registered.and_then(|registered| registered.task_definition_arn),
+        from_task_definition: proposal.task_definition,
+        ..UpdateServiceRequest::default()
+    };
+    service::update::send(connection, &before, request, patience).await
+}
+
+fn sized(
+    mut copy: RegisterTaskDefinitionRequest,
+    proposal: &SizeProposal,
+) -> RegisterTaskDefinitionRequest {
+    copy.cpu = proposal.cpu.map(|units| units.to_string());
+    copy.memory = proposal.memory.map(|mib| mib.to_string());
+    for (container, size) in copy
+        .container_definitions
+        .iter_mut()
+        .zip(&proposal.containers)
+    {
+        container.cpu = size.cpu.map(u32::cast_signed);
+        container.memory = size.memory.map(u32::cast_signed);
+        container.memory_reservation = size.memory_reservation.map(u32::cast_signed);
+    }
+    copy
+}

@@ -1,0 +1,202 @@
+//! `ctl metrics`: the history of services and hosts. Each view is a few queries in PromQL, and `page` draws their curves.
+
+mod page;
+
+use clap::Subcommand;
+use roadstead_client::proto::console::{ListMetricNamesRequest, QueryMetricsRequest};
+
+use super::service;
+use crate::config;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::arn::last_part;
+use crate::output::grid::grid;
+use page::Curves;
+
+const DAY: u64 = 86_400;
+
+/// Titles and queries; `$of` stands for conditions on labels, and `$range` for the range of a step.
+type View = [(&'static str, &'static str)];
+
+const SERVICE: &View = &[
+    ("running tasks", "sum(roadstead_service_running_tasks{$of})"),
+    (
+        "CPU %",
+        "sum(avg_over_time(roadstead_service_cpu_utilization_percent{$of}[$range]))",
+    ),
+    (
+        "memory %",
+        "sum(avg_over_time(roadstead_service_memory_utilization_percent{$of}[$range]))",
+    ),
+    (
+        "received B/s",
+        "sum(avg_over_time(roadstead_service_network_received_bytes_per_second{$of}[$range]))",
+    ),
+    (
+        "sent B/s",
+        "sum(avg_over_time(roadstead_service_network_sent_bytes_per_second{$of}[$range]))",
+    ),
+    (
+        "read B/s",
+        "sum(avg_over_time(roadstead_service_disk_read_bytes_per_second{$of}[$range]))",
+    ),
+    (
+        "written B/s",
+        "sum(avg_over_time(roadstead_service_disk_written_bytes_per_second{$of}[$range]))",
+    ),
+    (
+        "requests/s",
+        "sum by (revision) (rate(roadstead_deployment_requests_total{$of}[$range]))",
+    ),
+    (
+        "5xx/s",
+        "sum by (revision) (rate(roadstead_deployment_answers_total{$of,code='5xx'}[$range]))",
+    ),
+    (
+        "failed/s",
+        "sum by (revision) (rate(roadstead_deployment_failed_requests_total{$of}[$range]))",
+    ),
+    (
+        "p95 ms",
+        "1000 * histogram_quantile(0.95, sum by (revision, le) (rate(roadstead_deployment_answer_seconds_bucket{$of}[$range])))",
+    ),
+];
+const INSTANCES: &View = &[
+    (
+        "CPU %",
+        "100 * max by (host) (rate(roadstead_instance_cpu_seconds_total{$of}[$range]) / roadstead_instance_cpu_cores)",
+    ),
+    (
+        "memory %",
+        "100 * max by (host) (roadstead_instance_memory_bytes{$of} / roadstead_instance_memory_capacity_bytes)",
+    ),
+    (
+        "disk %",
+        "100 * max by (host) (roadstead_instance_disk_bytes{$of} / roadstead_instance_disk_capacity_bytes)",
+    ),
+    (
+        "received B/s",
+        "max by (host) (rate(roadstead_instance_network_received_bytes_total{$of}[$range]))",
+    ),
+    (
+        "sent B/s",
+        "max by (host) (rate(roadstead_instance_network_sent_bytes_total{$of}[$range]))",
+    ),
+];
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Tasks, CPU, memory, network and disk of a service, and the requests of each revision.
+    Service {
+        /// Name or ARN of the service.
+        service: String,
+        #[command(flatten)]
+        span: Span,
+    },
+    /// CPU, memory, disk and network of each host.
+    Instances(Span),
+    /// Evaluate an expression of Prometheus' query language, over all clusters.
+    Query {
+        /// Such as 'sum by (service) (rate(roadstead_task_cpu_seconds_total[1m]))'.
+        query: String,
+        #[command(flatten)]
+        span: Span,
+    },
+    /// List the names and labels of the metrics of the last hour.
+    List,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Span {
+    /// How far back to look, at most 366d.
+    #[arg(long, value_name = "DURATION", default_value = "15m")]
+    since: String,
+    /// Time between two values [default: a 90th of --since, at least 10s].
+    #[arg(long, value_name = "DURATION")]
+    step: Option<String>,
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    let cluster = format!(
+        "cluster={:?}",
+        last_part(connection.cluster.as_deref().unwrap_or("default"))
+    );
+    match command {
+        Command::Service { service, span } => {
+            let found = service::find(connection, &service).await?;
+            let of = format!("{cluster},service={:?}", found.service_name());
+            show(connection, &span, |range| queries(SERVICE, &of, range)).await
+        }
+        Command::Instances(span) => {
+            show(connection, &span, |range| {
+                queries(INSTANCES, &cluster, range)
+            })
+            .await
+        }
+        Command::Query { query, span } => show(connection, &span, |_| vec![(None, query)]).await,
+        Command::List => {
+            let response = connection
+                .metrics(async |mut metrics| {
+                    metrics.list_metric_names(ListMetricNamesRequest {}).await
+                })
+                .await?;
+            connection.show(&response, |response| {
+                let rows = response
+                    .metrics
+                    .iter()
+                    .map(|one| [one.name().to_owned(), one.labels.join(", ")]);
+                grid(["METRIC", "LABELS"], rows)
+            })
+        }
+    }
+}
+
+type Queries = Vec<(Option<&'static str>, String)>;
+
+fn queries(view: &View, of: &str, range: u64) -> Queries {
+    let filled = |query: &str| {
+        query
+            .replace("$range", &format!("{range}s"))
+            .replace("$of", of)
+    };
+    view.iter()
+        .map(|(title, query)| (Some(*title), filled(query)))
+        .collect()
+}
+
+async fn show(
+    connection: &Connection,
+    span: &Span,
+    queries: impl FnOnce(u64) -> Queries,
+) -> Result<(), Error> {
+    let since = config::duration("since", &span.since)?.as_secs();
+    let step = match &span.step {
+        Some(step) => config::duration("step", step)?.as_secs(),
+        None => (since / 90).max(1).next_multiple_of(10),
+    };
+    // A rate needs two points of the tier that reaches so far back.
+    let shortest = if since > 13 * DAY {
+        7200
+    } else if since > DAY {
+        120
+    } else {
+        10
+    };
+    let mut metrics = Vec::new();
+    for (title, query) in queries(step.max(shortest)) {
+        let request = QueryMetricsRequest {
+            query: Some(query.clone()),
+            since_seconds: Some(since),
+            step_seconds: Some(step),
+        };
+        let answer = connection
+            .metrics(async |mut metrics| metrics.query_metrics(request.clone()).await)
+            .await?;
+        metrics.push(Curves {
+            title,
+            query,
+            answer,
+        });
+    }
+    connection.show(&metrics, |metrics| page::curves(metrics, &span.since))
+}

@@ -1,0 +1,220 @@
+//! Metrics: the leader samples every ten seconds, and every server keeps all samples and answers from its own copy.
+//!
+//! counters of agents and load balancers → `sample` (pure) → this server's store, and by `copies` those of the others.
+//! `cloudwatch` reads the series by AWS's names. Raft carries none of it.
+
+pub(crate) mod cloudwatch;
+mod copies;
+mod sample;
+
+use std::error::Error;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use roadstead_store::metrics::{Batch, MetricStore, MetricsError, Point, Series, Tier};
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, info, warn};
+
+use crate::leader::{Reign, Reigns};
+use crate::raft::Node;
+use crate::session::UsageRelay;
+use crate::{Config, clock, disk};
+#[allow(unused_imports, reason = "alarms read metrics by these names")]
+pub(crate) use cloudwatch::{Datapoint, MetricQuery, Reader, Statistic};
+use copies::Copies;
+use sample::Sampler;
+
+/// Seconds between two samples.
+pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;
+/// Seconds after which the samples in memory are filed.
+const BETWEEN_SETTLINGS: u64 = 600;
+/// The oldest points make room beyond this.
+const MOST_BYTES: u64 = 4 << 30;
+/// So many threads read for clients, and as many write for them. The log of raft needs the others.
+const THREADS: usize = 2;
+
+/// This server's part in keeping metrics.
+#[derive(Debug)]
+pub(crate) struct Metrics {
+    pub(crate) usage: UsageRelay,
+    node: Arc<Node>,
+    store: Arc<MetricStore>,
+    copies: Copies,
+    readers: Arc<Semaphore>,
+    writers: Arc<Semaphore>,
+    /// Whether the log has said that samples do not reach the disk.
+    failing: AtomicBool,
+}
+
+impl Metrics {
+    pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
+        let store = MetricStore::new(config.data_dir.clone(), MOST_BYTES, |directory| {
+            disk::has_room_for_logs(directory, 0)
+        });
+        Self {
+            usage: UsageRelay::default(),
+            node: Arc::clone(node),
+            store: Arc::new(store),
+            copies: Copies::default(),
+            readers: Arc::new(Semaphore::new(THREADS)),
+            writers: Arc::new(Semaphore::new(THREADS)),
+            failing: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn reader(&self) -> Reader {
+        Reader::of(&self.store)
+    }
+
+    /// Samples while this server leads, and keeps its store in order, until `stop`.
+    pub(crate) async fn run(self: Arc<Self>, reigns: Reigns, stop: CancellationToken) {
+        let all = async { tokio::join!(self.sample(&reigns), self.settle(), self.catch_up()) };
+        stop.run_until_cancelled(Box::pin(all)).await;
+    }
+
+    /// Reads the store on another thread.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&MetricStore) -> T + Send + 'static,
+    ) -> T {
+        self.blocking(&self.readers, work).await
+    }
+
+    /// Adds samples to series that only this server writes, and copies the result to the others.
+    pub(crate) async fn add(
+        self: &Arc<Self>,
+        samples: Vec<(Series, Point)>,
+    ) -> Result<(), MetricsError> {
+        let batch = self.write(|store| store.add(samples)).await?;
+        self.copy(&batch).await;
+        Ok(())
+    }
+
+    async fn sample(self: &Arc<Self>, reigns: &Reigns) {
+        loop {
+            let mut at = next_multiple(INTERVAL).await;
+            let Ok(reign) = reigns.current() else {
+                continue;
+            };
+            // The last leader cannot tell any more what this server has missed.
+            self.copies.behind.notify_one();
+            let mut sampler = Sampler::default();
+            while !reign.ended.is_cancelled() {
+                sampler = self.sample_once(&reign, sampler, at).await;
+                at = next_multiple(INTERVAL).await;
+            }
+        }
+    }
+
+    async fn sample_once(
+        self: &Arc<Self>,
+        reign: &Reign,
+        mut sampler: Sampler,
+        at: u64,
+    ) -> Sampler {
+        let (state, reports) = (self.node.newest(), reign.presence.reports());
+        let connected = state
+            .container_instances
+            .values()
+            .filter(|one| one.agent_connected);
+        let connected: Vec<_> = connected.map(|one| one.id.clone()).collect();
+        let asked = connected.into_iter().map(|instance| async move {
+            let usage = self.usage.ask(reign, &instance).await;
+            let usage = usage.inspect_err(|reason| debug!(%instance, reason, "no sample"));
+            Some((instance, usage.ok()?))
+        });
+        let hosts = join_all(asked).await.into_iter().flatten().collect();
+        let sampled = self.write(move |_| {
+            (
+                Batch::of(&sampler.sample(at, &state, hosts, reports)),
+                sampler,
+            )
+        });
+        let (batch, sampler) = sampled.await;
+        tokio::join!(self.keep(batch.clone()), self.copy(&batch));
+        sampler
+    }
+
+    async fn keep(&self, batch: Batch) {
+        let kept = self.write(move |store| store.record(&batch)).await;
+        match (self.failing.swap(kept.is_err(), Ordering::Relaxed), kept) {
+            (false, Err(error)) => warn!(
+                error = &error as &dyn Error,
+                "new metrics stay in memory only"
+            ),
+            (true, Ok(())) => {
+                info!("metrics reach the disk again");
+                self.copies.behind.notify_one();
+            }
+            (false, Ok(())) | (true, Err(_)) => {}
+        }
+    }
+
+    async fn settle(&self) {
+        loop {
+            let at = next_multiple(BETWEEN_SETTLINGS).await;
+            // Between two samples, so that neither waits.
+            sleep(Duration::from_secs(INTERVAL / 2)).await;
+            if let Err(error) = self.write(move |store| store.settle(at)).await {
+                warn!(
+                    error = &error as &dyn Error,
+                    "cannot file the newest metrics"
+                );
+            }
+        }
+    }
+
+    async fn write<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&MetricStore) -> T + Send + 'static,
+    ) -> T {
+        self.blocking(&self.writers, work).await
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        threads: &Arc<Semaphore>,
+        work: impl FnOnce(&MetricStore) -> T + Send + 'static,
+    ) -> T {
+        let (turn, store) = (
+            Arc::clone(threads).acquire_owned().await,
+            Arc::clone(&self.store),
+        );
+        let done = tokio::task::spawn_blocking(move || {
+            // The turn lasts as long as the work, also when its client hangs up.
+            let _turn = turn;
+            work(&store)
+        });
+        done.await
+            .expect("work on the store neither panics nor is aborted")
+    }
+}
+
+/// Returns the seconds since the epoch.
+pub(crate) fn now() -> u64 {
+    clock::now().0.unsigned_abs() / 1000
+}
+
+/// Reads seconds since the epoch or a time of RFC 3339 in UTC, as milliseconds.
+pub(crate) fn parse_time(text: &str) -> Option<u64> {
+    let since = match text.parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
+        Err(_) => humantime::parse_rfc3339(text)
+            .ok()?
+            .duration_since(std::time::UNIX_EPOCH)
+            .ok()?,
+    };
+    u64::try_from((since.as_micros() + 500) / 1000).ok()
+}
+
+/// Waits until the time of day is a multiple of so many seconds, and returns it.
+async fn next_multiple(seconds: u64) -> u64 {
+    let (now, period) = (clock::now().0.unsigned_abs(), seconds * 1000);
+    let wait = period - now % period;
+    sleep(Duration::from_millis(wait)).await;
+    (now + wait) / 1000
+}

@@ -1,0 +1,339 @@
+//! Reads series as CloudWatch's metrics: by namespace, name and dimensions, as a statistic for each period.
+//!
+//! `names` says which series stand behind AWS's own metrics. `custom` has those that clients put.
+
+pub(crate) mod custom;
+mod names;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Series, Tier};
+use roadstead_store::promql::quantile;
+
+use super::{INTERVAL, now};
+use names::Kind;
+pub(crate) use names::is_own;
+
+pub(crate) type Dimensions = BTreeMap<String, String>;
+
+/// What names a metric.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Metric {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) dimensions: Dimensions,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Statistic {
+    Average,
+    Sum,
+    Minimum,
+    Maximum,
+    SampleCount,
+    /// 0 to 100.
+    Percentile(f64),
+}
+
+impl FromStr for Statistic {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let percent = text
+            .strip_prefix('p')
+            .and_then(|number| number.parse().ok());
+        match (text, percent) {
+            ("Average", _) => Ok(Self::Average),
+            ("Sum", _) => Ok(Self::Sum),
+            ("Minimum", _) => Ok(Self::Minimum),
+            ("Maximum", _) => Ok(Self::Maximum),
+            ("SampleCount", _) => Ok(Self::SampleCount),
+            (_, Some(percent @ 0.0..=100.0)) => Ok(Self::Percentile(percent)),
+            _ => Err(format!(
+                "A statistic is Average, Sum, Minimum, Maximum, SampleCount or p0 to p100, not '{text:.40}'."
+            )),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct MetricQuery {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) dimensions: Dimensions,
+    pub(crate) statistic: Statistic,
+    /// Seconds, a multiple of 10.
+    pub(crate) period: u32,
+    /// Seconds since the epoch. The first period begins at its start.
+    pub(crate) range: Range<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Datapoint {
+    /// The start of its period.
+    pub(crate) at: u64,
+    pub(crate) value: f64,
+}
+
+/// How the leader's loops read metrics. The default has none.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Reader(Option<Arc<MetricStore>>);
+
+impl Reader {
+    pub(super) fn of(store: &Arc<MetricStore>) -> Self {
+        Self(Some(Arc::clone(store)))
+    }
+
+    /// Returns a point for each period that has samples, oldest first. It may wait for the disk.
+    #[allow(dead_code, reason = "alarms read metrics by it")]
+    pub(crate) fn datapoints(&self, query: &MetricQuery) -> Result<Vec<Datapoint>, MetricsError> {
+        let read = |store| Ok(read(store, query, None)?.0);
+        self.0.as_deref().map_or(Ok(Vec::new()), read)
+    }
+}
+
+/// The series behind a metric.
+struct Source {
+    prefix: Series,
+    /// Labels that they have beyond the prefix.
+    labels: Vec<(&'static str, String)>,
+    kind: Kind,
+    /// From the unit of the series to that of the metric.
+    factor: f64,
+    /// Absent where each series has its own.
+    unit: Option<&'static str>,
+}
+
+/// Returns the points of a metric and their unit; with `unit`, only of samples in that one.
+pub(crate) fn read(
+    store: &MetricStore,
+    query: &MetricQuery,
+    unit: Option<&str>,
+) -> Result<(Vec<Datapoint>, String), MetricsError> {
+    let source = names::source(query).unwrap_or_else(|| custom::source(query));
+    let unit_of = |series: &Series| source.unit.unwrap_or(series.label("unit")).to_owned();
+    let (period, Range { start, end }, now) = (
+        u64::from(query.period).max(INTERVAL),
+        query.range.clone(),
+        now(),
+    );
+    let is_aligned =
+        |step| period % step == 0 && start % step == 0 && (end % step == 0 || end > now);
+    let found = store.read(&Selection {
+        prefix: &source.prefix,
+        filter: &|series| {
+            source
+                .labels
+                .iter()
+                .all(|(label, value)| series.label(label) == value)
+                && unit.is_none_or(|unit| unit == unit_of(series))
+        },
+        tier: Tier::choose(now.saturating_sub(start), is_aligned),
+        range: start..end,
+    })?;
+    // Only histograms have more than one bound.
+    let mut periods = BTreeMap::<u64, BTreeMap<&str, Point>>::new();
+    for (series, points) in &found {
+        let bound = series.label("le");
+        for point in points.iter().filter(|point| point.count > 0.0) {
+            let bounds = periods
+                .entry(point.at - (point.at - start) % period)
+                .or_default();
+            bounds.entry(bound).or_default().add(point);
+        }
+    }
+    let points = periods.into_iter().filter_map(|(at, bounds)| {
+        let value = source.compute(query.statistic, period, &bounds)?;
+        value.is_finite().then_some(Datapoint { at, value })
+    });
+    Ok((
+        points.collect(),
+        found.keys().next().map(unit_of).unwrap_or_default(),
+    ))
+}
+
+impl Source {
+    fn compute(
+        &self,
+        statistic: Statistic,
+        period: u64,
+        bounds: &BTreeMap<&str, Point>,
+    ) -> Option<f64> {
+        let mut buckets: Vec<(f64, f64)> = bounds
+            .iter()
+            .filter_map(|(bound, point)| Some((bound.parse().ok()?, point.sum)))
+            .collect();
+        buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
+        let (point, samples_per_report) = match self.kind {
+            Kind::Events => (*bounds.get("")?, 1),
+            // AWS reports a level once a minute, and users take the sum of a minute for the total of a service.
+            Kind::Level => (*bounds.get("")?, period.min(60) / INTERVAL),
+            Kind::Histogram => (estimate(&buckets)?, 1),
+        };
+        Some(match statistic {
+            Statistic::Average => point.mean() * self.factor,
+            Statistic::Minimum => point.minimum * self.factor,
+            Statistic::Maximum => point.maximum * self.factor,
+            Statistic::Sum => point.sum * self.factor / samples_per_report as f64,
+            Statistic::SampleCount => point.count / samples_per_report as f64,
+            Statistic::Percentile(percent) => {
+                quantile((percent / 100.0).max(f64::EPSILON), buckets)
+            }
+        })
+    }
+}
+
+/// Takes each observation of a histogram to lie in the middle of its bucket.
+fn estimate(buckets: &[(f64, f64)]) -> Option<Point> {
+    let (mut all, mut minimum) = (Point::default(), 0.0);
+    for (bound, up_to_it) in buckets {
+        let maximum = if bound.is_finite() { *bound } else { minimum };
+        let count = (up_to_it - all.count).max(0.0);
+        all.add(&Point {
+            count,
+            sum: count * f64::midpoint(minimum, maximum),
+            minimum,
+            maximum,
+            ..all
+        });
+        minimum = maximum;
+    }
+    (all.count > 0.0).then_some(all)
+}
+
+/// Tells whether a metric is kept as a histogram.
+pub(crate) fn has_percentiles(query: &MetricQuery) -> bool {
+    names::source(query).is_some_and(|source| source.kind == Kind::Histogram)
+}
+
+/// Returns the metrics that have samples since a time, of those whose namespace and name are `wanted`.
+pub(crate) fn list(
+    store: &MetricStore,
+    since: u64,
+    wanted: impl Fn(&str, &str) -> bool,
+) -> Result<BTreeSet<Metric>, MetricsError> {
+    let series = |name: &str| {
+        store.series(&Selection::new(
+            &Series::new(name, &[]),
+            Tier::HOURS,
+            since..u64::MAX,
+        ))
+    };
+    let mut metrics: BTreeSet<_> = series(custom::NAME)?
+        .iter()
+        .filter_map(custom::metric)
+        .collect();
+    metrics.retain(|metric| wanted(&metric.namespace, &metric.name));
+    for (scope, name) in names::all().filter(|(scope, name)| wanted(scope.namespace, name.aws)) {
+        metrics.extend(
+            series(&scope.series(name))?
+                .iter()
+                .filter_map(|series| scope.metric(name, series)),
+        );
+    }
+    Ok(metrics)
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_store::metrics::Batch;
+
+    use super::*;
+
+    /// Returns statistics of a minute in which each series has the same sample every ten seconds.
+    fn minute<const N: usize>(
+        samples: &[(Series, f64)],
+        [namespace, name, dimension, value]: [&str; 4],
+        statistics: [&str; N],
+    ) -> [Option<f64>; N] {
+        let directory = tempfile::tempdir().unwrap();
+        let store = MetricStore::new(directory.path().to_owned(), u64::MAX, |_| true);
+        let start = now() / 60 * 60 - 120;
+        for at in (start - 10..start + 70).step_by(10) {
+            let points = samples
+                .iter()
+                .map(|(series, value)| (series.clone(), Point::of(at, *value)));
+            store
+                .record(&Batch::of(&points.collect::<Vec<_>>()))
+                .unwrap();
+        }
+        statistics.map(|statistic| {
+            let query = MetricQuery {
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+                dimensions: [(dimension.to_owned(), value.to_owned())].into(),
+                statistic: statistic.parse().unwrap(),
+                period: 60,
+                range: start..start + 60,
+            };
+            read(&store, &query, None)
+                .unwrap()
+                .0
+                .pop()
+                .map(|point| point.value)
+        })
+    }
+
+    #[test]
+    fn the_sum_of_a_level_over_a_minute_is_the_total_of_its_tasks() {
+        let memory = |cluster, service, mib: f64| {
+            (
+                Series::new(
+                    "roadstead_service_memory_bytes",
+                    &[("cluster", cluster), ("service", service)],
+                ),
+                mib * 1_048_576.0,
+            )
+        };
+        let samples = [
+            memory("prod", "web", 30.0),
+            memory("prod", "", 10.0),
+            memory("test", "web", 99.0),
+        ];
+        let metric = [
+            "ECS/ContainerInsights",
+            "MemoryUtilized",
+            "ClusterName",
+            "prod",
+        ];
+        assert_eq!(
+            minute(
+                &samples,
+                metric,
+                ["Sum", "SampleCount", "Average", "Maximum", "p50"]
+            ),
+            [Some(40.0), Some(2.0), Some(20.0), Some(30.0), None]
+        );
+    }
+
+    #[test]
+    fn response_times_come_from_the_histogram() {
+        let bucket = |(le, count)| {
+            (
+                Series::new(
+                    "roadstead_target_group_answer_seconds_bucket",
+                    &[("target_group", "web"), ("le", le)],
+                ),
+                count,
+            )
+        };
+        let samples = [("1", 0.0), ("2", 2.0), ("10", 4.0), ("+Inf", 4.0)].map(bucket);
+        let metric = [
+            "AWS/ApplicationELB",
+            "TargetResponseTime",
+            "TargetGroup",
+            "targetgroup/web/1",
+        ];
+        assert_eq!(
+            minute(
+                &samples,
+                metric,
+                ["p75", "Average", "Minimum", "SampleCount"]
+            ),
+            [6.0, 3.75, 1.0, 24.0].map(Some)
+        );
+    }
+}

@@ -1,0 +1,383 @@
+//! The points of hosts and tasks, and what they add up to for services and clusters.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::ClusterState;
+use roadstead_core::id::{ContainerInstanceId, TaskId};
+use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task::{LastStatus, Task};
+use roadstead_proto::console::{ContainerUsage, InstanceUsage};
+use roadstead_store::metrics::Point;
+
+use super::{INTERVAL, Labels, Round};
+
+const UNITS_PER_CORE: f64 = 1024.0;
+const MEBIBYTE: f64 = 1_048_576.0;
+const FLOWS: [&str; 4] = [
+    "network_received_bytes",
+    "network_sent_bytes",
+    "disk_read_bytes",
+    "disk_written_bytes",
+];
+
+/// Microseconds of CPU, and then the bytes of `FLOWS`.
+type Counters = [Option<i64>; 5];
+
+/// What the counters of a host or of a task's containers have grown by between two reports.
+#[derive(Debug, Default, Clone, Copy)]
+struct Growth {
+    counters: Counters,
+    /// By the host's own clock.
+    seconds: f64,
+    rounds: u64,
+}
+
+impl Growth {
+    /// A counter that has fallen belongs to a container that was restarted.
+    fn add(&mut self, before: Counters, now: Counters) {
+        for ((grown, before), now) in self.counters.iter_mut().zip(before).zip(now) {
+            if let Some((before, now)) = before.zip(now) {
+                let more = if now < before {
+                    now
+                } else {
+                    now.saturating_sub(before)
+                };
+                *grown = Some(grown.unwrap_or(0).saturating_add(more));
+            }
+        }
+    }
+
+    fn cpu_seconds(&self) -> Option<f64> {
+        self.counters[0].map(|microseconds| microseconds as f64 / 1e6)
+    }
+
+    fn flows(&self) -> impl Iterator<Item = (&'static str, f64)> {
+        let flows = FLOWS.into_iter().zip(&self.counters[1..]);
+        flows.filter_map(|(name, bytes)| Some((name, (*bytes)? as f64)))
+    }
+
+    fn record(&self, round: &mut Round<'_>, of: &str, labels: &Labels<'_>) {
+        let cpu = self.cpu_seconds().map(|seconds| ("cpu_seconds", seconds));
+        for (name, increase) in self.flows().chain(cpu) {
+            round.counter(&format!("{of}_{name}_total"), labels, increase, self.rounds);
+        }
+    }
+}
+
+/// Metrics with one sample for each task, by cluster, service and name. Standalone tasks are a service without a name.
+type Services<'a> = BTreeMap<(&'a str, &'a str, String), Point>;
+/// An amount and what the hosts have of it, by cluster and name.
+type Shares<'a> = BTreeMap<(&'a str, &'static str), (f64, f64)>;
+
+pub(super) fn sample(
+    round: &mut Round<'_>,
+    state: &ClusterState,
+    earlier: &BTreeMap<ContainerInstanceId, (u64, InstanceUsage)>,
+    hosts: &BTreeMap<ContainerInstanceId, InstanceUsage>,
+) {
+    let (mut services, mut shares) = (Services::new(), Shares::new());
+    for instance in state.container_instances.values() {
+        let Some(now) = hosts.get(&instance.id) else {
+            continue;
+        };
+        let since = earlier.get(&instance.id).and_then(|(seen, before)| {
+            // It is negative when the host has booted meanwhile.
+            let passed = now
+                .sampled_at_microseconds?
+                .checked_sub(before.sampled_at_microseconds?)?;
+            let span = Growth {
+                seconds: passed as f64 / 1e6,
+                rounds: (round.at.saturating_sub(*seen) / INTERVAL).max(1),
+                ..Growth::default()
+            };
+            (passed > 0).then_some((before, span))
+        });
+        host(round, instance, since, now);
+        let (mut cpu, mut memory) = (0.0, 0.0);
+        for (id, used) in tasks(since, now) {
+            // An agent reports only about its own tasks.
+            let own = state
+                .tasks
+                .get(&TaskId::new(id))
+                .filter(|task| task.container_instance == instance.id);
+            if let Some(own) = own {
+                cpu += used.cpu_units().unwrap_or(0.0);
+                memory += used.memory_bytes / MEBIBYTE;
+                task(round, &mut services, instance, own, &used);
+            }
+        }
+        let (has, reserved) = (&instance.registered, &instance.reserved);
+        for (name, part, whole) in [
+            ("cpu_utilization", since.map(|_| cpu), has.cpu_units),
+            ("memory_utilization", Some(memory), has.memory_mib),
+            (
+                "cpu_reservation",
+                Some(reserved.cpu_units.into()),
+                has.cpu_units,
+            ),
+            (
+                "memory_reservation",
+                Some(reserved.memory_mib.into()),
+                has.memory_mib,
+            ),
+        ] {
+            if let Some(part) = part.filter(|_| whole > 0) {
+                let share = shares.entry((instance.cluster.as_str(), name)).or_default();
+                *share = (share.0 + part, share.1 + f64::from(whole));
+            }
+        }
+    }
+    for ((cluster, service, name), point) in services {
+        let value = if name.ends_with("percent") {
+            point.mean()
+        } else {
+            point.sum
+        };
+        round.point(
+            &name,
+            &[("cluster", cluster), ("service", service)],
+            Point { value, ..point },
+        );
+    }
+    for ((cluster, name), (part, whole)) in shares {
+        round.gauge(
+            &format!("cluster_{name}_percent"),
+            &[("cluster", cluster)],
+            part / whole * 100.0,
+        );
+    }
+    counts(round, state);
+}
+
+fn host(
+    round: &mut Round<'_>,
+    instance: &ContainerInstance,
+    since: Option<(&InstanceUsage, Growth)>,
+    now: &InstanceUsage,
+) {
+    let labels = [
+        ("cluster", instance.cluster.as_str()),
+        ("container_instance", instance.id.as_str()),
+        ("host", &instance.host_name),
+    ];
+    if let Some((before, mut growth)) = since {
+        let counters = |of: &InstanceUsage| {
+            [
+                of.cpu_microseconds,
+                of.received_bytes,
+                of.sent_bytes,
+                of.read_bytes,
+                of.written_bytes,
+            ]
+        };
+        // A host's sums fall when an interface or a disk goes: nothing has begun at zero then.
+        let (before, now) = (counters(before), counters(now));
+        growth.add(
+            std::array::from_fn(|index| before[index].min(now[index])),
+            now,
+        );
+        growth.record(round, "instance", &labels);
+    }
+    for (name, value) in [
+        ("instance_cpu_cores", now.cpu_cores),
+        ("instance_memory_bytes", now.memory_bytes),
+        ("instance_memory_capacity_bytes", now.memory_total_bytes),
+        ("instance_disk_bytes", now.disk_bytes),
+        ("instance_disk_capacity_bytes", now.disk_total_bytes),
+    ] {
+        if let Some(value) = value {
+            round.gauge(name, &labels, value as f64);
+        }
+    }
+}
+
+/// What the containers of a task use together.
+struct Used {
+    growth: Growth,
+    memory_bytes: f64,
+}
+
+impl Used {
+    fn cpu_units(&self) -> Option<f64> {
+        Some(self.growth.cpu_seconds()? / self.growth.seconds * UNITS_PER_CORE)
+    }
+}
+
+fn tasks<'a>(
+    since: Option<(&InstanceUsage, Growth)>,
+    now: &'a InstanceUsage,
+) -> BTreeMap<&'a str, Used> {
+    let counters = |of: &ContainerUsage| {
+        [
+            of.cpu_microseconds,
+            of.received_bytes,
+            of.sent_bytes,
+            of.read_bytes,
+            of.written_bytes,
+        ]
+    };
+    let earlier = since.iter().flat_map(|(before, _)| &before.containers);
+    let earlier: BTreeMap<_, _> = earlier
+        .map(|one| ((one.task(), one.container()), counters(one)))
+        .collect();
+    let growth = since.map(|(_, span)| span).unwrap_or_default();
+    let mut tasks = BTreeMap::new();
+    for container in &now.containers {
+        let used = tasks.entry(container.task()).or_insert(Used {
+            growth,
+            memory_bytes: 0.0,
+        });
+        used.memory_bytes += container.memory_bytes() as f64;
+        if let Some(before) = earlier.get(&(container.task(), container.container())) {
+            used.growth.add(*before, counters(container));
+        }
+    }
+    tasks
+}
+
+fn task<'a>(
+    round: &mut Round<'_>,
+    services: &mut Services<'a>,
+    instance: &ContainerInstance,
+    task: &'a Task,
+    used: &Used,
+) {
+    let (cluster, service) = (
+        task.cluster.as_str(),
+        task.service
+            .as_ref()
+            .map_or("", |service| service.name.as_str()),
+    );
+    let labels = [
+        ("cluster", cluster),
+        ("service", service),
+        ("task", task.id.as_str()),
+        ("family", task.task_definition.family.as_str()),
+        ("host", &instance.host_name),
+    ];
+    used.growth.record(round, "task", &labels);
+    round.gauge("task_memory_bytes", &labels, used.memory_bytes);
+    // A task that drains gets no requests: it would make its service look idler than it is.
+    if task.last_status != LastStatus::Running {
+        return;
+    }
+    let mut add = |name: &str, value| {
+        let point = services
+            .entry((cluster, service, format!("service_{name}")))
+            .or_default();
+        point.add(&Point::of(round.at, value));
+    };
+    let (cpu, memory) = (
+        f64::from(task.reserved.cpu_units),
+        f64::from(task.reserved.memory_mib) * MEBIBYTE,
+    );
+    add("cpu_reserved_units", cpu);
+    add("memory_reserved_bytes", memory);
+    add("memory_bytes", used.memory_bytes);
+    if memory > 0.0 {
+        add(
+            "memory_utilization_percent",
+            used.memory_bytes / memory * 100.0,
+        );
+    }
+    if let Some(units) = used.cpu_units() {
+        let whole = if cpu > 0.0 { cpu } else { UNITS_PER_CORE };
+        add("cpu_units", units);
+        add("cpu_utilization_percent", units / whole * 100.0);
+    }
+    for (name, bytes) in used.growth.flows() {
+        add(
+            &format!("{name}_per_second"),
+            (bytes / used.growth.seconds).round(),
+        );
+    }
+}
+
+/// What the state alone tells.
+fn counts(round: &mut Round<'_>, state: &ClusterState) {
+    let mut clusters = BTreeMap::<_, [usize; 3]>::new();
+    for service in state
+        .services
+        .values()
+        .filter(|one| one.status == ServiceStatus::Active)
+    {
+        let id = &service.id;
+        let labels = [
+            ("cluster", id.cluster.as_str()),
+            ("service", id.service.as_str()),
+        ];
+        let count = |status| {
+            state
+                .live_tasks_of(id)
+                .filter(|task| task.last_status == status)
+                .count() as f64
+        };
+        round.gauge(
+            "service_desired_tasks",
+            &labels,
+            service.spec.desired_count.into(),
+        );
+        round.gauge("service_running_tasks", &labels, count(LastStatus::Running));
+        round.gauge("service_pending_tasks", &labels, count(LastStatus::Pending));
+        let [services, ..] = clusters.entry(&id.cluster).or_default();
+        *services += 1;
+    }
+    for instance in state
+        .container_instances
+        .values()
+        .filter(|one| one.status != InstanceStatus::Inactive)
+    {
+        let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
+        *instances += 1;
+        *tasks += state.live_tasks_on(&instance.id).count();
+    }
+    for (cluster, counts) in clusters {
+        for (name, count) in ["cluster_services", "cluster_instances", "cluster_tasks"]
+            .into_iter()
+            .zip(counts)
+        {
+            round.gauge(name, &[("cluster", cluster.as_str())], count as f64);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_uses_what_its_containers_do_also_across_a_restart() {
+        let report = |containers: &[(&str, &str, i64)]| {
+            let containers = containers
+                .iter()
+                .map(|(task, name, seconds)| ContainerUsage {
+                    task: Some((*task).to_owned()),
+                    container: Some((*name).to_owned()),
+                    cpu_microseconds: Some(seconds * 1_000_000),
+                    memory_bytes: Some(100),
+                    ..ContainerUsage::default()
+                });
+            InstanceUsage {
+                containers: containers.collect(),
+                ..InstanceUsage::default()
+            }
+        };
+        let before = report(&[("old", "web", 50), ("old", "restarted", 70)]);
+        let now = report(&[
+            ("old", "web", 54),
+            ("old", "restarted", 1),
+            ("new", "web", 3),
+        ]);
+        let span = Growth {
+            seconds: 10.0,
+            ..Growth::default()
+        };
+        let tasks = tasks(Some((&before, span)), &now);
+        let used = |task: &str| (tasks[task].cpu_units(), tasks[task].memory_bytes);
+        assert_eq!(
+            [used("old"), used("new")],
+            [(Some(512.0), 200.0), (None, 100.0)]
+        );
+    }
+}

@@ -1,0 +1,98 @@
+//! What a whole server takes while it samples 1,000 tasks. The agents are simulated, and every counter of theirs moves.
+
+use std::time::{Duration, SystemTime};
+
+use anyhow::ensure;
+use roadstead_tests::cluster::Role;
+use roadstead_tests::proto::console::{ContainerUsage, InstanceUsage};
+use roadstead_tests::{Cluster, eventually, web};
+use tokio::task::JoinSet;
+
+use crate::placements::{connect_agents, create};
+use crate::process::{cpu, mebibytes, resident};
+
+const AGENTS: usize = 20;
+const SERVICES: usize = 100;
+const TASKS: usize = 1000;
+
+pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
+    let mut cluster = Cluster::control_plane_alone().await?;
+    let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
+    let mut sessions = JoinSet::new();
+    connect_agents(&cluster, AGENTS, 100, &mut sessions).await?;
+    let revision = cluster
+        .client
+        .register(web::definition(&[web::container("sample:v1", &[])]))
+        .await?;
+    let empty = resident(server)?;
+    for service in 0..SERVICES {
+        create(
+            &cluster.client,
+            &format!("service-{service}"),
+            &revision,
+            TASKS / SERVICES,
+        )
+        .await?;
+    }
+    eventually(
+        Duration::from_secs(120),
+        "samples of all tasks",
+        async || Ok(are_all_sampled(&cluster)?.then_some(())),
+    )
+    .await?;
+
+    let (worked, mut most) = (cpu(server)?, empty);
+    let mut second = tokio::time::interval(Duration::from_secs(1));
+    for _ in 0..=seconds {
+        second.tick().await;
+        most = most.max(resident(server)?);
+    }
+    let share = (cpu(server)? - worked).as_secs_f64() / seconds as f64;
+    ensure!(are_all_sampled(&cluster)?, "the samples have stopped");
+    println!(
+        "\n| a server that samples {TASKS} tasks on {AGENTS} agents, {seconds} s | |\n|---|---|"
+    );
+    println!(
+        "| CPU, with heartbeats and loops | {:.1} % of a core |",
+        share * 100.0
+    );
+    println!(
+        "| most memory beyond that without tasks, RSS | {:.0} MiB |",
+        mebibytes(most - empty)
+    );
+    sessions.shutdown().await;
+    cluster.finish().await
+}
+
+fn are_all_sampled(cluster: &Cluster) -> anyhow::Result<bool> {
+    let output = cluster.ctl(&[
+        "metrics",
+        "query",
+        "count(roadstead_task_cpu_seconds_total)",
+        "--since=1s",
+        "-ojson",
+    ])?;
+    let answer: serde_json::Value = serde_json::from_slice(&output.stdout)?;
+    Ok(answer[0]["series"][0]["values"][0] == TASKS as f64)
+}
+
+/// Returns what a simulated host with these tasks reports.
+pub(crate) fn usage(tasks: &[String]) -> anyhow::Result<InstanceUsage> {
+    let now = i64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_micros())?;
+    let containers = tasks.iter().zip(2..).map(|(task, pace)| ContainerUsage {
+        task: Some(task.clone()),
+        container: Some(web::WEB.to_owned()),
+        cpu_microseconds: Some(now / pace),
+        memory_bytes: Some(now / pace % (32 << 20)),
+        received_bytes: Some(now / pace * 3),
+        sent_bytes: Some(now / pace * 5),
+        read_bytes: Some(now / pace / 3),
+        written_bytes: Some(now / pace / 5),
+        ..ContainerUsage::default()
+    });
+    Ok(InstanceUsage {
+        sampled_at_microseconds: Some(now),
+        containers: containers.collect(),
+        ..InstanceUsage::default()
+    })
+}
