@@ -6,6 +6,7 @@
 mod alb;
 mod entry;
 mod line;
+mod span;
 mod writer;
 
 use std::io;

@@ -17,6 +17,15 @@ pub enum AccessLogFormat {
     Alb,
 }
 
+/// How requests are traced.
+#[derive(Debug, Clone)]
+pub struct Traces {
+    /// The share of the traces that begin here which are marked as sampled.
+    pub sample_percent: f64,
+    /// The URL to which the spans of sampled requests are posted, by OTLP/HTTP.
+    pub otlp_endpoint: Option<reqwest::Url>,
+}
+
 /// The settings of one load balancer.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -34,6 +43,8 @@ pub struct Config {
     pub access_log_format: AccessLogFormat,
     /// Where Prometheus may read metrics over HTTP, at `/metrics`; nowhere by default.
     pub metrics: Option<SocketAddr>,
+    /// Gives every request trace ids. By default, those of clients pass through and none is made.
+    pub traces: Option<Traces>,
     /// The most bytes of a request's head; a longer one is answered with 431, or 414 if its first line alone is
     /// longer. Default 64 KiB, as ALB.
     pub max_header_bytes: usize,
@@ -85,6 +96,7 @@ impl Default for Config {
             access_log: None,
             access_log_format: AccessLogFormat::default(),
             metrics: None,
+            traces: None,
             max_header_bytes: 64 * 1024,
             max_connections: 65_536,
             max_connections_per_address: 16_384,

@@ -18,7 +18,7 @@
 //! probe  table                           health checks; the routing table, and how it is read
 //! target                                 what all workers share about a target
 //! upstream  access_log                   connections to targets; a line for each request
-//! tls                                    handshakes with clients and targets
+//! tls  trace                             handshakes with clients and targets; trace ids and spans
 //! routing  health  request_body          which target group; whether a target is healthy; what clients send
 //! counts  traffic                        what is counted of a deployment, and of a listener, group or target
 //! balance  waiting  addresses            which target; requests without a target; limits of one client address
@@ -62,13 +62,14 @@ mod socket;
 mod table;
 mod target;
 mod tls;
+mod trace;
 mod traffic;
 mod trouble;
 mod upstream;
 mod waiting;
 mod worker;
 
-pub use config::{AccessLogFormat, Config};
+pub use config::{AccessLogFormat, Config, Traces};
 pub use handover::{Phase, Readiness, Supervised, Supervisor, TargetName};
 pub use run::{LbError, Source, run, run_observed, run_supervised};
 pub use session::{IdentityError, node_id};

@@ -235,11 +235,10 @@ impl ServiceOfMany for Responder {
 
 type Reply = Answer<ResponseBody, Box<Tunnel>>;
 
-async fn answer(responder: Responder, head: Box<request::Parts>, body: RequestBody) -> Reply {
+async fn answer(responder: Responder, mut head: Box<request::Parts>, body: RequestBody) -> Reply {
     let begun = responder.progress.begin();
     // Begin the log: its line is written when the record is dropped, which is after the last byte of the answer, however it ends.
-    let log = responder.client.shared.access_log.as_ref();
-    let entry = log.map(|log| Entry::begin(log.clone(), &responder.client.sender(), &head, begun));
+    let entry = begin_entry(&responder.client, &mut head, begun);
     let mut record = Record::new(responder, &head, entry, begun);
     let forwarded = if record.is_one_too_many() {
         Err(Refusal::Overload.into())
@@ -265,6 +264,14 @@ async fn answer(responder: Responder, head: Box<request::Parts>, body: RequestBo
             body::own(own.into_response(), is_last, record)
         }
     }
+}
+
+/// Gives a request its trace ids, and begins its entry if the access log or a span needs one.
+fn begin_entry(client: &Client, head: &mut request::Parts, begun: Instant) -> Option<Box<Entry>> {
+    let (log, tracer) = (&client.shared.access_log, client.shared.tracer.as_ref());
+    let span = tracer.and_then(|tracer| tracer.begin(&mut head.headers));
+    (log.is_some() || span.is_some())
+        .then(|| Entry::begin(log.clone(), span, &client.sender(), head, begun))
 }
 
 /// Sends a request on to a target. The error is an answer of the load balancer itself.

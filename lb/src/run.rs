@@ -22,6 +22,7 @@ use crate::shared::Shared;
 use crate::table::disk::{Disk, InForce};
 use crate::table::file::TableFileError;
 use crate::table::{TableError, disk, file};
+use crate::trace::Tracer;
 use crate::worker::{BindError, Worker, WorkerError};
 
 /// The `control_plane_id` of tables that come from a file.
@@ -55,6 +56,8 @@ pub enum LbError {
     Bind(#[from] BindError),
     #[error("cannot serve metrics")]
     Metrics(#[source] BindError),
+    #[error("cannot make a client for otlp_endpoint")]
+    Traces(#[source] reqwest::Error),
     #[error("cannot start a worker")]
     Start(#[source] io::Error),
     #[error("cannot wait for SIGHUP")]
@@ -128,7 +131,9 @@ pub async fn run_supervised(
         Source::File(_) => Identity::passing(),
     };
     let takes_over = is_successor && !supervised.inherited.is_empty();
-    let shared = Arc::new(Shared::new(config, log, phase.clone()));
+    let traces = config.traces.as_ref().map(Tracer::start).transpose();
+    let (tracer, exporter) = traces.map_err(LbError::Traces)?.unzip();
+    let shared = Arc::new(Shared::new(config, log, tracer, phase.clone()));
     if let Some(address) = shared.config.metrics {
         let (shared, stop) = (Arc::clone(&shared), stop.clone());
         match metrics::bind(address) {
@@ -199,6 +204,9 @@ pub async fn run_supervised(
     let panicked = control.finish(joined).await.unwrap_or(None);
     control.until_saved().await;
     feed.abort();
+    if let Some(exporter) = exporter.flatten() {
+        exporter.finish().await;
+    }
     panicked.map_or(Ok(()), |worker| Err(LbError::Worker { worker }))
 }
 

@@ -16,6 +16,7 @@ use crate::alarm::Alarm;
 use crate::config::Config;
 use crate::handover::Phase;
 use crate::table::{Listener, RoutingTable};
+use crate::trace::Tracer;
 use crate::traffic::Traffic;
 use crate::trouble::Trouble;
 
@@ -30,6 +31,7 @@ pub(crate) struct Shared {
     /// What this load balancer may do while there are two.
     pub(crate) phase: watch::Receiver<Phase>,
     pub(crate) access_log: Option<AccessLog>,
+    pub(crate) tracer: Option<Tracer>,
     /// One permit for each client connection that may still be accepted.
     pub(crate) connections: Arc<Semaphore>,
     pub(crate) by_address: Arc<Connections>,
@@ -78,6 +80,7 @@ impl Shared {
     pub(crate) fn new(
         config: Config,
         access_log: Option<AccessLog>,
+        tracer: Option<Tracer>,
         phase: watch::Receiver<Phase>,
     ) -> Self {
         let connections = Arc::new(Semaphore::new(
@@ -95,6 +98,7 @@ impl Shared {
             table: ArcSwap::from_pointee(RoutingTable::default()),
             phase,
             access_log,
+            tracer,
             connections,
             trouble: Mutex::default(),
         }

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant, SystemTime};
 use http::header::{HeaderName, USER_AGENT};
 use http::{StatusCode, Version, request};
 
-use super::AccessLog;
 use super::line::Line;
+use super::{AccessLog, span};
 use crate::reason::Reason;
 use crate::tls::Handshake;
+use crate::trace::Span;
 use crate::traffic::By;
 
 /// What ALB writes for a client that hung up before its answer.
@@ -29,10 +30,11 @@ pub(crate) struct Sender<'a> {
     pub(crate) tls: Option<&'a Handshake>,
 }
 
-/// The line of a request that is under way. It is written when this is dropped, however the request ends.
+/// The line of a request that is under way. It goes to the access log and ends the span when this is dropped, however the request ends.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    log: AccessLog,
+    log: Option<AccessLog>,
+    span: Option<Span>,
     line: Option<Box<Line>>,
     begun: Instant,
     /// When it was sent to its last target.
@@ -41,7 +43,8 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub(crate) fn begin(
-        log: AccessLog,
+        log: Option<AccessLog>,
+        span: Option<Span>,
         sender: &Sender<'_>,
         head: &request::Parts,
         begun: Instant,
@@ -98,6 +101,7 @@ impl Entry {
         };
         Box::new(Self {
             log,
+            span,
             line: Some(Box::new(line)),
             begun,
             entered: None,
@@ -175,7 +179,12 @@ impl Drop for Entry {
             if line.status == CLIENT_CLOSED {
                 line.error = Some(Reason::ClientClosed.name());
             }
-            self.log.take(line);
+            if let Some(span) = self.span.take() {
+                span.end(span::outcome(&line));
+            }
+            if let Some(log) = &self.log {
+                log.take(line);
+            }
         }
     }
 }

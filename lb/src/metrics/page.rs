@@ -13,6 +13,7 @@ use crate::access_log::AccessLog;
 use crate::reason::Reason;
 use crate::shared::Shared;
 use crate::target::Target;
+use crate::trace::Tracer;
 use crate::traffic::{BOUNDS, CLASSES, Sum, Traffic};
 
 /// Returns the page.
@@ -48,6 +49,7 @@ struct Process {
     connections: u64,
     requests: u64,
     lost_log_lines: u64,
+    lost_spans: u64,
 }
 
 impl Snapshot {
@@ -70,6 +72,7 @@ impl Snapshot {
                 connections: number(shared.open_connections()),
                 requests: number(shared.requests_under_way()),
                 lost_log_lines: shared.access_log.as_ref().map_or(0, AccessLog::lost),
+                lost_spans: shared.tracer.as_ref().map_or(0, Tracer::lost),
             },
         };
         for group in &table.groups {
@@ -169,7 +172,12 @@ impl Collector for Snapshot {
         let mut lost =
             page.0
                 .encode_descriptor("access_log_lost_lines", help, None, MetricType::Counter)?;
-        lost.encode_counter::<NoLabelSet, _, u64>(&process.lost_log_lines, None)
+        lost.encode_counter::<NoLabelSet, _, u64>(&process.lost_log_lines, None)?;
+        let help = "Spans that did not reach the collector";
+        let mut lost = page
+            .0
+            .encode_descriptor("lost_spans", help, None, MetricType::Counter)?;
+        lost.encode_counter::<NoLabelSet, _, u64>(&process.lost_spans, None)
     }
 }
 

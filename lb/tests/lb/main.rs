@@ -57,6 +57,8 @@ mod tcp;
 #[cfg(test)]
 mod tls;
 #[cfg(test)]
+mod traces;
+#[cfg(test)]
 mod tunnels;
 #[cfg(test)]
 mod whole_words;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use roadstead_lb::{AccessLogFormat, Config};
+use roadstead_lb::{AccessLogFormat, Config, Traces};
 use serde::{Deserialize, Serialize};
 
 use crate::config::{self, ConfigError};
@@ -44,6 +44,18 @@ pub(super) struct Settings {
     /// Where Prometheus may read metrics, such as 127.0.0.1:9464; nowhere by default. Whoever reaches it may read them.
     #[arg(long, env = "ROADSTEAD_METRICS", value_name = "ADDRESS:PORT")]
     pub(super) metrics: Option<String>,
+    /// Gives every request a traceparent and an X-Amzn-Trace-Id, and marks this share of new traces as sampled, 0 to 100
+    /// [default: 100 with --otlp-endpoint; otherwise no ids are made].
+    #[arg(long, env = "ROADSTEAD_TRACE_PERCENT", value_name = "PERCENT")]
+    pub(super) trace_percent: Option<f64>,
+    /// Collector that gets a span for each sampled request by OTLP/HTTP, such as http://127.0.0.1:4318; none by default.
+    #[arg(
+        long,
+        env = "ROADSTEAD_OTLP_ENDPOINT",
+        hide_env_values = true,
+        value_name = "URL"
+    )]
+    pub(super) otlp_endpoint: Option<String>,
     /// Longest head of a request [default: 64KiB].
     #[arg(long, env = "ROADSTEAD_MAX_HEADER", value_name = "SIZE")]
     pub(super) max_header: Option<String>,
@@ -107,6 +119,7 @@ pub(super) fn data_dir(settings: &Settings) -> Result<PathBuf, ConfigError> {
 pub(super) fn resolve(settings: Settings) -> Result<Config, ConfigError> {
     let mut config = Config {
         data_dir: data_dir(&settings)?,
+        traces: traces(&settings)?,
         ..Config::default()
     };
     if let Some(text) = &settings.bind {
@@ -187,6 +200,40 @@ fn set<T>(setting: &mut T, given: Option<T>) {
     }
 }
 
+fn traces(settings: &Settings) -> Result<Option<Traces>, ConfigError> {
+    if settings.trace_percent.is_none() && settings.otlp_endpoint.is_none() {
+        return Ok(None);
+    }
+    let sample_percent = settings.trace_percent.unwrap_or(100.0);
+    if !(0.0..=100.0).contains(&sample_percent) {
+        return Err(ConfigError::Value {
+            key: "trace_percent",
+            value: sample_percent.to_string(),
+            cause: "it must be between 0 and 100".into(),
+        });
+    }
+    let mut traces = Traces {
+        sample_percent,
+        otlp_endpoint: None,
+    };
+    if let Some(text) = &settings.otlp_endpoint {
+        if !text.starts_with("http://") && !text.starts_with("https://") {
+            return Err(ConfigError::Value {
+                key: "otlp_endpoint",
+                value: text.clone(),
+                cause: "it must begin with http:// or https://".into(),
+            });
+        }
+        let url = traces
+            .otlp_endpoint
+            .insert(config::parse("otlp_endpoint", text)?);
+        if url.path() == "/" {
+            url.set_path("/v1/traces");
+        }
+    }
+    Ok(Some(traces))
+}
+
 fn metrics(text: &str) -> Result<SocketAddr, ConfigError> {
     text.parse().map_err(|_| ConfigError::Value {
         key: "metrics",
@@ -221,6 +268,31 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[test]
+    fn a_collector_gets_the_usual_path_and_wrong_trace_settings_are_refused() {
+        let resolved = |trace_percent, url: &str| {
+            let settings = Settings {
+                trace_percent,
+                otlp_endpoint: Some(url.to_owned()),
+                ..Settings::default()
+            };
+            match traces(&settings) {
+                Ok(traces) => traces.unwrap().otlp_endpoint.unwrap().to_string(),
+                Err(error) => error.to_string(),
+            }
+        };
+        assert_eq!(resolved(None, "http://c:4318"), "http://c:4318/v1/traces");
+        assert_eq!(resolved(None, "https://c/own"), "https://c/own");
+        assert_eq!(
+            resolved(None, "c:4318"),
+            "otlp_endpoint: `c:4318` is not valid"
+        );
+        assert_eq!(
+            resolved(Some(101.0), "http://c"),
+            "trace_percent: `101` is not valid"
+        );
+    }
 
     #[test]
     fn settings_are_resolved_to_types() {

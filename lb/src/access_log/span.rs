@@ -1,0 +1,50 @@
+//! A request as a span, with the names of OpenTelemetry's conventions for HTTP servers.
+
+use super::line::Line;
+use crate::reason::Reason;
+use crate::routing::host_of;
+use crate::trace::{Outcome, Value};
+
+/// The most bytes of an attribute, so that the queue of spans is bounded in bytes too.
+const LONGEST_TEXT: usize = 512;
+/// Collectors index the names of spans, so clients must not invent them.
+const METHODS: [&str; 9] = [
+    "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT",
+];
+
+pub(super) fn outcome(line: &Line) -> Outcome {
+    let text = |text: &str| Value::Text(text[..text.floor_char_boundary(LONGEST_TEXT)].to_owned());
+    let method = METHODS.into_iter().find(|method| *method == line.method);
+    // The query may have secrets.
+    let path = line.path.split('?').next().unwrap_or_default();
+    let scheme = if line.tls_protocol.is_some() {
+        "https"
+    } else {
+        "http"
+    };
+    let mut attributes = vec![
+        ("http.request.method", text(method.unwrap_or("_OTHER"))),
+        (
+            "http.response.status_code",
+            Value::Number(line.status.into()),
+        ),
+        ("url.scheme", text(scheme)),
+        ("url.path", text(path)),
+        ("server.address", text(host_of(&line.host))),
+        ("server.port", Value::Number(line.listener_port.into())),
+        ("client.address", Value::Text(line.client.to_string())),
+        ("roadstead.attempts", Value::Number(line.attempts)),
+    ];
+    if let (Some(group), Some(target)) = (&line.target_group, line.target) {
+        attributes.push(("roadstead.target_group", text(group)));
+        attributes.push(("roadstead.target", Value::Text(target.to_string())));
+    }
+    attributes.extend(line.error.map(|error| ("error.type", text(error))));
+    Outcome {
+        name: method.unwrap_or("HTTP"),
+        began: line.time,
+        took: line.duration,
+        failed: line.status >= 500 || line.error == Some(Reason::AnswerBrokenOff.name()),
+        attributes,
+    }
+}
