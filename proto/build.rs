@@ -4,13 +4,14 @@
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 14] = [
+const FILES: &[&str] = &[
     "v1/ecs.proto",
     "v1/elb.proto",
     "v1/acm.proto",
     "v1/secretsmanager.proto",
     "v1/ssm.proto",
     "v1/iam.proto",
+    "v1/actions.proto",
     "v1/console.proto",
     "v1/agent.proto",
     "v1/lb.proto",

@@ -40,6 +40,7 @@ pub(crate) mod task_definition;
 pub(crate) mod token;
 mod top;
 mod volume;
+mod why;
 mod words;
 
 use std::path::Path;
@@ -74,6 +75,10 @@ pub(crate) enum Command {
     Task(task::Command),
     /// Print what all containers of a service, a log group or a family have written, by time.
     Logs(logs::Logs),
+    /// Tell how a task, a service or a container instance came to be as it is.
+    Why(why::Why),
+    /// Print what was decided and done in the cluster, and by whom.
+    Events(why::Events),
     /// Run a command in a container, or a shell.
     Exec(exec::Exec),
     /// Copy files between this host and a container.
@@ -162,6 +167,8 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Service(command) => Box::pin(service::run(command, connection)).await,
         Command::Task(command) => Box::pin(task::run(command, connection)).await,
         Command::Logs(logs) => Box::pin(logs::run(connection, logs)).await,
+        Command::Why(why) => Box::pin(why::why(connection, why)).await,
+        Command::Events(events) => Box::pin(why::events(connection, events)).await,
         Command::Exec(exec) => Box::pin(exec::run(connection, exec)).await,
         Command::Cp(cp) => Box::pin(cp::run(connection, cp)).await,
         Command::PortForward(forward) => Box::pin(port_forward::run(connection, forward)).await,

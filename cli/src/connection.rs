@@ -9,6 +9,7 @@ pub(crate) mod fake;
 use std::time::Duration;
 
 use roadstead_client::proto::acm::acm_client::AcmClient;
+use roadstead_client::proto::console::actions_client::ActionsClient;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::environment_files_client::EnvironmentFilesClient;
 use roadstead_client::proto::console::membership_client::MembershipClient;
@@ -132,6 +133,15 @@ impl Connection {
             operation(metrics.max_decoding_message_size(MOST_BYTES)).await
         })
         .await
+    }
+
+    /// Calls one operation on the action log.
+    pub(crate) async fn actions<T>(
+        &self,
+        operation: impl AsyncFn(ActionsClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        self.call(async |channel| operation(ActionsClient::new(channel)).await)
+            .await
     }
 
     /// Calls one operation of Secrets Manager.

@@ -4,6 +4,7 @@
 //! gives for fixed messages, so that a change of it is seen in review.
 
 pub(crate) mod access_key;
+pub(crate) mod action;
 pub(crate) mod arn;
 pub(crate) mod certificate;
 pub(crate) mod cluster;

@@ -6,6 +6,7 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
+pub mod action;
 pub mod arn;
 pub mod command;
 pub mod cost;

@@ -5,6 +5,7 @@
 //! snapshot or writes one command. `convert` is the only place where wire and core types meet.
 
 mod acm;
+mod actions;
 mod application_autoscaling;
 mod cloudwatch;
 mod console;
@@ -50,6 +51,7 @@ use crate::raft::Node;
 use crate::sealing::{self, Sealing, SealingError};
 pub(crate) use acm::Acm;
 pub(crate) use acm::certificate::tag::CertificateTags;
+pub(crate) use actions::Actions;
 pub(crate) use application_autoscaling::ApplicationAutoScaling;
 pub(crate) use cloudwatch::CloudWatch;
 pub(crate) use console::Console;

@@ -16,8 +16,9 @@ mod snapshot;
 mod state_machine;
 
 use std::io::Cursor;
+use std::ops::Range;
 
-use roadstead_core::{Command, Rejection};
+use roadstead_core::{Command, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use error::RaftError;
@@ -28,9 +29,15 @@ pub(crate) use service::RaftService;
 /// One entry of the log: what a client asked for or what one pass of a loop decided.
 ///
 /// The commands are applied one by one; one that is rejected does not hold up the others.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) commands: Vec<Command>,
+    /// When the leader proposed it, for the action log. Entries of older versions have no time, and leave no actions.
+    #[serde(default)]
+    pub(crate) at: Option<Timestamp>,
+    /// Who gave which of the commands, for the action log.
+    #[serde(default)]
+    pub(crate) authors: Vec<(Range<usize>, String)>,
 }
 
 /// What became of each command of a proposal.
@@ -45,6 +52,9 @@ openraft::declare_raft_types!(
 );
 
 pub(crate) type MemberId = u64;
+
+/// Metadata of a write that a follower passes on to the leader: who gave it.
+const AUTHOR: &str = "roadstead-author-bin";
 
 /// Encodes with field names, so that a later version can add fields.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, rmp_serde::encode::Error> {

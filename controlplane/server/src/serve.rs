@@ -11,6 +11,7 @@ use roadstead_client::{CredentialsError, Endpoint};
 use roadstead_core::state::join::Role;
 use roadstead_proto::acm::acm_server::AcmServer;
 use roadstead_proto::agent::agent_session_server::AgentSessionServer;
+use roadstead_proto::console::actions_server::ActionsServer;
 use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
@@ -29,14 +30,15 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::UnixListenerStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use tonic::service::Interceptor;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
-use tonic::{Request, Status};
 use tracing::info;
 
+use crate::actions::Authored;
 use crate::api::{
-    Acm, Api, Console, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership, MetricsConsole,
+    Acm, Actions, Api, Console, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership, MetricsConsole,
     SecretsManager, Ssm,
 };
 use crate::container_logs::ContainerLogs;
@@ -262,6 +264,10 @@ fn routes(
             &[Role::Operator, Role::Server],
         ))
         .add_service(allow(agents, &[Role::Agent]))
+        .add_service(allow(
+            ActionsServer::new(Actions(Arc::clone(node))),
+            &[Role::Operator, Role::Server],
+        ))
         .add_service(allow(load_balancers, &[Role::LoadBalancer]))
         .add_service(allow(copies, &[Role::Server]))
         .add_service(allow(raft, &[Role::Server]))
@@ -271,7 +277,11 @@ fn routes(
 fn allow<S>(
     service: S,
     roles: &'static [Role],
-) -> InterceptedService<S, impl FnMut(Request<()>) -> Result<Request<()>, Status> + Clone> {
+) -> InterceptedService<Authored<S>, impl Interceptor + Clone> {
+    let service = Authored {
+        service,
+        serves_users: roles.contains(&Role::Operator),
+    };
     InterceptedService::new(service, move |request| authorize::only(request, roles))
 }
 

@@ -3,6 +3,7 @@
 //! When a log is lost, its lines are missing in `ctl logs`. When metrics are lost, alarms lack data until new samples come. Tasks run
 //! on in both cases. A store knows neither raft nor the orchestrator's rules.
 
+pub mod actions;
 mod logs;
 pub mod metrics;
 pub mod promql;

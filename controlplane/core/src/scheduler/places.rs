@@ -129,7 +129,7 @@ impl<'p, 'a> Places<'p, 'a> {
         )
     }
 
-    fn nowhere(&self) -> Nowhere {
+    pub(crate) fn nowhere(&self) -> Nowhere {
         let reasons = self.members().filter_map(|one| {
             // A deregistered one is as good as absent.
             let reason = self

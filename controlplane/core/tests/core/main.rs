@@ -1,5 +1,6 @@
 //! The core as a whole, in a small world of its own.
 
+mod actions;
 mod circuit_breaker;
 mod deletions;
 mod formats;

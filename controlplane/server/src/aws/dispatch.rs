@@ -54,7 +54,7 @@ pub(super) async fn respond_to(
                 permission::check(&seen, &principal, protocol, asked, from)?;
             }
             let api = api.of_caller(principal, address(head, from), seen);
-            let done = carry_out(&api, protocol, asked).await;
+            let done = crate::actions::by(who.clone(), carry_out(&api, protocol, asked)).await;
             done.map_err(|fault| in_words_of(asked.service, fault))
         };
         let outcome = outcome.await;

@@ -13,6 +13,7 @@ use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 use tracing::warn;
@@ -24,8 +25,9 @@ use super::network::Peers;
 use super::proposer::{Answer, Proposer, Written};
 use super::snapshot::SnapshotError;
 use super::state_machine::StateMachine;
-use super::{MemberId, RaftError, TypeConfig, decode, encode};
+use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, encode};
 use crate::Config;
+use crate::actions::{ActionLog, author};
 use crate::log::{Endpoints, Leadership};
 
 /// A write or a linearizable read that takes longer has no quorum.
@@ -51,6 +53,7 @@ pub(crate) struct Node {
     id: MemberId,
     pub(super) raft: Raft<TypeConfig>,
     proposer: Proposer,
+    pub(crate) actions: ActionLog,
     pub(super) elections: Elections,
     peers: Peers,
     newest: watch::Receiver<Arc<ClusterState>>,
@@ -75,7 +78,8 @@ impl Node {
         let directory = &config.data_dir;
         let log =
             LogStore::open(directory).map_err(|error: LogError| log_error(directory, error))?;
-        let (machine, newest) = StateMachine::open(directory.clone())
+        let actions = ActionLog::open(directory);
+        let (machine, newest) = StateMachine::open(directory.clone(), actions.clone())
             .map_err(|error: SnapshotError| log_error(directory, error))?;
         let election = u64::try_from(config.election_timeout.as_millis()).unwrap_or(u64::MAX / 4);
         let settings = openraft::Config {
@@ -109,6 +113,7 @@ impl Node {
             id: config.id,
             raft,
             proposer,
+            actions,
             elections,
             peers,
             newest,
@@ -189,12 +194,16 @@ impl Node {
     }
 
     async fn propose_anywhere(&self, commands: Vec<Command>) -> Result<Written, RaftError> {
-        match self.propose_here(commands.clone()).await? {
+        match self.propose_here(commands.clone(), author()).await? {
             Ok(written) => Ok(written),
             Err(leader) => {
                 let body = encode(&commands).map_err(leader_error)?;
                 let mut request = Request::new(Payload { body });
                 request.set_timeout(DEADLINE);
+                if let Some(author) = author() {
+                    let author = MetadataValue::from_bytes(author.as_bytes());
+                    request.metadata_mut().insert_bin(AUTHOR, author);
+                }
                 let answer = self
                     .leader_client(&leader)?
                     .propose(request)
@@ -206,12 +215,16 @@ impl Node {
     }
 
     /// Writes as the leader; the inner error names the leader when it is another server.
-    pub(super) async fn propose_here(&self, commands: Vec<Command>) -> Answer {
+    pub(super) async fn propose_here(
+        &self,
+        commands: Vec<Command>,
+        author: Option<String>,
+    ) -> Answer {
         let silence = quorum_silence(&self.raft.metrics().borrow());
         if silence.is_some_and(|silence| silence >= self.forsaken()) {
             return Ok(Err(Leader(ForwardToLeader::empty())));
         }
-        self.proposer.propose(commands).await
+        self.proposer.propose(commands, author).await
     }
 
     /// A leader whom no majority has answered for so long leads nobody: others may have one already.
@@ -338,6 +351,7 @@ impl Node {
                 "raft did not stop in order"
             );
         }
+        self.actions.flush().await;
     }
 }
 

@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::node::Leader;
 use super::{MemberId, Proposal, RaftError, TypeConfig, size};
+use crate::clock;
 
 /// Writers that may wait; one more waits to be let in.
 const QUEUE: usize = 1024;
@@ -27,6 +28,7 @@ pub(super) const ENTRY: usize = 256 << 10;
 struct Write {
     commands: Vec<Command>,
     size: usize,
+    author: Option<String>,
     answer: oneshot::Sender<Answer>,
 }
 
@@ -50,7 +52,7 @@ impl Proposer {
     }
 
     /// Writes as the leader. Dropping the call does not undo the write.
-    pub(super) async fn propose(&self, commands: Vec<Command>) -> Answer {
+    pub(super) async fn propose(&self, commands: Vec<Command>, author: Option<String>) -> Answer {
         let (answer, answered) = oneshot::channel();
         let stopped = || RaftError::Stopped("the proposer has ended".into());
         let size = size(&commands);
@@ -58,6 +60,7 @@ impl Proposer {
             .send(Write {
                 commands,
                 size,
+                author,
                 answer,
             })
             .await
@@ -86,11 +89,19 @@ fn entries<T>(writes: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
 
 async fn propose(raft: &Raft<TypeConfig>, writes: Vec<Write>) {
     let (mut commands, mut writers) = (Vec::new(), Vec::new());
+    let mut authors = Vec::new();
     for write in writes {
+        let own = commands.len()..commands.len() + write.commands.len();
+        authors.extend(write.author.map(|author| (own, author)));
         writers.push((write.commands.len(), write.answer));
         commands.extend(write.commands);
     }
-    let outcome = raft.client_write(Proposal { commands }).await;
+    let proposal = Proposal {
+        commands,
+        at: Some(clock::now()),
+        authors,
+    };
+    let outcome = raft.client_write(proposal).await;
     let (index, mut results) = match outcome {
         Ok(response) => (response.log_id.index, response.data.results.into_iter()),
         Err(error) => {

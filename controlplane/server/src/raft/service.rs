@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status};
 
-use super::{Node, decode, encode};
+use super::{AUTHOR, Node, decode, encode};
 use crate::container_logs::{self, ContainerLogs};
 use crate::{authorize, sealing};
 
@@ -61,7 +61,12 @@ impl Raft for RaftService {
     }
 
     async fn propose(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        match self.node.propose_here(question(request)?).await? {
+        let author = request
+            .metadata()
+            .get_bin(AUTHOR)
+            .and_then(|value| value.to_bytes().ok());
+        let author = author.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        match self.node.propose_here(question(request)?, author).await? {
             Ok(written) => answer(&written),
             Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
         }

@@ -11,11 +11,13 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use roadstead_core::ClusterState;
+use roadstead_core::action::{self, Action};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
 use super::{MemberId, Outcome, Proposal, TypeConfig, decode, encode};
+use crate::actions::ActionLog;
 
 /// The applied state. Readers see it through the `watch` channel, whole and immutable.
 #[derive(Debug)]
@@ -25,6 +27,7 @@ pub(crate) struct StateMachine {
     membership: StoredMembership<MemberId, BasicNode>,
     state: ClusterState,
     published: watch::Sender<Arc<ClusterState>>,
+    actions: ActionLog,
     /// Held while a snapshot is stored: the log index of the newest one on disk.
     stored: Arc<Mutex<Option<LogId<MemberId>>>>,
 }
@@ -33,6 +36,7 @@ impl StateMachine {
     /// Loads the snapshot in `directory`, or begins with an empty state.
     pub(crate) fn open(
         directory: PathBuf,
+        actions: ActionLog,
     ) -> Result<(Self, watch::Receiver<Arc<ClusterState>>), SnapshotError> {
         let (published, newest) = watch::channel(Arc::default());
         let mut machine = Self {
@@ -40,6 +44,7 @@ impl StateMachine {
             membership: StoredMembership::default(),
             state: ClusterState::default(),
             published,
+            actions,
             stored: Arc::default(),
             directory,
         };
@@ -64,20 +69,39 @@ impl StateMachine {
         self.published.send_replace(Arc::new(self.state.clone()));
     }
 
-    fn apply_proposal(&mut self, proposal: Proposal) -> Outcome {
-        let apply = |command| {
+    fn apply_proposal(&mut self, index: u64, proposal: Proposal) -> Outcome {
+        let at = proposal.at.filter(|_| self.actions.lacks(index));
+        let mut actions = Vec::new();
+        let apply = |(number, command)| {
+            let logged = at.map(|at| {
+                let author = proposal
+                    .authors
+                    .iter()
+                    .find(|(own, _)| own.contains(&number));
+                let origin = Action {
+                    at,
+                    command: action::name_of(&command),
+                    by: author.map(|(_, name)| name.clone()),
+                    ..Action::default()
+                };
+                (origin, self.state.clone())
+            });
             let events = self
                 .state
                 .apply(command)
                 .inspect_err(|rejection| debug!(%rejection, "rejected"))?;
+            if let Some((origin, before)) = logged {
+                actions.extend(action::of(&origin, &before, &self.state, &events));
+            }
             for event in events {
                 info!(?event, version = self.state.version, "applied");
             }
             Ok(())
         };
-        Outcome {
-            results: proposal.commands.into_iter().map(apply).collect(),
-        }
+        let commands = proposal.commands.into_iter().enumerate();
+        let results = commands.map(apply).collect();
+        self.actions.record(index, actions);
+        Outcome { results }
     }
 }
 
@@ -106,7 +130,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             self.applied = Some(entry.log_id);
             outcomes.push(match entry.payload {
                 EntryPayload::Blank => Outcome::default(),
-                EntryPayload::Normal(proposal) => self.apply_proposal(proposal),
+                EntryPayload::Normal(proposal) => self.apply_proposal(entry.log_id.index, proposal),
                 EntryPayload::Membership(membership) => {
                     self.membership = StoredMembership::new(Some(entry.log_id), membership);
                     Outcome::default()

@@ -16,8 +16,9 @@ use tempfile::TempDir;
 use super::log_store::LogStore;
 use super::node::Node;
 use super::state_machine::StateMachine;
-use super::{MAX_MESSAGE, MemberId, Proposal, TypeConfig, encode};
+use super::{MAX_MESSAGE, MemberId, Proposal, TypeConfig, decode, encode};
 use crate::Config;
+use crate::actions::ActionLog;
 
 struct OnDisk;
 
@@ -25,7 +26,11 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for OnDisk {
     async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), StorageError<MemberId>> {
         let directory = tempfile::tempdir().unwrap();
         let log = LogStore::open(directory.path()).unwrap();
-        let (machine, _) = StateMachine::open(directory.path().to_owned()).unwrap();
+        let (machine, _) = StateMachine::open(
+            directory.path().to_owned(),
+            ActionLog::open(directory.path()),
+        )
+        .unwrap();
         Ok((directory, log, machine))
     }
 }
@@ -45,6 +50,7 @@ async fn a_member_that_is_far_behind_gets_no_more_than_a_message_takes() {
         log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
         payload: EntryPayload::Normal(Proposal {
             commands: vec![large.clone()],
+            ..Proposal::default()
         }),
     });
     log.blocking_append(entries).await.unwrap();
@@ -78,4 +84,12 @@ async fn a_change_of_the_membership_that_was_left_half_done_is_finished() {
     let wait = node.raft.wait(Some(Duration::from_secs(20)));
     wait.metrics(finished, "finished").await.unwrap();
     node.shutdown().await;
+}
+
+#[test]
+fn a_proposal_without_time_and_authors_can_be_read() {
+    let commands = vec![Command::DismissServer { id: 2 }];
+    let stored = encode(&BTreeMap::from([("commands", &commands)])).unwrap();
+    let proposal: Proposal = decode(&stored).unwrap();
+    assert_eq!((proposal.commands, proposal.at), (commands, None));
 }

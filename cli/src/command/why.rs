@@ -1,0 +1,141 @@
+//! `ctl why` and `ctl events`: the action log.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use roadstead_client::proto::console::{ExplainRequest, ListActionsRequest, ListActionsResponse};
+use tracing::warn;
+
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::{self, Format};
+
+/// The most actions in one answer.
+const PAGE: u32 = 1000;
+/// How often `--follow` asks for new actions.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Why {
+    /// A service's name, a host's name, an id or its beginning, or an ARN; task/, service/ or instance/ may stand before it.
+    #[arg(value_name = "TASK|SERVICE|INSTANCE")]
+    name: String,
+    /// How many of its newest actions to show, at most 1000; their causes are added.
+    #[arg(long, default_value_t = 30, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(PAGE)))]
+    tail: u32,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Events {
+    /// Only the actions of this one.
+    #[arg(value_name = "TASK|SERVICE|INSTANCE")]
+    name: Option<String>,
+    /// Go on printing actions as they happen.
+    #[arg(short, long)]
+    follow: bool,
+    /// All actions since then: a duration such as 10m, or a time such as 2026-01-31T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = super::logs::since, conflicts_with = "tail")]
+    since: Option<SystemTime>,
+    /// How many of the newest actions to show, at most 1000.
+    #[arg(long, default_value_t = 50, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(PAGE)))]
+    tail: u32,
+}
+
+pub(super) async fn why(connection: &Connection, why: Why) -> Result<(), Error> {
+    let request = ExplainRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(why.name),
+        max_results: Some(why.tail),
+    };
+    let response = connection
+        .actions(async |mut actions| actions.explain(request.clone()).await)
+        .await?;
+    warn_of(&response.unreachable_servers);
+    connection.show(&response, output::action::explanation)
+}
+
+pub(super) async fn events(connection: &Connection, events: Events) -> Result<(), Error> {
+    let since = events
+        .since
+        .map(|time| time.duration_since(UNIX_EPOCH).unwrap_or_default());
+    let mut request = ListActionsRequest {
+        cluster: connection.cluster.clone(),
+        name: events.name,
+        since: since.map(|since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX)),
+        max_results: Some(if since.is_some() { PAGE } else { events.tail }),
+        ..ListActionsRequest::default()
+    };
+    let newest = list(connection, &request).await?;
+    warn_of(&newest.unreachable_servers);
+    let after = newest.position;
+    let mut pages = vec![newest];
+    while let Some(full) = pages.last().filter(|page| since.is_some() && is_full(page)) {
+        request.before = full.actions[0].position;
+        pages.push(list(connection, &request).await?);
+    }
+    pages
+        .iter()
+        .rev()
+        .try_for_each(|page| print(connection.format, page))?;
+    if events.follow {
+        follow(
+            connection,
+            ListActionsRequest {
+                after,
+                before: None,
+                max_results: Some(PAGE),
+                ..request
+            },
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+/// Prints new actions until it is interrupted. Positions are the same on all servers, so any of them can go on.
+async fn follow(connection: &Connection, mut request: ListActionsRequest) -> Result<(), Error> {
+    let mut is_failing = false;
+    loop {
+        match list(connection, &request).await {
+            Ok(page) => {
+                print(connection.format, &page)?;
+                (request.after, is_failing) = (page.position, false);
+                if is_full(&page) {
+                    continue;
+                }
+            }
+            Err(error) => {
+                if !is_failing {
+                    warn!("{error}; trying again");
+                }
+                is_failing = true;
+            }
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+async fn list(
+    connection: &Connection,
+    request: &ListActionsRequest,
+) -> Result<ListActionsResponse, Error> {
+    connection
+        .actions(async |mut actions| actions.list_actions(request.clone()).await)
+        .await
+}
+
+fn is_full(page: &ListActionsResponse) -> bool {
+    page.actions.len() == PAGE as usize
+}
+
+fn print(format: Format, page: &ListActionsResponse) -> Result<(), Error> {
+    page.actions.iter().try_for_each(|action| match format {
+        Format::Json => output::write_line(&serde_json::to_string(action)?),
+        Format::Table => output::write_line(&output::action::line(action)),
+    })
+}
+
+fn warn_of(unreachable: &[String]) {
+    for server in unreachable {
+        warn!("server {server} does not answer; actions that it alone has are missing");
+    }
+}

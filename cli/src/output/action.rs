@@ -1,0 +1,28 @@
+//! The action log, for people. Messages quote users and containers, so control characters are spelt out.
+
+use roadstead_client::proto::console::{ExplainResponse, LoggedAction};
+
+use super::grid::time;
+use super::terminal::plain;
+
+pub(crate) fn line(action: &LoggedAction) -> String {
+    let given = action
+        .by
+        .as_ref()
+        .map(|by| format!(" [{} by {by}]", action.command()));
+    plain(&format!(
+        "{}  {}{}",
+        time(action.created_at),
+        action.message(),
+        given.unwrap_or_default()
+    ))
+}
+
+pub(crate) fn explanation(response: &ExplainResponse) -> String {
+    let mut lines = vec![plain(response.summary()), String::new()];
+    lines.extend(response.actions.iter().map(line));
+    if response.actions.is_empty() {
+        lines.push("The action log does not reach back to its last change.".to_owned());
+    }
+    lines.join("\n")
+}

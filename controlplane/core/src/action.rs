@@ -1,0 +1,207 @@
+//! The action log: what each command has changed, in sentences.
+//!
+//! Actions are derived from the states before and after a command, so a new command needs no line here: what it does to tasks,
+//! services and instances is told, and so is every service event that it adds. No action is a part of the state, and no decision reads one.
+//! Only the name of a command is used, never its content, which may have secrets.
+
+mod instance;
+mod placement;
+mod service;
+mod task;
+pub mod why;
+
+use std::fmt::{self, Debug, Write as _};
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use serde::{Deserialize, Serialize};
+
+use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceName, TaskId};
+use crate::{ClusterState, Event, Timestamp};
+
+/// The most bytes of a message. A service event may name thousands of tasks.
+const LONGEST_MESSAGE: usize = 2000;
+
+/// The step that an action is in the chain from a command to the end of a task.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    /// A deployment began.
+    Deployment,
+    /// The desired count of a service changed.
+    Scaling,
+    /// Any other change or event of a service.
+    Service,
+    Instance,
+    Placement,
+    Pull,
+    Start,
+    Check,
+    Stop,
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+/// One entry of the action log. This is its format on disk: fields are added, and nothing is renamed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Action {
+    /// Grows with each action, and is the same on every server.
+    pub position: u64,
+    pub at: Timestamp,
+    /// The name of the command.
+    pub command: String,
+    /// Who gave the command; `None` for decisions of the control plane and for reports.
+    pub by: Option<String>,
+    pub kind: Kind,
+    /// `None` for what all clusters share, such as listeners.
+    pub cluster: Option<ClusterName>,
+    pub service: Option<ServiceName>,
+    pub deployment: Option<DeploymentId>,
+    pub task: Option<TaskId>,
+    pub instance: Option<ContainerInstanceId>,
+    pub message: String,
+}
+
+impl Action {
+    /// Returns an action about the same things.
+    fn saying(&self, kind: Kind, mut message: String) -> Self {
+        if message.len() > LONGEST_MESSAGE {
+            message.truncate(message.floor_char_boundary(LONGEST_MESSAGE));
+            message.push('…');
+        }
+        Self {
+            kind,
+            message,
+            ..self.clone()
+        }
+    }
+}
+
+/// Returns the actions of one applied command. Each begins as a copy of `origin`, which has the command, its time and who gave it.
+#[must_use]
+pub fn of(
+    origin: &Action,
+    before: &ClusterState,
+    after: &ClusterState,
+    events: &[Event],
+) -> Vec<Action> {
+    let mut actions = Vec::new();
+    for (old, new) in changes(&before.container_instances, &after.container_instances) {
+        actions.extend(instance::changed(origin, old, new));
+    }
+    let mut placements = placement::Placements::new(before);
+    for (old, new) in changes(&before.tasks, &after.tasks) {
+        let about = task::about(origin, new);
+        let steps = match old {
+            Some(old) => task::changed(old, new),
+            None => vec![(Kind::Placement, placements.explain(new))],
+        };
+        let name = short(new.id.as_str());
+        let told = |(kind, step)| about.saying(kind, format!("Task {name} {step}"));
+        actions.extend(steps.into_iter().map(told));
+    }
+    for (old, new) in changes(&before.services, &after.services) {
+        actions.extend(service::changed(origin, old, new));
+    }
+    if actions.is_empty() && origin.by.is_some() {
+        actions.extend(
+            events
+                .iter()
+                .map(|event| origin.saying(Kind::Other, in_words(event))),
+        );
+    }
+    actions
+}
+
+/// Returns what was added or changed, each with what it was. The parts that both maps share are skipped.
+fn changes<'a, K: Ord, V: PartialEq>(
+    before: &'a OrdMap<K, Arc<V>>,
+    after: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = (Option<&'a V>, &'a V)> {
+    before.diff(after).filter_map(|change| match change {
+        DiffItem::Add(_, new) => Some((None, &**new)),
+        DiffItem::Update { old, new } => Some((Some(&**old.1), &**new.1)),
+        DiffItem::Remove(..) => None,
+    })
+}
+
+/// Returns the name of an enum's variant, such as `UpdateService`, without formatting its fields.
+#[must_use]
+pub fn name_of(variant: &impl Debug) -> String {
+    struct FirstPiece(String);
+    impl fmt::Write for FirstPiece {
+        fn write_str(&mut self, piece: &str) -> fmt::Result {
+            self.0.push_str(piece);
+            Err(fmt::Error)
+        }
+    }
+    let mut name = FirstPiece(String::new());
+    // The error only ends the formatting after the name.
+    let _ended = write!(name, "{variant:?}");
+    name.0
+}
+
+/// Turns `SecretChanged(SecretName("db"))` into `Secret changed: db.` An event holds nothing but names.
+fn in_words(event: &Event) -> String {
+    let mut words = String::new();
+    for letter in name_of(event).chars() {
+        if letter.is_ascii_uppercase() && !words.is_empty() {
+            words.extend([' ', letter.to_ascii_lowercase()]);
+        } else {
+            words.push(letter);
+        }
+    }
+    if let Event::TaskDefinitionRegistered(id)
+    | Event::TaskDefinitionDeregistered(id)
+    | Event::TaskDefinitionDeleted(id) = event
+    {
+        return format!("{words}: {id}.");
+    }
+    let text = format!("{event:?}");
+    let names: Vec<&str> = text.split('"').skip(1).step_by(2).collect();
+    if names.is_empty() {
+        format!("{words}.")
+    } else {
+        format!("{words}: {}.", names.join(" "))
+    }
+}
+
+/// Returns the beginning of an id, which commands take for the whole.
+fn short(id: &str) -> &str {
+    id.get(..8).unwrap_or(id)
+}
+
+/// Returns a status as the API writes it.
+fn status(status: &impl Debug) -> String {
+    name_of(status).to_uppercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::SecretName;
+
+    #[test]
+    fn an_event_without_a_sentence_of_its_own_is_put_in_words() {
+        assert_eq!(
+            in_words(&Event::SecretChanged(SecretName::new("db"))),
+            "Secret changed: db."
+        );
+        assert_eq!(in_words(&Event::RoutingChanged), "Routing changed.");
+    }
+
+    #[test]
+    fn a_long_message_is_cut_between_characters() {
+        let action = Action::default().saying(Kind::Stop, "€".repeat(1000));
+        assert_eq!(action.message, "€".repeat(666) + "…");
+    }
+
+    #[test]
+    fn an_action_of_a_newer_version_can_be_read() {
+        let action: Action =
+            serde_json::from_str(r#"{"kind":"New","new":1,"message":"m"}"#).unwrap();
+        assert_eq!((action.kind, action.message.as_str()), (Kind::Other, "m"));
+    }
+}

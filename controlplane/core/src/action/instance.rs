@@ -1,0 +1,52 @@
+//! Tells what happened to a container instance.
+
+use super::{Action, Kind, short};
+use crate::ClusterState;
+use crate::id::ContainerInstanceId;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+
+pub(super) fn changed(
+    origin: &Action,
+    old: Option<&ContainerInstance>,
+    new: &ContainerInstance,
+) -> Option<Action> {
+    let change = match old {
+        Some(old) if old.status != new.status => match new.status {
+            InstanceStatus::Active => "takes tasks again",
+            InstanceStatus::Draining => {
+                "began to drain: it takes no new task, and the tasks of services move away"
+            }
+            InstanceStatus::Inactive => "was deregistered",
+        }
+        .to_owned(),
+        Some(old) if old.agent_connected && !new.agent_connected => {
+            "lost its agent, which fell silent or stopped".to_owned()
+        }
+        Some(old) if !old.agent_connected && new.agent_connected => "has its agent back".to_owned(),
+        Some(old) if old.given_attributes != new.given_attributes => {
+            "was given other attributes".to_owned()
+        }
+        Some(old) if old.registered == new.registered && old.agent_version == new.agent_version => {
+            return None;
+        }
+        Some(_) | None => format!(
+            "registered with {} CPU units, {} MiB and agent {}",
+            new.registered.cpu_units, new.registered.memory_mib, new.agent_version
+        ),
+    };
+    let about = Action {
+        cluster: Some(new.cluster.clone()),
+        instance: Some(new.id.clone()),
+        ..origin.clone()
+    };
+    Some(about.saying(Kind::Instance, format!("Instance {} {change}.", name(new))))
+}
+
+pub(super) fn name(instance: &ContainerInstance) -> String {
+    format!("{} ({})", instance.host_name, short(instance.id.as_str()))
+}
+
+pub(super) fn name_in(state: &ClusterState, id: &ContainerInstanceId) -> String {
+    let instance = state.container_instances.get(id);
+    instance.map_or_else(|| id.to_string(), |instance| name(instance))
+}

@@ -1,0 +1,154 @@
+//! Tells why a task was started, and why not elsewhere.
+//!
+//! The scheduler's own filter is asked again, on the state just before the command. Tasks that one command starts together share the
+//! answer, so it costs what the placement cost.
+
+use std::collections::BTreeMap;
+
+use super::instance;
+use crate::ClusterState;
+use crate::deployment::{Fitness, fitness};
+use crate::id::TaskDefinitionId;
+use crate::scheduler::{Demand, Kind, Nowhere, Scratch, Unfit, capacity};
+use crate::state::container_instance::InstanceStatus;
+use crate::state::service::Service;
+use crate::state::task::{DesiredStatus, Task};
+
+/// Explains the placements of one command.
+pub(super) struct Placements<'a> {
+    before: &'a ClusterState,
+    /// By the group and the definition of the tasks.
+    reasons: BTreeMap<(&'a str, &'a TaskDefinitionId), String>,
+}
+
+impl<'a> Placements<'a> {
+    pub(super) fn new(before: &'a ClusterState) -> Self {
+        Self {
+            before,
+            reasons: BTreeMap::new(),
+        }
+    }
+
+    /// Returns sentences about a new task, the first without its subject.
+    pub(super) fn explain(&mut self, task: &'a Task) -> String {
+        let state = self.before;
+        let reasons = self.reasons.entry((&task.group, &task.task_definition));
+        let reasons = reasons.or_insert_with(|| {
+            let need = match state.service_of(task) {
+                Some(service) => Some(need(state, service, task)),
+                None => task
+                    .started_by
+                    .as_ref()
+                    .map(|by| format!("It was started by {by}.")),
+            };
+            let sentences: Vec<String> = need.into_iter().chain(choice(state, task)).collect();
+            sentences.join(" ")
+        });
+        let on = instance::name_in(state, &task.container_instance);
+        format!("of {} was placed on {on}. {reasons}", task.task_definition)
+    }
+}
+
+/// Says what the service had when it started the task.
+fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
+    let deployment = |task: &Task| task.service.as_ref().map(|of| of.deployment);
+    let mut had: BTreeMap<&str, usize> = BTreeMap::new();
+    for task in state.live_tasks_of(&service.id) {
+        let on = state.container_instances.get(&task.container_instance);
+        let condition = if task.desired_status == DesiredStatus::Stopped {
+            "stopping"
+        } else if deployment(task) != deployment(new) {
+            "of another deployment"
+        } else if on.is_some_and(|on| on.status == InstanceStatus::Draining) {
+            "on a draining instance"
+        } else if on.is_none_or(|on| !on.agent_connected) {
+            "on an instance without its agent"
+        } else if matches!(
+            fitness(state, service, task, new.created_at),
+            Fitness::Unhealthy(_)
+        ) {
+            "unhealthy"
+        } else {
+            "running or starting"
+        };
+        *had.entry(condition).or_default() += 1;
+    }
+    let had: Vec<String> = had
+        .iter()
+        .map(|(condition, count)| format!("{count} {condition}"))
+        .collect();
+    let had = if had.is_empty() {
+        "none".to_owned()
+    } else {
+        had.join(", ")
+    };
+    format!(
+        "Service {} wanted {} and had {had}.",
+        service.id.service, service.spec.desired_count
+    )
+}
+
+/// Says how many instances had room, and for each reason which ones were ruled out.
+fn choice(state: &ClusterState, task: &Task) -> Option<String> {
+    let Nowhere(unfit) = unfit(state, task)?;
+    let all = state.container_instances.values();
+    let all = all
+        .filter(|one| one.cluster == task.cluster && one.status != InstanceStatus::Inactive)
+        .count();
+    if all == 1 {
+        return Some("The cluster had no other instance.".to_owned());
+    }
+    // A user may choose an instance that the scheduler would not.
+    let unfit: Vec<_> = unfit
+        .iter()
+        .filter(|(id, _)| *id != task.container_instance)
+        .collect();
+    let fit = all.saturating_sub(unfit.len());
+    let mut text = format!("{fit} of {all} instances had room");
+    if fit > 1 && task.service.is_some() {
+        text.push_str(", and the placement strategy chose among them");
+    }
+    let mut by_reason = BTreeMap::new();
+    for (id, reason) in unfit {
+        by_reason
+            .entry(reason)
+            .and_modify(|(_, more)| *more += 1)
+            .or_insert((id, 0));
+    }
+    for (reason, (first, more)) in by_reason {
+        // ECS has only a code for this one.
+        let reason = if *reason == Unfit::AgentDisconnected {
+            "has no connected agent".to_owned()
+        } else {
+            reason.to_string()
+        };
+        text.push_str(&format!("; {} {reason}", instance::name_in(state, first)));
+        if more > 0 {
+            text.push_str(&format!(", like {more} more"));
+        }
+    }
+    Some(text + ".")
+}
+
+fn unfit(state: &ClusterState, task: &Task) -> Option<Nowhere> {
+    let definition = state.task_definitions.get(&task.task_definition)?;
+    let settings = state.service_of(task).map(|service| &service.spec.settings);
+    let demand = Demand {
+        cluster: &task.cluster,
+        kind: Kind::Group(&task.group),
+        needed: task.reserved.clone(),
+        required: definition.requirements(),
+        volumes: definition.shared_volumes(&task.cluster),
+        strategy: &[],
+        capacity: settings.map_or_else(Vec::new, |settings| {
+            capacity::groups(
+                state,
+                &task.cluster,
+                settings.launch_type,
+                &settings.capacity_providers,
+            )
+        }),
+        instance: None,
+    };
+    Some(Scratch::new(state).places(&demand).nowhere())
+}

@@ -1,0 +1,97 @@
+//! Tells the steps of a task after its placement: pull, start, checks and stop.
+
+use super::{Action, Kind};
+use crate::state::task::{HealthStatus, TargetHealth, Task};
+
+pub(super) fn about(origin: &Action, task: &Task) -> Action {
+    Action {
+        cluster: Some(task.cluster.clone()),
+        service: task.service.as_ref().map(|of| of.name.clone()),
+        deployment: task.service.as_ref().map(|of| of.deployment),
+        task: Some(task.id.clone()),
+        instance: Some(task.container_instance.clone()),
+        ..origin.clone()
+    }
+}
+
+/// Returns the steps between two versions of a task, as sentences without their subject.
+pub(super) fn changed(old: &Task, new: &Task) -> Vec<(Kind, String)> {
+    let mut steps = Vec::new();
+    steps.extend(pull(old, new).map(|step| (Kind::Pull, step)));
+    if old.times.started.is_none() && new.times.started.is_some() {
+        steps.push((Kind::Start, "started its containers.".to_owned()));
+    }
+    steps.extend(checks(old, new).into_iter().map(|step| (Kind::Check, step)));
+    steps.extend(stop(old, new).map(|step| (Kind::Stop, step)));
+    steps
+}
+
+fn pull(old: &Task, new: &Task) -> Option<String> {
+    let began = new.times.pull_started?;
+    match new.times.pull_stopped {
+        Some(ended) if old.times.pull_stopped.is_none() => {
+            let seconds = ended.since(began).as_secs_f64();
+            Some(format!("spent {seconds:.1} s on the pull of its images."))
+        }
+        None if old.times.pull_started.is_none() => Some("began to pull its images.".to_owned()),
+        Some(_) | None => None,
+    }
+}
+
+fn checks(old: &Task, new: &Task) -> Vec<String> {
+    let mut steps = Vec::new();
+    if old.health != new.health && new.health == HealthStatus::Healthy {
+        steps.push("passed its container health checks.".to_owned());
+    }
+    for container in &new.containers {
+        let mut former = old.containers.iter();
+        let is_known =
+            former.any(|one| one.name == container.name && one.health == container.health);
+        if container.health == HealthStatus::Unhealthy && !is_known {
+            let why = because(container.reason.as_deref());
+            steps.push(format!(
+                "failed the health check of container {}{why}",
+                container.name
+            ));
+        }
+    }
+    for (group, health) in &new.target_health {
+        if old.target_health.get(group) == Some(health) {
+            continue;
+        }
+        match health {
+            TargetHealth::Initial { .. } => {}
+            TargetHealth::Healthy => steps.push(format!("became healthy in target group {group}.")),
+            TargetHealth::Unhealthy { description, .. } => {
+                steps.push(format!(
+                    "became unhealthy in target group {group}{}",
+                    because(Some(description))
+                ));
+            }
+        }
+    }
+    steps
+}
+
+fn stop(old: &Task, new: &Task) -> Option<String> {
+    if new.stopped() && !old.stopped() {
+        Some(format!("stopped{}", because(Some(&new.why_it_ended()))))
+    } else if old.desired_status != new.desired_status {
+        Some(format!(
+            "was asked to stop{}",
+            because(new.stopped_reason.as_deref())
+        ))
+    } else if old.draining_until.is_some() && new.draining_until.is_none() {
+        Some("left the load balancers, so its containers may stop.".to_owned())
+    } else {
+        None
+    }
+}
+
+/// Returns the end of a sentence, with the reason if there is one.
+pub(super) fn because(reason: Option<&str>) -> String {
+    reason.map_or_else(
+        || ".".to_owned(),
+        |reason| format!(": {}.", reason.trim_end_matches('.')),
+    )
+}

@@ -1,0 +1,296 @@
+//! Decides what `ctl why` tells: what a name means, how that thing is now, and which actions explain it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Action, Kind, instance, status, task};
+use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
+use crate::state::task::LastStatus;
+use crate::{ClusterState, Timestamp, arn};
+
+/// A shorter text is not taken for the beginning of an id.
+const SHORTEST_ID: usize = 4;
+
+/// What can be explained.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Subject {
+    Service(ServiceName),
+    Task(TaskId),
+    Instance(ContainerInstanceId),
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}/{}", self.resource(), self.id())
+    }
+}
+
+impl Subject {
+    fn resource(&self) -> &'static str {
+        match self {
+            Self::Service(_) => "service",
+            Self::Task(_) => "task",
+            Self::Instance(_) => "instance",
+        }
+    }
+
+    fn id(&self) -> &str {
+        match self {
+            Self::Service(name) => name.as_str(),
+            Self::Task(id) => id.as_str(),
+            Self::Instance(id) => id.as_str(),
+        }
+    }
+
+    /// Says how it is now.
+    #[must_use]
+    pub fn summary(&self, state: &ClusterState, cluster: &ClusterName) -> String {
+        let known = match self {
+            Self::Task(id) => state.tasks.get(id).map(|task| {
+                let on = instance::name_in(state, &task.container_instance);
+                let why = task::because(task.stopped_reason.as_deref());
+                format!(
+                    "Task {id} of {} is {} on {on}{why}",
+                    task.task_definition,
+                    status(&task.last_status)
+                )
+            }),
+            Self::Service(name) => service_summary(
+                state,
+                &ServiceId {
+                    cluster: cluster.clone(),
+                    service: name.clone(),
+                },
+            ),
+            Self::Instance(id) => state.container_instances.get(id).map(|one| {
+                let agent = if one.agent_connected {
+                    "connected"
+                } else {
+                    "not connected"
+                };
+                let (name, tasks) = (instance::name(one), state.live_tasks_on(id).count());
+                format!(
+                    "Instance {name} is {}, and its agent is {agent}. Tasks on it: {tasks}.",
+                    status(&one.status)
+                )
+            }),
+        };
+        known.unwrap_or_else(|| {
+            format!(
+                "The {} {} is gone; only the action log knows it.",
+                self.resource(),
+                self.id()
+            )
+        })
+    }
+}
+
+fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
+    let service = state.services.get(id)?;
+    let running = state
+        .live_tasks_of(id)
+        .filter(|task| task.last_status == LastStatus::Running)
+        .count();
+    let mut text = format!(
+        "Service {} is {} with {}: {running} running, {} desired.",
+        id.service,
+        status(&service.status),
+        service.spec.task_definition,
+        service.spec.desired_count
+    );
+    if let Some(problem) = &service.problem {
+        text.push_str(&format!(" It {problem}"));
+    }
+    if let Some(failure) = service
+        .primary()
+        .newest_failure
+        .as_deref()
+        .filter(|_| !service.steady)
+    {
+        text.push_str(&format!(
+            " Its last failure{}",
+            task::because(Some(failure))
+        ));
+    }
+    Some(text)
+}
+
+/// What a user has typed: a name, an id or its beginning, `task/ID`, or an ARN.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Name {
+    resource: Option<String>,
+    text: String,
+}
+
+impl Name {
+    #[must_use]
+    pub fn new(typed: &str) -> Self {
+        let parts = arn::resource(typed).unwrap_or_else(|| typed.split('/').collect());
+        let (resource, text) = match parts[..] {
+            [resource, .., text] => (Some(resource.trim_start_matches("container-")), text),
+            [] | [_] => (None, typed),
+        };
+        Self {
+            resource: resource.map(str::to_owned),
+            text: text.to_owned(),
+        }
+    }
+
+    /// Returns everything in a cluster that it may mean.
+    #[must_use]
+    pub fn in_state(&self, state: &ClusterState, cluster: &ClusterName) -> BTreeSet<Subject> {
+        let services = state.services.keys().filter(|id| id.cluster == *cluster);
+        let services = services.map(|id| Subject::Service(id.service.clone()));
+        let tasks = state.tasks.values().filter(|task| task.cluster == *cluster);
+        let tasks = tasks.map(|task| Subject::Task(task.id.clone()));
+        let mut found: BTreeSet<_> = services
+            .chain(tasks)
+            .filter(|one| self.means(one))
+            .collect();
+        for instance in state
+            .container_instances
+            .values()
+            .filter(|one| one.cluster == *cluster)
+        {
+            let subject = Subject::Instance(instance.id.clone());
+            if self.means(&subject) || (self.allows(&subject) && instance.host_name == self.text) {
+                found.insert(subject);
+            }
+        }
+        found
+    }
+
+    /// Returns everything in an action that it may mean.
+    pub fn in_action(&self, action: &Action) -> impl Iterator<Item = Subject> {
+        let subjects = [
+            action.service.clone().map(Subject::Service),
+            action.task.clone().map(Subject::Task),
+            action.instance.clone().map(Subject::Instance),
+        ];
+        subjects.into_iter().flatten().filter(|one| self.means(one))
+    }
+
+    fn allows(&self, subject: &Subject) -> bool {
+        self.resource
+            .as_ref()
+            .is_none_or(|resource| resource == subject.resource())
+    }
+
+    fn means(&self, subject: &Subject) -> bool {
+        self.allows(subject)
+            && match subject {
+                Subject::Service(name) => name.as_str() == self.text,
+                Subject::Task(_) | Subject::Instance(_) => {
+                    self.text.len() >= SHORTEST_ID && subject.id().starts_with(&self.text)
+                }
+            }
+    }
+}
+
+/// Selects actions: the newest `most` of those that match, or with `after` the oldest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Query {
+    pub cluster: ClusterName,
+    pub most: usize,
+    pub name: Option<Name>,
+    pub kind: Option<Kind>,
+    pub deployment: Option<DeploymentId>,
+    pub since: Timestamp,
+    /// Positions, both excluded.
+    pub after: Option<u64>,
+    pub before: Option<u64>,
+}
+
+impl Query {
+    #[must_use]
+    pub fn new(cluster: ClusterName, most: usize) -> Self {
+        Self {
+            cluster,
+            most,
+            name: None,
+            kind: None,
+            deployment: None,
+            since: Timestamp::default(),
+            after: None,
+            before: None,
+        }
+    }
+
+    #[must_use]
+    pub fn about(self, subject: &Subject) -> Self {
+        Self {
+            name: Some(Name::new(&subject.to_string())),
+            ..self
+        }
+    }
+
+    /// Returns a text that every matching action contains, so that a reader need not parse the others.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        self.name.as_ref().map_or("", |name| &name.text)
+    }
+
+    #[must_use]
+    pub fn matches(&self, action: &Action) -> bool {
+        action
+            .cluster
+            .as_ref()
+            .is_none_or(|cluster| *cluster == self.cluster)
+            && self.kind.is_none_or(|kind| kind == action.kind)
+            && self
+                .deployment
+                .is_none_or(|id| Some(id) == action.deployment)
+            && self.since <= action.at
+            && self.after.is_none_or(|after| after < action.position)
+            && self.before.is_none_or(|before| action.position < before)
+            && self
+                .name
+                .as_ref()
+                .is_none_or(|name| name.in_action(action).next().is_some())
+    }
+}
+
+/// Returns the queries for what has led to a subject's `own` actions. Of each answer, the actions of the newest command count.
+#[must_use]
+pub fn causes(subject: &Subject, cluster: &ClusterName, own: &[Action]) -> Vec<Query> {
+    /// More actions of one kind than a command leaves for one subject.
+    const OF_A_COMMAND: usize = 8;
+    let (Some(first), Some(last)) = (own.first(), own.last()) else {
+        return Vec::new();
+    };
+    let newest = |kind, subject: &Subject| Query {
+        kind: Some(kind),
+        ..Query::new(cluster.clone(), OF_A_COMMAND).about(subject)
+    };
+    match subject {
+        Subject::Service(_) => vec![
+            newest(Kind::Deployment, subject),
+            newest(Kind::Scaling, subject),
+        ],
+        Subject::Instance(_) => vec![newest(Kind::Instance, subject)],
+        Subject::Task(_) => {
+            let mut queries = Vec::new();
+            let stop = own.iter().find(|action| action.kind == Kind::Stop);
+            let in_its_life = |query| Query {
+                since: first.at,
+                before: stop.map(|_| last.position),
+                ..query
+            };
+            if let Some(service) = first.service.clone().map(Subject::Service) {
+                for kind in [Kind::Deployment, Kind::Scaling] {
+                    queries.push(Query {
+                        deployment: first.deployment,
+                        before: Some(first.position),
+                        ..newest(kind, &service)
+                    });
+                    queries.extend(stop.map(|_| in_its_life(newest(kind, &service))));
+                }
+            }
+            let instance = first.instance.clone().map(Subject::Instance);
+            queries.extend(instance.map(|instance| in_its_life(newest(Kind::Instance, &instance))));
+            queries
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! What the action log tells of a history.
+
+use roadstead_core::ClusterState;
+use roadstead_core::action::why::{Name, Subject};
+use roadstead_core::action::{self, Action, Kind};
+use roadstead_core::id::ServiceName;
+
+use crate::world::{Step, World, cluster};
+
+/// A host falls silent, and its task is replaced.
+fn history() -> (ClusterState, Vec<Action>) {
+    let mut world = World::new(50, 200);
+    world.settle();
+    world.take(&Step::Connect(world.instance_of_a_task_of_api(), false));
+    world.take(&Step::Wait(10));
+    world.take(&Step::Pass);
+    let (mut state, mut actions) = (ClusterState::default(), Vec::new());
+    for command in world.into_parts().1 {
+        let before = state.clone();
+        if let Ok(events) = state.apply(command) {
+            actions.extend(action::of(&Action::default(), &before, &state, &events));
+        }
+    }
+    (state, actions)
+}
+
+#[test]
+fn a_placement_says_what_the_service_lacked_and_which_instance_was_ruled_out() {
+    let (_, actions) = history();
+    let placed = actions
+        .iter()
+        .rfind(|one| one.kind == Kind::Placement)
+        .unwrap();
+    for part in [
+        "on an instance without its agent",
+        "1 of 4 instances had room",
+        "is missing an attribute",
+        "is already using a port",
+        "has no connected agent",
+    ] {
+        assert!(placed.message.contains(part), "{}", placed.message);
+    }
+}
+
+#[test]
+fn every_placement_and_every_service_event_is_told_once_and_in_order() {
+    let (state, actions) = history();
+    let placed = actions.iter().filter(|one| one.kind == Kind::Placement);
+    assert_eq!(placed.count(), state.tasks.len());
+    for service in state.services.values() {
+        let own = actions
+            .iter()
+            .filter(|one| one.service.as_ref() == Some(&service.id.service));
+        let told: Vec<_> = own
+            .map(|one| &one.message)
+            .filter(|text| text.starts_with('('))
+            .collect();
+        let events: Vec<_> = service
+            .events
+            .iter()
+            .rev()
+            .map(|event| &event.message)
+            .collect();
+        assert_eq!(told, events);
+    }
+}
+
+#[test]
+fn a_name_may_be_short_or_say_what_it_is() {
+    let (state, _) = history();
+    let meant = |typed| Vec::from_iter(Name::new(typed).in_state(&state, &cluster()));
+    for typed in [
+        "web",
+        "service/web",
+        "arn:aws:ecs:local:0:service/default/web",
+    ] {
+        assert_eq!(meant(typed), [Subject::Service(ServiceName::new("web"))]);
+    }
+    for typed in ["", "we", "task/web", "000"] {
+        assert_eq!(meant(typed), []);
+    }
+    assert_eq!(meant("task/0000").len(), state.tasks.len());
+}

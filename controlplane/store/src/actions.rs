@@ -1,0 +1,178 @@
+//! The files of the action log: numbered lines, in segments that are named by their first number.
+//!
+//! One writer appends, and readers need no lock. After a restart or a failed write the writer begins a new segment, so a torn line is
+//! always the last of its file, and readers leave it out.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Room is made in this many steps.
+const SEGMENTS: u64 = 64;
+
+/// Appends lines, and removes the segments that are too old or too many.
+#[derive(Debug)]
+pub struct Writer {
+    directory: PathBuf,
+    most_bytes: u64,
+    retention: Duration,
+    /// The open segment and its size.
+    segment: Option<(File, u64)>,
+}
+
+impl Writer {
+    #[must_use]
+    pub fn new(directory: PathBuf, most_bytes: u64, retention: Duration) -> Self {
+        Self {
+            directory,
+            most_bytes,
+            retention,
+            segment: None,
+        }
+    }
+
+    /// Appends a text without line breaks. Its position must be above all earlier ones.
+    ///
+    /// # Errors
+    /// Fails as the disk does; the next call tries again.
+    pub fn append(&mut self, position: u64, text: &str) -> io::Result<()> {
+        let line = format!("{position} {text}\n");
+        let length = line.len() as u64;
+        let (mut file, size) = match self.segment.take() {
+            Some((file, size)) if size + length <= self.most_bytes / SEGMENTS => (file, size),
+            Some(_) | None => {
+                fs::create_dir_all(&self.directory)?;
+                self.make_room()?;
+                (
+                    File::create(self.directory.join(format!("{position:020}.log")))?,
+                    0,
+                )
+            }
+        };
+        file.write_all(line.as_bytes())?;
+        self.segment = Some((file, size + length));
+        Ok(())
+    }
+
+    fn make_room(&self) -> io::Result<()> {
+        let mut bytes = self.most_bytes / SEGMENTS;
+        for path in segments(&self.directory)? {
+            let metadata = fs::metadata(&path)?;
+            bytes += metadata.len();
+            let age = metadata.modified()?.elapsed().unwrap_or_default();
+            if bytes > self.most_bytes || age > self.retention {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Shows `visit` each line with its position, newest first, until it breaks.
+///
+/// # Errors
+/// Fails when a segment cannot be read.
+pub fn read(
+    directory: &Path,
+    mut visit: impl FnMut(u64, &str) -> ControlFlow<()>,
+) -> io::Result<()> {
+    for path in segments(directory)? {
+        let bytes = match fs::read(path) {
+            // The writer has just made room.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            read => read?,
+        };
+        let text = String::from_utf8_lossy(&bytes);
+        let mut lines = text.rsplit('\n').skip(1).filter_map(|line| {
+            let (position, text) = line.split_once(' ')?;
+            Some((position.parse().ok()?, text))
+        });
+        if lines
+            .try_for_each(|(position, text)| visit(position, text))
+            .is_break()
+        {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the segments, newest first.
+fn segments(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut paths = entries
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
+    paths.sort_unstable_by(|one, other| other.cmp(one));
+    Ok(paths)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(86_400);
+
+    fn writer(directory: &Path) -> Writer {
+        Writer::new(directory.to_owned(), 6400, DAY)
+    }
+
+    fn positions(directory: &Path) -> Vec<u64> {
+        let mut all = Vec::new();
+        let visit = |position, _: &str| {
+            all.push(position);
+            ControlFlow::Continue(())
+        };
+        read(directory, visit).unwrap();
+        all
+    }
+
+    fn newest_segment(directory: &Path) -> File {
+        File::options()
+            .append(true)
+            .open(&segments(directory).unwrap()[0])
+            .unwrap()
+    }
+
+    #[test]
+    fn the_oldest_lines_make_room() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = writer(directory.path());
+        for position in 1000..3000 {
+            writer.append(position, "text").unwrap();
+        }
+        // Each line has ten bytes.
+        assert_eq!(
+            positions(directory.path()),
+            Vec::from_iter((2360..3000).rev())
+        );
+    }
+
+    #[test]
+    fn a_torn_line_costs_no_other() {
+        let directory = tempfile::tempdir().unwrap();
+        writer(directory.path()).append(1, "whole").unwrap();
+        newest_segment(directory.path()).write_all(b"2 to").unwrap();
+        writer(directory.path()).append(3, "whole").unwrap();
+        assert_eq!(positions(directory.path()), [3, 1]);
+    }
+
+    #[test]
+    fn an_old_segment_goes_when_a_new_one_begins() {
+        let directory = tempfile::tempdir().unwrap();
+        writer(directory.path()).append(1, "old").unwrap();
+        newest_segment(directory.path())
+            .set_modified(SystemTime::now() - 2 * DAY)
+            .unwrap();
+        writer(directory.path()).append(2, "new").unwrap();
+        assert_eq!(positions(directory.path()), [2]);
+    }
+}
