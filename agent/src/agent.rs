@@ -17,6 +17,7 @@ use tracing::{info, warn};
 
 use crate::allocation::Pool;
 use crate::config::{self, Config, ConfigError};
+use crate::end_notice;
 use crate::engine::{Engine, EngineError};
 use crate::identity::{Identity, IdentityError, lock};
 use crate::image_retention::ImageRetention;
@@ -200,6 +201,7 @@ async fn serve<R: Runtime>(
         return Ok(());
     };
     let (desired, wanted) = watch::channel(None);
+    let (announce, end_notice) = watch::channel(String::new());
     let (report, reported) = watch::channel(TaskReport::default());
     let (open_stream, asked) = mpsc::channel(STREAMS_ASKED_AT_ONCE);
     let (ask_usage, usage_asked) = mpsc::channel(USAGE_ASKED_AT_ONCE);
@@ -214,6 +216,7 @@ async fn serve<R: Runtime>(
         desired,
         report: reported,
         leaving: ending.leaving.clone(),
+        end_notice,
         streams: open_stream,
         usage: ask_usage,
         revision: 0,
@@ -235,6 +238,10 @@ async fn serve<R: Runtime>(
     // The engine publishes what it adopted before the session can report.
     tokio::join!(
         work,
+        until(
+            &ending.now,
+            end_notice::watch(&config.end_notices, announce)
+        ),
         session.run(&ending.now),
         streams.run(asked, &ending.now),
         usage::answer(sampled, &config.data_dir, newest, usage_asked, &ending.now)

@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::end_notice::EndNotice;
 use crate::runtime::containerd::is_registry;
 use crate::subnet::Subnet;
 
@@ -60,6 +61,8 @@ pub struct Config {
     pub stopped_task_retention: Duration,
     /// How long an image stays that no container has. Imported ones stay until they are removed.
     pub image_retention: Duration,
+    /// Where the host announces its end, so that it is drained in time; nowhere by default.
+    pub end_notices: Vec<EndNotice>,
     /// Another OCI runtime in place of `runc`.
     pub oci_runtime: Option<PathBuf>,
     /// Run as `LOGGER container-logger DIRECTORY` beside each container; see
@@ -103,6 +106,7 @@ impl Config {
             stop_timeout: Duration::from_secs(30),
             stopped_task_retention: Duration::from_secs(3600),
             image_retention: Duration::from_secs(24 * 3600),
+            end_notices: Vec::new(),
             oci_runtime: None,
             logger,
         }

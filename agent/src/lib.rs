@@ -7,10 +7,12 @@
 //! `logger` is the process beside each container, and `init` the first one in those that ask for it.
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
+//! `end_notice` finds out that the host is about to end.
 
 mod agent;
 mod allocation;
 mod config;
+mod end_notice;
 mod engine;
 mod health;
 mod identity;
@@ -43,6 +45,7 @@ pub use agent::{
     AgentError, import_image, kept_volumes, list_images, remove, remove_image, run, run_on,
 };
 pub use config::{Config, ConfigError, Containerd};
+pub use end_notice::EndNotice;
 pub use identity::{IdentityError, container_instance_id};
 pub use init::container_init;
 pub use logger::{LoggerError, container_logger};

@@ -19,6 +19,7 @@ fn session(directory: &std::path::Path) -> Session {
         desired,
         report,
         leaving: tokio_util::sync::CancellationToken::new(),
+        end_notice: watch::channel(String::new()).1,
         streams: mpsc::channel(1).0,
         usage: mpsc::channel(1).0,
         revision: 0,

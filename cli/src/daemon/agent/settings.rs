@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use roadstead_agent::{Config, Containerd};
+use roadstead_agent::{Config, Containerd, EndNotice};
 use serde::{Deserialize, Serialize};
 
 use crate::config::{self, ConfigError};
@@ -94,6 +94,16 @@ pub(crate) struct Settings {
     /// How long an image stays that no container has; imported ones stay [default: 1d].
     #[arg(long, env = "ROADSTEAD_IMAGE_RETENTION", value_name = "DURATION")]
     pub(crate) image_retention: Option<String>,
+    /// Drains this host when the file exists; its first line says why.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_FILE", value_name = "FILE")]
+    pub(crate) end_notice_file: Option<PathBuf>,
+    /// Drains this host when the program at this path, which runs every 2s without arguments, prints a line and succeeds.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_COMMAND", value_name = "PROGRAM")]
+    pub(crate) end_notice_command: Option<PathBuf>,
+    /// Drains this host when EC2's metadata service at this address, 169.254.169.254:80 on EC2, has a spot interruption notice;
+    /// nobody is asked by default.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_EC2", value_name = "ADDRESS:PORT")]
+    pub(crate) end_notice_ec2: Option<String>,
     /// An OCI runtime in place of runc.
     #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
     pub(crate) oci_runtime: Option<PathBuf>,
@@ -165,9 +175,31 @@ impl Settings {
             .clone_from(&self.insecure_registries);
         config.oci_runtime.clone_from(&self.oci_runtime);
         config.cpu_units = self.cpu_units;
+        config.end_notices = self.end_notices()?;
         config.attributes = attributes(&self.attributes)?;
         config.check().map_err(ConfigError::Agent)?;
         Ok(config)
+    }
+
+    fn end_notices(&self) -> Result<Vec<EndNotice>, ConfigError> {
+        let mut sources = Vec::new();
+        if let Some(file) = &self.end_notice_file {
+            sources.push(EndNotice::File(absolute("end_notice_file", file)?));
+        }
+        if let Some(program) = &self.end_notice_command {
+            sources.push(EndNotice::Command(absolute("end_notice_command", program)?));
+        }
+        if let Some(text) = &self.end_notice_ec2 {
+            let refused = |_| {
+                wrong(
+                    "end_notice_ec2",
+                    text,
+                    "it must be an IP address and a port",
+                )
+            };
+            sources.push(EndNotice::Spot(text.parse().map_err(refused)?));
+        }
+        Ok(sources)
     }
 }
 
@@ -227,6 +259,7 @@ mod tests {
         assert_eq!(config.cluster, "default");
         assert_eq!(config.dynamic_ports, 49153..=65535);
         assert!(config.logger.is_absolute());
+        assert_eq!(config.end_notices, []);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
-use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::container_instance::{InstanceRegistration, InstanceStatus};
 use roadstead_core::state::join::Role;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::agent::agent_instruction::Instruction;
@@ -32,7 +32,7 @@ use crate::leader::{Reign, Reigns};
 use crate::log::{Endpoints, Log};
 use crate::raft::Node;
 use crate::sealing::Sealing;
-use crate::{authorize, clock};
+use crate::{actions, authorize, clock};
 
 /// Instructions on their way to one agent.
 const QUEUE: usize = 16;
@@ -322,12 +322,31 @@ impl<L: Log> Session<L> {
                 if heartbeat.leaving {
                     self.reign.presence.agent_leaves(&self.id);
                 }
+                if !heartbeat.end_notice.is_empty() {
+                    self.drain(heartbeat.end_notice).await?;
+                }
                 Ok(())
             }
             Some(Message::Register(_)) | None => Err(Status::invalid_argument(
                 "a session registers once, with its first message",
             )),
         }
+    }
+
+    /// Drains the instance, whose host has announced its end.
+    async fn drain(&self, notice: String) -> Result<(), Status> {
+        let state = self.log.newest();
+        let instance = state.container_instances.get(&self.id);
+        if instance.is_none_or(|instance| instance.status != InstanceStatus::Active) {
+            return Ok(());
+        }
+        let command = Command::SetContainerInstanceStatus {
+            id: self.id.clone(),
+            status: InstanceStatus::Draining,
+        };
+        let author = format!("the host's end notice: {}", agent_convert::bounded(notice));
+        let written = actions::by(author, self.log.write(command)).await?;
+        written.map_err(|rejection| status::rejected(&rejection))
     }
 
     async fn report(&mut self, report: TaskReport) -> Result<(), Status> {
