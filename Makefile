@@ -89,6 +89,7 @@ bench:
 	$(MAKE) build-optimised
 	tests/bench.sh "$(optimised)"
 	$(cargo) run --locked --profile dist -p roadstead-store --example day_of_metrics
+	cargo bench --locked -p roadstead-core --bench passes
 
 # The load balancer against nginx and HAProxy, on every kind of work, and the instructions of one request.
 bench-lb:

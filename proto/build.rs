@@ -6,6 +6,8 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
 const FILES: &[&str] = &[
     "v1/ecs.proto",
+    "v1/daemon.proto",
+    "v1/placement.proto",
     "v1/elb.proto",
     "v1/acm.proto",
     "v1/secretsmanager.proto",

@@ -13,6 +13,7 @@ mod condition;
 pub(crate) mod context;
 mod cost;
 mod cp;
+mod daemon;
 pub(crate) mod environment_file;
 mod exec;
 pub(crate) mod instance;
@@ -25,6 +26,8 @@ pub(crate) mod logs;
 mod metrics;
 mod name;
 pub(crate) mod parameter;
+mod placement;
+mod plan;
 mod port_forward;
 mod protocol;
 pub(crate) mod rule;
@@ -61,6 +64,9 @@ use crate::{logging, runtime};
 pub(crate) enum Command {
     /// Have task definitions, services and what leads to them be as a file says.
     Apply(apply::Apply),
+    /// Say what an update, a drain or the loss of a host would do, and change nothing.
+    #[command(subcommand)]
+    Plan(plan::Command),
     /// Create, list, describe and delete clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
@@ -117,6 +123,9 @@ pub(crate) enum Command {
     /// List, drain and deregister container instances.
     #[command(subcommand)]
     Instance(instance::Command),
+    /// Create, update, list and delete managed daemons: one task on each host, first to start and last to stop.
+    #[command(subcommand)]
+    Daemon(daemon::Command),
     /// Create, list and delete load balancers.
     #[command(subcommand)]
     LoadBalancer(load_balancer::Command),
@@ -185,6 +194,8 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::AccessKey(command) => Box::pin(access_key::run(command, connection)).await,
         Command::Aws(command) => Box::pin(aws::run(&command, connection)).await,
         Command::Instance(command) => Box::pin(instance::run(command, connection)).await,
+        Command::Daemon(command) => Box::pin(daemon::run(command, connection)).await,
+        Command::Plan(command) => Box::pin(plan::run(command, connection)).await,
         Command::LoadBalancer(command) => Box::pin(load_balancer::run(command, connection)).await,
         Command::Certificate(command) => Box::pin(certificate::run(command, connection)).await,
         Command::Listener(command) => Box::pin(listener::run(command, connection)).await,

@@ -180,7 +180,8 @@ impl Connection {
             .await
     }
 
-    async fn call<T>(
+    /// Calls one operation of any service.
+    pub(crate) async fn call<T>(
         &self,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {

@@ -1,6 +1,7 @@
 //! What must hold, one file each. `committed` is called after every command that the log has taken; the other hooks where
 //! something really happens, on a host or at a load balancer.
 
+pub(crate) mod daemons_keep_their_hosts;
 pub(crate) mod drained_means_no_new_request;
 pub(crate) mod everything_converges;
 pub(crate) mod floor_and_ceiling;
@@ -17,6 +18,7 @@ use crate::world::World;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Name {
     NoOvercommit,
+    DaemonsKeepTheirHosts,
     FloorAndCeiling,
     NothingLost,
     DrainedMeansNoNewRequest,
@@ -43,6 +45,7 @@ pub(crate) fn committed(
 ) {
     replicas_agree::a_rejection_changes_nothing(world, before, command, result, after);
     statuses_only_grow::check(world, before, after);
+    daemons_keep_their_hosts::check(world, before, after);
     no_overcommit::books(world, after);
     floor_and_ceiling::check(world, before, command, after);
     nothing_lost::tasks_stop_where_they_run(world, before, after);

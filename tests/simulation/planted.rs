@@ -19,6 +19,8 @@ pub(crate) enum Plant {
     AgentForgets,
     /// An agent does not hear that a task shall stop.
     AgentNeverStops,
+    /// Tasks of a daemon that start together all go to one host, past the check.
+    DaemonsShareAHost,
     /// The service's loop stops one more task than the floor allows, past the check.
     StopsTooMany,
     /// An update of a service is acknowledged, and does nothing.
@@ -33,6 +35,17 @@ impl Plant {
     /// Returns what the log takes instead of a command.
     pub(crate) fn command(self, state: &ClusterState, command: Command) -> Command {
         match (self, command) {
+            (Self::DaemonsShareAHost, Command::StartTasks { mut tasks, at }) => {
+                let host = tasks[0].container_instance.clone();
+                for task in tasks
+                    .iter_mut()
+                    .filter(|one| one.settings.distinct_instance)
+                {
+                    task.container_instance = host.clone();
+                    task.settings.distinct_instance = false;
+                }
+                Command::StartTasks { tasks, at }
+            }
             (
                 Self::StopsTooMany,
                 Command::StopTasks {

@@ -3,6 +3,7 @@
 //! Writes go through a random server, as the API's handlers write: one command, ids and time made there. What was acknowledged
 //! is remembered, and must be kept.
 
+mod daemon;
 mod setup;
 
 use std::sync::Arc;
@@ -60,6 +61,7 @@ pub(crate) async fn begin(world: &Arc<World>) -> User {
     for name in SERVICES {
         user.create(world, name).await;
     }
+    user.create_daemon(world).await;
     user
 }
 
@@ -68,6 +70,7 @@ pub(crate) async fn run(world: Arc<World>, mut user: User) -> User {
     while !world.is_healed() {
         sleep(user.random.milliseconds(300, 2_500)).await;
         wishes_are_kept(&world);
+        user.sometimes_roll_daemon(&world).await;
         let name = *user.random.pick(&SERVICES);
         match user.random.between(0, 99) {
             0..=34 => user.roll(&world, name).await,
@@ -299,6 +302,7 @@ impl User {
             volumes: Vec::new(),
             strategy: &strategy,
             capacity: Vec::new(),
+            constraints: Vec::new(),
             instance: None,
         };
         let Ok(container_instance) = Scratch::new(&state).places(&demand).take() else {

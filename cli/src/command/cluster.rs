@@ -1,12 +1,14 @@
 //! `ctl cluster`
 
 use clap::Subcommand;
+use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
-    CreateClusterRequest, DeleteClusterRequest, DescribeClustersRequest, DescribeClustersResponse,
-    ListClustersRequest, ListClustersResponse,
+    CapacityProviderStrategyItem, CreateClusterRequest, DeleteClusterRequest,
+    DescribeClustersRequest, DescribeClustersResponse, ListClustersRequest, ListClustersResponse,
+    SetDefaultStrategyRequest,
 };
 
-use super::show_found;
+use super::{placement, show_found};
 use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
@@ -20,6 +22,18 @@ pub(crate) enum Command {
     Create {
         /// Name of the new cluster.
         name: String,
+    },
+    /// Say where tasks go that name neither a capacity provider nor a launch type.
+    Update {
+        /// Name or ARN of the cluster [default: the one of the context].
+        name: Option<String>,
+        /// Uses the hosts whose attribute capacity-provider is NAME: BASE tasks first, the rest by WEIGHT. Can be repeated.
+        #[arg(long = "capacity-provider", value_name = "NAME[:WEIGHT[:BASE]]", value_parser = placement::capacity_provider)]
+        #[arg(required_unless_present = "any_host")]
+        strategy: Vec<CapacityProviderStrategyItem>,
+        /// Take the default strategy away.
+        #[arg(long, conflicts_with = "strategy")]
+        any_host: bool,
     },
     /// List the clusters.
     List,
@@ -49,6 +63,26 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::cluster::clusters(response.cluster.as_slice())
             })
         }
+        Command::Update {
+            name,
+            strategy,
+            any_host: _,
+        } => {
+            let request = SetDefaultStrategyRequest {
+                cluster: name.or_else(|| connection.cluster.clone()),
+                strategy,
+            };
+            let response = connection
+                .call(async |channel| {
+                    PlacementClient::new(channel)
+                        .set_default_strategy(request.clone())
+                        .await
+                })
+                .await?;
+            connection.show(&response, |response| {
+                output::cluster::described(response.cluster.as_slice())
+            })
+        }
         Command::List => list(connection).await,
         Command::Describe { clusters } => {
             let named = if clusters.is_empty() {
@@ -59,7 +93,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = describe(connection, named).await?;
             let found = (response.clusters.len(), response.failures.as_slice());
             show_found(connection, &response, found, |response| {
-                output::cluster::clusters(&response.clusters)
+                output::cluster::described(&response.clusters)
             })
         }
         Command::Delete { name } => {

@@ -1,10 +1,12 @@
 //! `ctl instance`
 
 use clap::Subcommand;
+use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
-    DeregisterContainerInstanceRequest, DescribeContainerInstancesRequest,
-    DescribeContainerInstancesResponse, ListContainerInstancesRequest,
-    ListContainerInstancesResponse, UpdateContainerInstancesStateRequest,
+    Attribute, ChangeAttributesRequest, DeregisterContainerInstanceRequest,
+    DescribeContainerInstancesRequest, DescribeContainerInstancesResponse,
+    ListContainerInstancesRequest, ListContainerInstancesResponse,
+    UpdateContainerInstancesStateRequest,
 };
 
 use super::{short_id, show_found};
@@ -22,12 +24,31 @@ pub(crate) enum Command {
         /// ACTIVE or DRAINING.
         #[arg(long)]
         status: Option<String>,
+        /// Only those that an expression chooses, such as 'attribute:disk == ssd'.
+        #[arg(long, value_name = "EXPRESSION")]
+        filter: Option<String>,
     },
     /// Describe container instances with their resources and attributes.
     Describe {
         /// Ids or ARNs of container instances.
         #[arg(required = true)]
         instances: Vec<String>,
+    },
+    /// Give a container instance attributes, for placement constraints to choose it by.
+    Set {
+        /// Id or ARN of the container instance.
+        instance: String,
+        /// The attribute capacity-provider puts it into the provider of that name.
+        #[arg(required = true, value_name = "NAME[=VALUE]")]
+        attributes: Vec<String>,
+    },
+    /// Take attributes away that `set` has given.
+    Unset {
+        /// Id or ARN of the container instance.
+        instance: String,
+        /// Names of attributes.
+        #[arg(required = true)]
+        names: Vec<String>,
     },
     /// Move the service tasks elsewhere, and place no new ones.
     Drain {
@@ -53,7 +74,14 @@ pub(crate) enum Command {
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
-        Command::List { status } => list(connection, status).await,
+        Command::List { status, filter } => list(connection, status, filter).await,
+        Command::Set {
+            instance,
+            attributes,
+        } => change_attributes(connection, instance, &attributes, Vec::new()).await,
+        Command::Unset { instance, names } => {
+            change_attributes(connection, instance, &[], names).await
+        }
         Command::Describe { instances } => {
             let instances = short_id::instances(connection, instances).await?;
             let response = describe(connection, instances).await?;
@@ -93,10 +121,19 @@ pub(super) async fn arns(
     connection: &Connection,
     status: Option<String>,
 ) -> Result<Vec<String>, Error> {
+    chosen(connection, status, None).await
+}
+
+async fn chosen(
+    connection: &Connection,
+    status: Option<String>,
+    filter: Option<String>,
+) -> Result<Vec<String>, Error> {
     every_page(async |next_token| {
         let request = ListContainerInstancesRequest {
             cluster: connection.cluster.clone(),
             status: status.clone(),
+            filter: filter.clone(),
             next_token,
             max_results: None,
         };
@@ -108,8 +145,12 @@ pub(super) async fn arns(
     .await
 }
 
-async fn list(connection: &Connection, status: Option<String>) -> Result<(), Error> {
-    let container_instance_arns = arns(connection, status).await?;
+async fn list(
+    connection: &Connection,
+    status: Option<String>,
+    filter: Option<String>,
+) -> Result<(), Error> {
+    let container_instance_arns = chosen(connection, status, filter).await?;
     if connection.format == Format::Json {
         let all = ListContainerInstancesResponse {
             container_instance_arns,
@@ -140,6 +181,41 @@ async fn describe(
     connection
         .ecs(async |mut ecs| ecs.describe_container_instances(request.clone()).await)
         .await
+}
+
+async fn change_attributes(
+    connection: &Connection,
+    instance: String,
+    added: &[String],
+    removed: Vec<String>,
+) -> Result<(), Error> {
+    let attribute = |text: &String| {
+        let (name, value) = text.split_once('=').unwrap_or((text, ""));
+        Attribute {
+            name: Some(name.to_owned()),
+            value: Some(value.to_owned()),
+        }
+    };
+    let request = ChangeAttributesRequest {
+        cluster: connection.cluster.clone(),
+        container_instance: short_id::instances(connection, vec![instance]).await?.pop(),
+        added: added.iter().map(attribute).collect(),
+        removed,
+    };
+    let response = connection
+        .call(async |channel| {
+            PlacementClient::new(channel)
+                .change_attributes(request.clone())
+                .await
+        })
+        .await?;
+    connection.show(&response, |response| {
+        response
+            .container_instance
+            .iter()
+            .map(output::instance::instance)
+            .collect()
+    })
 }
 
 async fn set_status(

@@ -3,6 +3,7 @@
 use roadstead_client::proto::ecs::Cluster;
 
 use super::grid::{grid, number, text};
+use super::placement::capacity;
 
 /// Returns one row for each cluster.
 pub(crate) fn clusters(clusters: &[Cluster]) -> String {
@@ -27,4 +28,19 @@ pub(crate) fn clusters(clusters: &[Cluster]) -> String {
         ],
         rows,
     )
+}
+
+/// Returns the same, and the default strategy of each that has one.
+pub(crate) fn described(all: &[Cluster]) -> String {
+    let mut parts = vec![clusters(all)];
+    for cluster in all {
+        let strategy = capacity(&cluster.default_capacity_provider_strategy);
+        if !strategy.is_empty() {
+            parts.push(format!(
+                "Capacity providers of {}: {strategy}",
+                cluster.cluster_name()
+            ));
+        }
+    }
+    parts.join("\n\n")
 }

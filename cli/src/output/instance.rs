@@ -34,18 +34,26 @@ pub(crate) fn instances(instances: &[ContainerInstance]) -> String {
 /// Returns one container instance with its resources and attributes.
 pub(crate) fn instance(instance: &ContainerInstance) -> String {
     let version = instance.version_info.as_ref();
-    let head = fields([
-        ("Instance", short(instance.container_instance_arn.as_ref())),
-        ("Status", text(instance.status.as_ref())),
-        ("Agent connected", connected(instance)),
-        (
-            "Agent version",
-            text(version.and_then(|version| version.agent_version.as_ref())),
-        ),
-        ("Running tasks", number(instance.running_tasks_count)),
-        ("Pending tasks", number(instance.pending_tasks_count)),
-        ("Registered", time(instance.registered_at)),
-    ]);
+    let reason = instance
+        .status_reason
+        .clone()
+        .map(|why| ("Status reason", why));
+    let head = fields(
+        [
+            ("Instance", short(instance.container_instance_arn.as_ref())),
+            ("Status", text(instance.status.as_ref())),
+            ("Agent connected", connected(instance)),
+            (
+                "Agent version",
+                text(version.and_then(|version| version.agent_version.as_ref())),
+            ),
+            ("Running tasks", number(instance.running_tasks_count)),
+            ("Pending tasks", number(instance.pending_tasks_count)),
+            ("Registered", time(instance.registered_at)),
+        ]
+        .into_iter()
+        .chain(reason),
+    );
     let rows = instance.registered_resources.iter().map(|resource| {
         let name = text(resource.name.as_ref());
         let remaining = amount(&instance.remaining_resources, &name);

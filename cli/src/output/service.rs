@@ -39,28 +39,32 @@ pub(crate) fn services(services: &[Service]) -> String {
 /// Returns one service with its deployments and its newest events.
 pub(crate) fn service(service: &Service) -> String {
     let configuration = service.deployment_configuration.unwrap_or_default();
-    let head = fields([
-        ("Service", text(service.service_name.as_ref())),
-        ("Cluster", short(service.cluster_arn.as_ref())),
-        ("Status", text(service.status.as_ref())),
-        ("Task definition", short(service.task_definition.as_ref())),
-        ("Desired", number(service.desired_count)),
-        ("Running", number(service.running_count)),
-        ("Pending", number(service.pending_count)),
-        (
-            "Healthy percent",
-            percent_range(
-                configuration.minimum_healthy_percent,
-                configuration.maximum_percent,
+    let head = fields(
+        [
+            ("Service", text(service.service_name.as_ref())),
+            ("Cluster", short(service.cluster_arn.as_ref())),
+            ("Status", text(service.status.as_ref())),
+            ("Task definition", short(service.task_definition.as_ref())),
+            ("Desired", number(service.desired_count)),
+            ("Running", number(service.running_count)),
+            ("Pending", number(service.pending_count)),
+            (
+                "Healthy percent",
+                percent_range(
+                    configuration.minimum_healthy_percent,
+                    configuration.maximum_percent,
+                ),
             ),
-        ),
-        (
-            "Circuit breaker",
-            circuit_breaker(&configuration).to_owned(),
-        ),
-        ("Load balancers", joined(&load_balancers(service))),
-        ("Created", time(service.created_at)),
-    ]);
+            (
+                "Circuit breaker",
+                circuit_breaker(&configuration).to_owned(),
+            ),
+            ("Load balancers", joined(&load_balancers(service))),
+            ("Created", time(service.created_at)),
+        ]
+        .into_iter()
+        .chain(super::placement::of_service(service)),
+    );
     let deployments = deployments(service);
     let newest = &service.events[..service.events.len().min(NEWEST)];
     let failures = failures(service);

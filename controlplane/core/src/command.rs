@@ -103,6 +103,12 @@ pub enum Command {
         id: ContainerInstanceId,
         status: InstanceStatus,
     },
+    /// A critical daemon is healthy again on the instance that it has drained, or no longer needed there.
+    EndDaemonDrain {
+        service: ServiceId,
+        container_instance: ContainerInstanceId,
+        at: Timestamp,
+    },
     ChangeAttributes {
         container_instance: ContainerInstanceId,
         added: Vec<(String, String)>,
@@ -153,6 +159,11 @@ pub enum Command {
     ReportSteadyState {
         service: ServiceId,
         at: Timestamp,
+    },
+    /// The number of instances that a daemon belongs on has changed.
+    SetDaemonCount {
+        service: ServiceId,
+        count: u32,
     },
     ReportProblem {
         service: ServiceId,

@@ -13,20 +13,23 @@
 //! Restart, failover, scaling, draining and rollout are this one path. Rules: "Deploy Amazon ECS services by replacing tasks".
 
 pub(crate) mod circuit_breaker;
+mod daemon;
 mod health;
 mod incumbent;
 mod pass;
+mod rebalance;
 mod resting;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::id::{DeploymentId, ServiceId, TaskId};
-use crate::scheduler::{Demand, Kind, Scratch, capacity};
+use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TaskId};
+use crate::scheduler::{Demand, Scratch};
 use crate::state::service::{
-    Counts, DeploymentConfiguration, RolloutState, Service, ServiceStatus,
+    Counts, Deployment, DeploymentConfiguration, RolloutState, Service, ServiceStatus,
 };
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
+use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 
 pub(crate) use health::healthy_by_time;
@@ -89,6 +92,9 @@ pub fn advance(
         };
     }
     let pass = Pass::new(state, service, now);
+    if let Some(reach) = &pass.reach {
+        return daemon::advance(scratch, &pass, reach, outside);
+    }
     let (mut commands, unplaced) = start(state, scratch, &pass, outside);
     commands.extend(stop(&pass, unplaced));
     if commands.is_empty() {
@@ -99,7 +105,19 @@ pub fn advance(
     } else {
         Rest::No
     };
+    if commands.is_empty() {
+        return rebalance::advance(scratch, &pass, rest, outside);
+    }
     Step { commands, rest }
+}
+
+/// Returns when time alone changes how a service is judged, also of one that waits for room and so does not rest.
+pub(crate) fn next_change(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    Pass::new(state, service, now).until
 }
 
 /// Returns what to start, and how many tasks of the newest deployment found no room.
@@ -150,44 +168,46 @@ fn place(
     let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
         return (Vec::new(), None);
     };
-    let demand = Demand {
-        cluster: &service.id.cluster,
-        kind: Kind::Deployment(&service.id, deployment.id),
-        needed: definition.reservation(),
-        required: definition.requirements(),
-        volumes: definition.shared_volumes(&service.id.cluster),
-        strategy: &service.spec.placement_strategy,
-        capacity: capacity::groups(
-            state,
-            &service.id.cluster,
-            service.spec.settings.launch_type,
-            &service.spec.settings.capacity_providers,
-        ),
-        instance: None,
-    };
+    let demand = Demand::of_service(state, service, deployment.id, definition);
     let mut places = scratch.places(&demand);
     let mut tasks = Vec::new();
     for _ in 0..count {
         match places.take() {
-            Ok(container_instance) => tasks.push(NewTask {
-                id: outside.task_id(),
-                cluster: service.id.cluster.clone(),
-                task_definition: deployment.task_definition.clone(),
-                container_instance,
-                service: Some(TaskService {
-                    name: service.id.service.clone(),
-                    deployment: deployment.id,
-                    stands_in: deployment.id != service.primary().id,
-                }),
-                group: None,
-                started_by: Some(deployment.id.to_string()),
-                overrides: Vec::new(),
-                settings: service.spec.settings.of_task(&service.id, definition),
-            }),
+            Ok(on) => tasks.push(new_task(
+                outside.task_id(),
+                service,
+                deployment,
+                definition,
+                on,
+            )),
             Err(nowhere) => return (tasks, Some(nowhere.to_string())),
         }
     }
     (tasks, None)
+}
+
+fn new_task(
+    id: TaskId,
+    service: &Service,
+    deployment: &Deployment,
+    definition: &TaskDefinition,
+    container_instance: ContainerInstanceId,
+) -> NewTask {
+    NewTask {
+        id,
+        cluster: service.id.cluster.clone(),
+        task_definition: deployment.task_definition.clone(),
+        container_instance,
+        service: Some(TaskService {
+            name: service.id.service.clone(),
+            deployment: deployment.id,
+            stands_in: deployment.id != service.primary().id,
+        }),
+        group: None,
+        started_by: Some(deployment.id.to_string()),
+        overrides: Vec::new(),
+        settings: service.spec.settings.of_task(&service.id, definition),
+    }
 }
 
 fn stop(pass: &Pass<'_>, unplaced: usize) -> Vec<Command> {

@@ -13,6 +13,7 @@ pub mod cost;
 pub mod deployment;
 pub mod event;
 pub mod id;
+pub mod plan;
 pub mod policy;
 pub mod rejection;
 pub mod resources;

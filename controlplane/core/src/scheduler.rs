@@ -4,15 +4,22 @@
 //! each other. It does not reserve: capacity is taken by `apply`, which rejects what came too late.
 //!
 //! A task waits when no instance fits, however idle: it lacks CPU, memory or a port, drains, is disconnected, lacks an attribute that the
-//! task requires, is in no capacity provider of the task, or another one has the task's volume. `scheduler/filter.rs` decides that, and the
-//! events of the service say it.
+//! task requires, breaks a constraint, waits for a critical daemon, is in no capacity provider of the task, or another one has the task's
+//! volume. `scheduler/filter.rs` has these reasons, and the events of the service say it.
 
 pub mod capacity;
+mod constraint;
+pub(crate) mod daemon;
 mod filter;
 mod places;
+mod query;
+pub(crate) mod surplus;
+mod zone;
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -20,11 +27,14 @@ use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, Volum
 use crate::resources::Resources;
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::service::{CapacityProvider, Service};
 use crate::state::task::{DesiredStatus, Task};
-use crate::state::task_definition::Requirement;
+use crate::state::task_definition::{Requirement, TaskDefinition};
 
+pub use constraint::{Constraint, check_constraints};
 pub use filter::Unfit;
 pub use places::Places;
+pub use query::{Query, QueryError};
 
 /// How instances that fit are put in order: "Amazon ECS task placement strategies".
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,13 +43,25 @@ pub enum Strategy {
     Spread(SpreadField),
     /// Where the least of it is left.
     Binpack(BinpackField),
+    /// In an order that differs from one state to the next.
+    Random,
 }
 
 /// What `spread` counts by.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SpreadField {
     Instance,
     Attribute(String),
+}
+
+impl SpreadField {
+    /// Returns the value that an instance has. Those without the attribute count together, as one more value.
+    pub(crate) fn of<'a>(&self, instance: &'a ContainerInstance) -> Option<&'a str> {
+        match self {
+            Self::Instance => Some(instance.id.as_str()),
+            Self::Attribute(name) => instance.attribute(name),
+        }
+    }
 }
 
 /// What `binpack` fills up.
@@ -47,6 +69,17 @@ pub enum SpreadField {
 pub enum BinpackField {
     Cpu,
     Memory,
+}
+
+impl BinpackField {
+    /// Returns how much of it an instance has beside what is `reserved`.
+    fn left(self, instance: &ContainerInstance, reserved: &Resources) -> usize {
+        let amount = |of: &Resources| match self {
+            Self::Cpu => of.cpu_units,
+            Self::Memory => of.memory_mib,
+        };
+        amount(&instance.registered).saturating_sub(amount(reserved)) as usize
+    }
 }
 
 /// Returns ECS's default: evenly over the zones, then over the instances.
@@ -69,6 +102,27 @@ pub enum Kind<'a> {
 }
 
 impl Kind<'_> {
+    /// Returns the group that its tasks have.
+    fn group(self) -> Arc<str> {
+        match self {
+            Self::Deployment(service, _) => format!("service:{}", service.service).into(),
+            Self::Group(group) => group.into(),
+        }
+    }
+
+    /// Returns the instances with a task of its group that has not stopped, of whichever deployment.
+    pub(crate) fn occupied<'s>(
+        self,
+        state: &'s ClusterState,
+        cluster: &ClusterName,
+    ) -> BTreeSet<&'s ContainerInstanceId> {
+        let on = |task: &'s Arc<Task>| &task.container_instance;
+        match self {
+            Self::Deployment(service, _) => state.live_tasks_of(service).map(on).collect(),
+            Self::Group(group) => state.live_tasks_in_group(cluster, group).map(on).collect(),
+        }
+    }
+
     /// Counts the tasks that shall run on each instance.
     fn counts<'s>(
         self,
@@ -111,9 +165,58 @@ pub struct Demand<'a> {
     pub volumes: Vec<VolumeId>,
     pub strategy: &'a [Strategy],
     /// The capacity providers that an instance must be in one of; none means any instance.
-    pub capacity: Vec<&'a str>,
+    pub capacity: Vec<&'a CapacityProvider>,
+    pub constraints: Vec<&'a Constraint>,
     /// The one instance that it may go to, if a user has chosen one.
     pub instance: Option<&'a ContainerInstanceId>,
+}
+
+impl<'a> Demand<'a> {
+    /// Returns what a task of a service needs, in a deployment of this definition.
+    #[must_use]
+    pub fn of_service(
+        state: &'a ClusterState,
+        service: &'a Service,
+        deployment: DeploymentId,
+        definition: &'a TaskDefinition,
+    ) -> Self {
+        let (cluster, settings) = (&service.id.cluster, &service.spec.settings);
+        Self {
+            cluster,
+            kind: Kind::Deployment(&service.id, deployment),
+            needed: definition.reservation(),
+            required: definition.requirements(),
+            volumes: definition.shared_volumes(cluster),
+            strategy: &service.spec.placement_strategy,
+            capacity: capacity::groups(
+                state,
+                cluster,
+                settings.launch_type,
+                &settings.capacity_providers,
+            ),
+            constraints: definition.constraints_with(&settings.placement_constraints),
+            instance: None,
+        }
+    }
+
+    /// Returns what another task like this one would need. The constraints of a request to run a task are not kept.
+    pub(crate) fn of_task(state: &'a ClusterState, task: &'a Task) -> Option<Self> {
+        let definition = state.task_definitions.get(&task.task_definition)?;
+        if let Some((service, of)) = state.service_of(task).zip(task.service.as_ref()) {
+            return Some(Self::of_service(state, service, of.deployment, definition));
+        }
+        Some(Self {
+            cluster: &task.cluster,
+            kind: Kind::Group(&task.group),
+            needed: task.reserved.clone(),
+            required: definition.requirements(),
+            volumes: definition.shared_volumes(&task.cluster),
+            strategy: &[],
+            capacity: Vec::new(),
+            constraints: definition.constraints_with(&[]),
+            instance: None,
+        })
+    }
 }
 
 /// Nothing fits: each instance of the cluster with the reason.
@@ -147,6 +250,12 @@ impl fmt::Display for Nowhere {
 pub struct Scratch<'a> {
     state: &'a ClusterState,
     taken: BTreeMap<&'a ContainerInstanceId, Resources>,
+    /// The group of each task that the pass has placed.
+    placed: BTreeMap<&'a ContainerInstanceId, Vec<Arc<str>>>,
+    /// The instances on which a critical daemon has yet to run.
+    awaiting: OnceCell<BTreeSet<&'a ContainerInstanceId>>,
+    /// See [`Scratch::breadth`].
+    breadths: BTreeMap<(ClusterName, SpreadField, Vec<String>), usize>,
 }
 
 impl<'a> Scratch<'a> {
@@ -156,6 +265,9 @@ impl<'a> Scratch<'a> {
         Self {
             state,
             taken: BTreeMap::new(),
+            placed: BTreeMap::new(),
+            awaiting: OnceCell::new(),
+            breadths: BTreeMap::new(),
         }
     }
 
@@ -164,11 +276,72 @@ impl<'a> Scratch<'a> {
         Places::new(self, demand)
     }
 
+    /// Takes room for the task of a daemon, which has no choice of instances.
+    pub(crate) fn take_on(
+        &mut self,
+        instance: &ContainerInstanceId,
+        kind: Kind<'_>,
+        needed: &Resources,
+    ) -> Result<(), Unfit> {
+        let instance = self
+            .state
+            .container_instances
+            .get(instance)
+            .ok_or(Unfit::Inactive)?;
+        self.fits_in_place(instance, &Resources::default(), needed)?;
+        self.take(instance, kind.group(), needed);
+        Ok(())
+    }
+
+    /// Tells why an instance would have no room for `needed` even with `freed` given back.
+    pub(crate) fn fits_in_place(
+        &self,
+        instance: &ContainerInstance,
+        freed: &Resources,
+        needed: &Resources,
+    ) -> Result<(), Unfit> {
+        let mut reserved = self.reserved(instance).clone();
+        reserved.release(freed);
+        filter::lack(self.state, instance, &reserved, needed).map_or(Ok(()), Err)
+    }
+
+    /// Returns how many values of a field the instances of a cluster have that take tasks and meet these constraints.
+    pub(crate) fn breadth(
+        &mut self,
+        cluster: &ClusterName,
+        field: &SpreadField,
+        constraints: &[&Constraint],
+    ) -> usize {
+        let queries = || constraints.iter().filter_map(|one| one.query());
+        let texts = queries().map(|query| query.as_str().to_owned()).collect();
+        let known = self.breadths.entry((cluster.clone(), field.clone(), texts));
+        *known.or_insert_with(|| {
+            let ready = self.state.container_instances.values().filter(|one| {
+                one.cluster == *cluster
+                    && one.takes_tasks()
+                    && queries().all(|query| query.matches(self.state, one))
+            });
+            let values: BTreeSet<_> = ready.map(|one| field.of(one)).collect();
+            values.len()
+        })
+    }
+
+    /// Returns whether a critical daemon has yet to run on an instance.
+    pub(crate) fn awaits_daemon(&self, instance: &ContainerInstance) -> bool {
+        let awaiting = self.awaiting.get_or_init(|| daemon::awaiting(self.state));
+        awaiting.contains(&instance.id)
+    }
+
+    fn placed<'s>(&'s self, instance: &'s ContainerInstance) -> &'s [Arc<str>] {
+        self.placed.get(&instance.id).map_or(&[], Vec::as_slice)
+    }
+
     fn reserved<'s>(&'s self, instance: &'s ContainerInstance) -> &'s Resources {
         self.taken.get(&instance.id).unwrap_or(&instance.reserved)
     }
 
-    fn take(&mut self, instance: &'a ContainerInstance, needed: &Resources) {
+    fn take(&mut self, instance: &'a ContainerInstance, group: Arc<str>, needed: &Resources) {
+        self.placed.entry(&instance.id).or_default().push(group);
         let reserved = self.taken.entry(&instance.id);
         reserved
             .or_insert_with(|| instance.reserved.clone())

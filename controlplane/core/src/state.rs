@@ -190,6 +190,11 @@ impl ClusterState {
             Command::SetContainerInstanceStatus { id, status } => {
                 self.set_container_instance_status(&id, status)
             }
+            Command::EndDaemonDrain {
+                service,
+                container_instance,
+                at,
+            } => self.end_daemon_drain(&service, container_instance, at),
             Command::ChangeAttributes {
                 container_instance,
                 added,
@@ -221,6 +226,7 @@ impl ClusterState {
             } => self.update_service(&id, update, deployment, at),
             Command::PauseService { id, until, at } => self.pause_service(&id, until, at),
             Command::ReportSteadyState { service, at } => self.report_steady_state(&service, at),
+            Command::SetDaemonCount { service, count } => self.set_daemon_count(&service, count),
             Command::ReportProblem {
                 service,
                 message,

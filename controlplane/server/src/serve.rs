@@ -16,7 +16,9 @@ use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
 use roadstead_proto::console::metrics_server::MetricsServer;
+use roadstead_proto::ecs::daemons_server::DaemonsServer;
 use roadstead_proto::ecs::ecs_server::EcsServer;
+use roadstead_proto::ecs::placement_server::PlacementServer;
 use roadstead_proto::elb::elb_server::ElbServer;
 use roadstead_proto::iam::iam_server::IamServer;
 use roadstead_proto::join::join_server::JoinServer;
@@ -38,8 +40,8 @@ use tracing::info;
 
 use crate::actions::Authored;
 use crate::api::{
-    Acm, Actions, Api, Console, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership, MetricsConsole,
-    SecretsManager, Ssm,
+    Acm, Actions, Api, Console, Daemons, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership,
+    MetricsConsole, Placement, SecretsManager, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -249,6 +251,8 @@ fn routes(
             SecretsManagerServer::new(SecretsManager::new(&api)),
             USERS,
         ))
+        .add_service(allow(DaemonsServer::new(Daemons::new(&api)), USERS))
+        .add_service(allow(PlacementServer::new(Placement::new(&api)), USERS))
         .add_service(allow(SsmServer::new(Ssm::new(&api)), USERS))
         .add_service(allow(IamServer::new(Iam::new(&api)), USERS))
         .add_service(allow(

@@ -24,7 +24,8 @@ const VERBATIM: [&str; 3] = ["command", "entryPoint", "dockerLabels"];
 /// The same, where it is a map and no list.
 const TAGS: &str = "tags";
 /// Members of updates in which nothing is something: it takes away what was there.
-const CLEARED: [(&str, &str); 4] = [
+const CLEARED: [(&str, &str); 5] = [
+    ("UpdateServiceRequest", "placementConstraints"),
     ("UpdateServiceRequest", "loadBalancers"),
     ("UpdateServiceRequest", "placementStrategy"),
     ("UpdateSecretRequest", "Description"),

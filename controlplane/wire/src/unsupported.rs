@@ -8,7 +8,6 @@ use crate::json::Value;
 type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
-const CONSTRAINTS: &str = "not supported yet; capacity providers choose among container instances";
 
 const MESSAGES: [Message; 12] = [
     (
@@ -27,10 +26,6 @@ const MESSAGES: [Message; 12] = [
     (
         "RegisterTaskDefinitionRequest",
         &[
-            (
-                "placementConstraints",
-                "not supported yet; runtimePlatform chooses container instances by their architecture",
-            ),
             (
                 "proxyConfiguration",
                 "not supported: App Mesh is a service of AWS",
@@ -93,7 +88,6 @@ const MESSAGES: [Message; 12] = [
     (
         "CreateServiceRequest UpdateServiceRequest",
         &[
-            ("placementConstraints", CONSTRAINTS),
             (
                 "serviceRegistries",
                 "not supported yet; a target group knows the tasks of a service",
@@ -113,10 +107,6 @@ const MESSAGES: [Message; 12] = [
         "CreateServiceRequest",
         &[
             ("services", "there are several; a request is for one"),
-            (
-                "schedulingStrategy",
-                "not supported yet; services are REPLICA",
-            ),
             ("monitoring", NOT_YET),
             (
                 "role",
@@ -141,7 +131,6 @@ const MESSAGES: [Message; 12] = [
     (
         "RunTaskRequest",
         &[
-            ("placementConstraints", CONSTRAINTS),
             (
                 "referenceId",
                 "not supported yet; startedBy marks tasks too",
@@ -175,8 +164,7 @@ const MESSAGES: [Message; 12] = [
 ];
 
 /// What descriptions say of that which cannot be otherwise here.
-const ALWAYS: [(&str, &str, &str); 3] = [
-    ("CreateServiceRequest", "schedulingStrategy", "REPLICA"),
+const ALWAYS: [(&str, &str, &str); 2] = [
     ("DeploymentConfiguration", "strategy", "ROLLING"),
     ("DeploymentConfiguration", "bakeTimeInMinutes", "0"),
 ];

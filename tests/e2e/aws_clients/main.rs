@@ -30,6 +30,11 @@ fn an_sdk_reads_every_answer() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["sdk.py"], &[])
 }
 
+#[test]
+fn an_sdk_manages_daemons_and_constraints() -> anyhow::Result<()> {
+    run(binaries::python_with_boto3()?, &["daemons.py"], &[])
+}
+
 /// Each member of each request is sent once.
 #[test]
 fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {

@@ -35,6 +35,11 @@ fn a_task_that_runs_and_counts_as_stopped_is_found() {
 }
 
 #[test]
+fn a_daemon_that_runs_twice_on_a_host_is_found() {
+    finds(Plant::DaemonsShareAHost, Name::DaemonsKeepTheirHosts);
+}
+
+#[test]
 fn a_task_that_is_started_twice_is_found() {
     finds(Plant::AgentForgets, Name::NothingLost);
 }

@@ -29,6 +29,7 @@ pub(crate) fn unrest(world: &World) -> Vec<String> {
     }
     for service in state.services.values() {
         unrest.extend(unrest_of(&state, service));
+        unrest.extend(super::daemons_keep_their_hosts::unrest(&state, service));
     }
     for task in state.tasks.values() {
         if !task.stopped() && task.desired_status == DesiredStatus::Stopped {

@@ -21,6 +21,8 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             let started = tasks
                 .iter()
                 .filter_map(|one| after.tasks.get(&one.id)?.service_id());
+            // A daemon counts by hosts, and has an invariant of its own.
+            let started = started.filter(|id| !after.services[id].spec.settings.is_daemon());
             for id in started.collect::<BTreeSet<_>>() {
                 ceiling(world, before, &id, after);
             }
@@ -31,6 +33,12 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             let stopped = tasks
                 .iter()
                 .filter_map(|one| before.tasks.get(one)?.service_id());
+            let stopped = stopped.filter(|id| {
+                after
+                    .services
+                    .get(id)
+                    .is_some_and(|one| !one.spec.settings.is_daemon())
+            });
             for id in stopped.collect::<BTreeSet<_>>() {
                 floor(world, before, &id, after, *at);
             }

@@ -83,7 +83,7 @@ fn target_group() -> TargetGroupSpec {
 }
 
 /// A worker is checked in its container, the others by the load balancers.
-fn definition(family: &str, image: &str) -> NewTaskDefinition {
+pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
     let health_check = (family == "worker").then(|| ContainerHealthCheck {
         command: vec!["CMD".to_owned(), "true".to_owned()],
         interval: 5,
@@ -132,6 +132,8 @@ fn definition(family: &str, image: &str) -> NewTaskDefinition {
         volumes: Vec::new(),
         pid_mode: None,
         ipc_mode: None,
+        placement_constraints: Vec::new(),
+        for_daemons: false,
     }
 }
 
@@ -166,6 +168,9 @@ pub(super) fn spec(name: &str, task_definition: TaskDefinitionId) -> ServiceSpec
         },
         placement_strategy: default_strategy(),
         health_check_grace_period_seconds: 0,
-        settings: ServiceSettings::default(),
+        settings: ServiceSettings {
+            availability_zone_rebalancing: Some(name == "worker"),
+            ..ServiceSettings::default()
+        },
     }
 }

@@ -6,7 +6,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::find;
-use crate::command::name;
+use crate::command::{name, placement};
 use crate::config;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -39,6 +39,8 @@ pub(crate) struct Create {
     rollout: Rollout,
     #[command(flatten)]
     wait: Wait,
+    #[command(flatten)]
+    placement: placement::OfNewService,
 }
 
 /// How deployments of the service proceed.
@@ -144,6 +146,7 @@ fn overlaid(
     flags: Create,
     cluster: Option<String>,
 ) -> Result<CreateServiceRequest, Error> {
+    let file = flags.placement.over(file);
     let load_balancers = if flags.load_balancers.is_empty() {
         file.load_balancers
     } else {
@@ -158,7 +161,7 @@ fn overlaid(
         service_name: flags.name.or(file.service_name),
         task_definition: flags.task_definition.or(file.task_definition),
         load_balancers,
-        desired_count: flags.desired_count.or(file.desired_count).or(Some(1)),
+        desired_count: flags.desired_count.or(file.desired_count),
         deployment_configuration: flags.rollout.over(file.deployment_configuration),
         health_check_grace_period_seconds: flags
             .rollout

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use roadstead_client::proto::console::WatchServiceRequest;
-use roadstead_client::proto::ecs::{Service, UpdateServiceRequest, UpdateServiceResponse};
+use roadstead_client::proto::ecs::{
+    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse,
+};
 
 use super::create::Rollout;
 use super::{find, revision};
-use crate::command::task_definition;
+use crate::command::{placement, task_definition};
 use crate::connection::{Connection, PATIENCE};
 use crate::error::Error;
 use crate::output;
@@ -36,6 +38,8 @@ pub(crate) struct Update {
     rollout: Rollout,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    placement: placement::OfUpdate,
 }
 
 #[derive(Debug, clap::Args)]
@@ -69,7 +73,35 @@ async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> 
         let copy = with_images(connection, &from, &update.images).await?;
         (Some(copy), copied)
     };
-    let request = UpdateServiceRequest {
+    let request = request(connection, update, task_definition, copied);
+    send(connection, &before, request, patience).await
+}
+
+/// Returns the same update as a question, for which nothing is registered.
+pub(crate) async fn planned(
+    connection: &Connection,
+    update: &Update,
+) -> Result<PlanRequest, Error> {
+    let given = update.task_definition.clone();
+    let mut plan = PlanRequest {
+        update: Some(request(connection, update, given.clone(), None)),
+        ..PlanRequest::default()
+    };
+    if !update.images.is_empty() {
+        let from = given.or(find(connection, &update.service).await?.task_definition);
+        let current = task_definition::describe(connection, &from.unwrap_or_default()).await?;
+        plan.new_task_definition = Some(revision::with_images(current, &update.images)?);
+    }
+    Ok(plan)
+}
+
+fn request(
+    connection: &Connection,
+    update: &Update,
+    task_definition: Option<String>,
+    copied: Option<String>,
+) -> UpdateServiceRequest {
+    UpdateServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(update.service.clone()),
         desired_count: update.desired_count,
@@ -78,9 +110,8 @@ async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> 
         deployment_configuration: update.rollout.over(None),
         force_new_deployment: update.force_new_deployment.then_some(true),
         health_check_grace_period_seconds: update.rollout.health_check_grace_period,
-        ..UpdateServiceRequest::default()
-    };
-    send(connection, &before, request, patience).await
+        ..update.placement.request()
+    }
 }
 
 pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Result<(), Error> {

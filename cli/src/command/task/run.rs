@@ -7,6 +7,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::wait;
+use crate::command::placement::Placement;
 use crate::command::{show_found, task_definition, words};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -54,6 +55,8 @@ pub(crate) struct Run {
     /// Says who starts the tasks; `ctl task list --started-by` finds them by it.
     #[arg(long)]
     started_by: Option<String>,
+    #[command(flatten)]
+    placement: Placement,
 }
 
 pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Error> {
@@ -105,6 +108,7 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
 
 /// The file says which cluster only where neither flag, environment nor context does.
 fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTaskRequest {
+    let file = flags.placement.over(file);
     RunTaskRequest {
         cluster: cluster.or(file.cluster),
         task_definition: flags.task_definition.or(file.task_definition),

@@ -9,7 +9,7 @@ use super::instance;
 use crate::ClusterState;
 use crate::deployment::{Fitness, fitness};
 use crate::id::TaskDefinitionId;
-use crate::scheduler::{Demand, Kind, Nowhere, Scratch, Unfit, capacity};
+use crate::scheduler::{Demand, Nowhere, Scratch, Unfit};
 use crate::state::container_instance::InstanceStatus;
 use crate::state::service::Service;
 use crate::state::task::{DesiredStatus, Task};
@@ -131,24 +131,6 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
 }
 
 fn unfit(state: &ClusterState, task: &Task) -> Option<Nowhere> {
-    let definition = state.task_definitions.get(&task.task_definition)?;
-    let settings = state.service_of(task).map(|service| &service.spec.settings);
-    let demand = Demand {
-        cluster: &task.cluster,
-        kind: Kind::Group(&task.group),
-        needed: task.reserved.clone(),
-        required: definition.requirements(),
-        volumes: definition.shared_volumes(&task.cluster),
-        strategy: &[],
-        capacity: settings.map_or_else(Vec::new, |settings| {
-            capacity::groups(
-                state,
-                &task.cluster,
-                settings.launch_type,
-                &settings.capacity_providers,
-            )
-        }),
-        instance: None,
-    };
+    let demand = Demand::of_task(state, task)?;
     Some(Scratch::new(state).places(&demand).nowhere())
 }

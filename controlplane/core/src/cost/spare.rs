@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{hosts, price};
 use crate::ClusterState;
 use crate::id::ClusterName;
-use crate::scheduler::{Demand, Kind, Scratch, capacity};
+use crate::scheduler::{Demand, Scratch};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, Task};
 
@@ -111,24 +111,15 @@ fn unplaced(state: &ClusterState, gone: [&ContainerInstance; 2]) -> Option<Strin
 
 /// Returns what a task needs elsewhere. Its volumes do not count: no number of hosts brings a lost one back.
 fn demand<'a>(state: &'a ClusterState, task: &'a Task) -> Option<Demand<'a>> {
-    let definition = state.task_definitions.get(&task.task_definition)?;
-    let spec = state.service_of(task).map(|service| &service.spec);
-    let capacity = spec.map(|spec| {
-        capacity::groups(
-            state,
-            &task.cluster,
-            spec.settings.launch_type,
-            &spec.settings.capacity_providers,
-        )
-    });
+    // A daemon goes with its host.
+    if state
+        .service_of(task)
+        .is_some_and(|one| one.spec.settings.is_daemon())
+    {
+        return None;
+    }
     Some(Demand {
-        cluster: &task.cluster,
-        kind: Kind::Group(&task.group),
-        needed: task.reserved.clone(),
-        required: definition.requirements(),
         volumes: Vec::new(),
-        strategy: spec.map_or(&[], |spec| &spec.placement_strategy),
-        capacity: capacity.unwrap_or_default(),
-        instance: None,
+        ..Demand::of_task(state, task)?
     })
 }

@@ -1,13 +1,15 @@
 //! One look at a service: which tasks stay, which go, and how many of each may move now.
 
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::health::{Fitness, judge};
 use super::incumbent::incumbent;
 use super::{Rest, floor_and_ceiling};
 use crate::Timestamp;
-use crate::id::{ContainerInstanceId, TaskId};
+use crate::id::TaskId;
+use crate::scheduler::daemon::Reach;
+use crate::scheduler::surplus;
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
@@ -24,7 +26,7 @@ pub(super) struct Member<'a> {
     /// Of the primary deployment, on an instance that is not draining.
     pub(super) at_home: bool,
     /// Its service must leave it alone. A host that is drained goes all the same, and so does a service that is deleted.
-    protected: bool,
+    pub(super) protected: bool,
 }
 
 impl Member<'_> {
@@ -51,6 +53,7 @@ impl Member<'_> {
 }
 
 pub(super) struct Pass<'a> {
+    pub(super) state: &'a ClusterState,
     pub(super) service: &'a Service,
     pub(super) now: Timestamp,
     pub(super) desired: usize,
@@ -67,12 +70,15 @@ pub(super) struct Pass<'a> {
     /// Whether any instance of the cluster takes tasks.
     has_room: bool,
     /// Until when the same state looks the same; `None` is for ever.
-    until: Option<Timestamp>,
+    pub(super) until: Option<Timestamp>,
+    /// Where a daemon belongs; its tasks elsewhere are no members.
+    pub(super) reach: Option<Reach<'a>>,
 }
 
 impl<'a> Pass<'a> {
     pub(super) fn new(state: &'a ClusterState, service: &'a Service, now: Timestamp) -> Self {
         let primary = service.primary().id;
+        let reach = Reach::of(state, service);
         let is_old = |task: &Task| {
             task.service
                 .as_ref()
@@ -88,6 +94,9 @@ impl<'a> Pass<'a> {
         let retries = [service.retry_at, service.older_starts.retry_at];
         let mut until = retries.into_iter().flatten().filter(|at| now < *at).min();
         for task in state.live_tasks_of(&service.id) {
+            if reach.as_ref().is_some_and(|reach| !reach.counts(task)) {
+                continue;
+            }
             if task.desired_status == DesiredStatus::Stopped {
                 leaving += usize::from(state.will_tell(task));
                 continue;
@@ -95,7 +104,7 @@ impl<'a> Pass<'a> {
             let (fitness, changes_at) = judge(state, service, task, now);
             let protected = task.protection(now);
             until = until.into_iter().chain(changes_at).chain(protected).min();
-            let (newest, drains) = (!is_old(task), draining(task));
+            let (newest, drains) = (!is_old(task), reach.is_none() && draining(task));
             let stays = service.status == ServiceStatus::Active && !drains;
             members.push(Member {
                 task,
@@ -106,7 +115,10 @@ impl<'a> Pass<'a> {
                 protected: stays && protected.is_some(),
             });
         }
+        super::rebalance::mark_moves(&mut members);
         let desired = service.spec.desired_count as usize;
+        // A daemon is replaced in its own place, so one instance at a time may always be without it.
+        let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some())));
         let takes_tasks = |one: &Arc<ContainerInstance>| {
             one.cluster == service.id.cluster
                 && one.status == InstanceStatus::Active
@@ -126,6 +138,8 @@ impl<'a> Pass<'a> {
             members,
             leaving,
             until,
+            reach,
+            state,
         }
     }
 
@@ -326,44 +340,16 @@ impl<'a> Pass<'a> {
         unhealthy.min((healthy_home + unhealthy).saturating_sub(self.desired))
     }
 
-    /// The tasks that a lower desired count makes superfluous: first those that do not serve yet,
-    /// then from the instance with most of the service, the newest first.
+    /// The tasks that a lower desired count makes superfluous.
     fn surplus(&self) -> Vec<&'a Task> {
         let staying: Vec<&Member<'a>> = self.members.iter().filter(|one| one.stays()).collect();
         let too_many = staying.len().saturating_sub(self.desired);
         if too_many == 0 {
             return Vec::new();
         }
-        let is_free = |one: &&Member<'a>| !one.protected;
-        let staying: Vec<&Member<'a>> = staying.into_iter().filter(is_free).collect();
-        let mut crowds: BTreeMap<&ContainerInstanceId, usize> = BTreeMap::new();
-        for member in &staying {
-            *crowds.entry(&member.task.container_instance).or_default() += 1;
-        }
-        let rank = |member: &Member<'a>, crowd| {
-            let task: &'a Task = member.task;
-            (!member.healthy(), crowd, task.created_at, &task.id)
-        };
-        let worst_first = staying.iter().enumerate().map(|(at, member)| {
-            let crowd = crowds[&member.task.container_instance];
-            (rank(member, crowd), at)
-        });
-        let mut worst_first: BinaryHeap<_> = worst_first.collect();
-        let mut chosen = Vec::new();
-        while let Some(((.., crowd, _, _), at)) = worst_first.pop()
-            && chosen.len() < too_many
-        {
-            let member = staying[at];
-            let now = crowds.entry(&member.task.container_instance).or_default();
-            if *now == crowd {
-                *now -= 1;
-                chosen.push(member.task.as_ref());
-            } else {
-                // Others of its instance have gone meanwhile.
-                worst_first.push((rank(member, *now), at));
-            }
-        }
-        chosen
+        let free = staying.into_iter().filter(|one| !one.protected);
+        let candidates = free.map(|one| (one.task.as_ref(), one.healthy()));
+        surplus::choose(self.state, self.service, candidates, too_many)
     }
 
     /// Returns whether the service is as it shall be, with nothing on its way.

@@ -1,20 +1,48 @@
 //! Which services need no look: nothing has happened to them since the last one, and they wait for nothing.
+//!
+//! A sweep looks at each service every ten seconds all the same. It finds room that has appeared for rebalancing, and whatever a
+//! mistake here would overlook. Each service has its own moment in those seconds, so that no pass looks at all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
 use super::Rest;
-use crate::id::ServiceId;
+use crate::id::{ClusterName, ServiceId};
 use crate::state::container_instance::ContainerInstance;
+use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
+
+const SWEEP_MILLISECONDS: i64 = 10_000;
 
 /// The services that rest, from pass to pass.
 #[derive(Debug, Default)]
 pub struct Resting {
     seen: ClusterState,
-    /// Until when; `None` is until something happens.
-    services: BTreeMap<ServiceId, Option<Timestamp>>,
+    swept: Timestamp,
+    services: BTreeMap<ServiceId, Sleeper>,
+}
+
+#[derive(Debug)]
+struct Sleeper {
+    /// `None` is until something happens.
+    until: Option<Timestamp>,
+    /// Its millisecond in each sweep.
+    moment: i64,
+}
+
+impl Rest {
+    /// Returns a rest that ends no later than this.
+    #[must_use]
+    pub(super) fn at_most_until(self, end: Option<Timestamp>) -> Self {
+        match (self, end) {
+            (Self::No, _) | (_, None) => self,
+            (Self::Until(own), Some(end)) => Self::Until(own.min(end)),
+            (Self::UntilChange, Some(end)) => Self::Until(end),
+        }
+    }
 }
 
 impl Resting {
@@ -22,16 +50,46 @@ impl Resting {
     pub fn wake(&mut self, state: &ClusterState, now: Timestamp) {
         match Changed::between(&self.seen, state) {
             Changed::Everything => self.wake_all(),
-            Changed::Services(changed) => self.services.retain(|service, until| {
-                !changed.contains(service) && until.is_none_or(|until| now < until)
-            }),
+            Changed::Services(changed) => {
+                for service in &changed {
+                    self.services.remove(service);
+                }
+                self.services
+                    .retain(|_, one| one.until.is_none_or(|until| now < until));
+            }
         }
         self.seen = state.clone();
+    }
+
+    /// Wakes those whose moment in the sweep has come since the last call.
+    pub fn sweep(&mut self, now: Timestamp) {
+        let since = std::mem::replace(&mut self.swept, now);
+        let ahead = |one: &Sleeper| (one.moment - since.0).rem_euclid(SWEEP_MILLISECONDS);
+        self.services.retain(|_, one| ahead(one) >= now.0 - since.0);
     }
 
     /// Wakes all.
     pub fn wake_all(&mut self) {
         self.services.clear();
+    }
+
+    /// Returns the services that need a look, daemons first: they get the room on an instance before others do.
+    #[must_use]
+    pub fn awake<'a>(&self, state: &'a ClusterState) -> Vec<&'a Arc<Service>> {
+        // Both maps have the same order.
+        let mut resting = self.services.keys().peekable();
+        let awake = state.services.iter().filter(|(id, _)| {
+            while resting.next_if(|one| one < id).is_some() {}
+            resting.next_if_eq(id).is_none()
+        });
+        let mut awake: Vec<_> = awake.map(|(_, service)| service).collect();
+        awake.sort_by_key(|service| service.spec.settings.scheduling.turn());
+        awake
+    }
+
+    /// Returns when the first rest ends by itself.
+    pub(crate) fn next_end(&self) -> Option<Timestamp> {
+        self.services.values().filter_map(|one| one.until).min()
     }
 
     /// Says whether a service needs no look in this pass.
@@ -47,8 +105,20 @@ impl Resting {
             Rest::Until(until) => Some(until),
             Rest::UntilChange => None,
         };
-        self.services.insert(service.clone(), until);
+        let moment = moment(service);
+        self.services
+            .insert(service.clone(), Sleeper { until, moment });
     }
+}
+
+fn moment(service: &ServiceId) -> i64 {
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(service);
+    hash.cast_signed().rem_euclid(SWEEP_MILLISECONDS)
+}
+
+/// Returns the first time from `earliest` on at which the sweep comes to a service.
+pub(super) fn next_sweep(service: &ServiceId, earliest: Timestamp) -> Timestamp {
+    Timestamp(earliest.0 + (moment(service) - earliest.0).rem_euclid(SWEEP_MILLISECONDS))
 }
 
 /// The services that a pass may now decide otherwise for.
@@ -61,20 +131,35 @@ enum Changed {
 impl Changed {
     /// Compares two snapshots; what they share is not looked at.
     fn between(before: &ClusterState, after: &ClusterState) -> Self {
-        let instances = before.container_instances.diff(&after.container_instances);
-        let takes_tasks = |one: &ContainerInstance| (one.status, one.agent_connected);
-        for item in instances {
-            match item {
+        let mut services = BTreeSet::new();
+        let mut clusters = BTreeSet::new();
+        for item in before.container_instances.diff(&after.container_instances) {
+            let instance = match item {
                 DiffItem::Update {
                     old: (_, old),
                     new: (_, new),
-                } if takes_tasks(old) == takes_tasks(new) => {}
-                DiffItem::Update { .. } | DiffItem::Add(..) | DiffItem::Remove(..) => {
-                    return Self::Everything;
-                }
-            }
+                } if is_same_host(old, new) => continue,
+                DiffItem::Update { new: (_, one), .. }
+                | DiffItem::Add(_, one)
+                | DiffItem::Remove(_, one) => one,
+            };
+            clusters.insert(&instance.cluster);
+            services.extend(
+                after
+                    .live_tasks_on(&instance.id)
+                    .filter_map(|task| task.service_id()),
+            );
         }
-        let mut services = BTreeSet::new();
+        for cluster in clusters {
+            // Lost tasks are given up only while another instance could take their place.
+            if takes_tasks(before, cluster) != takes_tasks(after, cluster) {
+                return Self::Everything;
+            }
+            let all = after.services.values();
+            let daemons =
+                all.filter(|one| one.spec.settings.is_daemon() && one.id.cluster == *cluster);
+            services.extend(daemons.map(|one| one.id.clone()));
+        }
         for item in before.services.diff(&after.services) {
             let (DiffItem::Add(id, _)
             | DiffItem::Update { new: (id, _), .. }
@@ -89,4 +174,18 @@ impl Changed {
         }
         Self::Services(services)
     }
+}
+
+/// Returns whether an instance is the same to the services that wait for no room.
+fn is_same_host(old: &ContainerInstance, new: &ContainerInstance) -> bool {
+    old.status == new.status
+        && old.agent_connected == new.agent_connected
+        && old.drained_by == new.drained_by
+        && old.attributes == new.attributes
+        && old.given_attributes == new.given_attributes
+}
+
+fn takes_tasks(state: &ClusterState, cluster: &ClusterName) -> bool {
+    let mut instances = state.container_instances.values();
+    instances.any(|one| one.cluster == *cluster && one.takes_tasks())
 }

@@ -14,15 +14,21 @@ pub enum Unfit {
     Inactive,
     /// In none of the groups that the task may go to.
     OtherCapacityProvider,
+    /// The expression of a `memberOf` constraint does not choose it.
+    MemberOf,
     /// Another host has a volume that the task needs.
     VolumeElsewhere,
     Draining,
     AgentDisconnected,
     /// Of another platform, or its agent cannot do what the definition asks for.
     MissingAttribute(Requirement),
+    /// It has a task of the same service or group already.
+    DistinctInstance,
     Lacks(Lack),
     /// A load balancer on the same host listens on a port that the task needs.
     PortOfListener(u16),
+    /// A critical daemon has to run there first.
+    AwaitsDaemon,
 }
 
 impl Unfit {
@@ -36,6 +42,9 @@ impl Unfit {
             Self::Draining => "DRAINING",
             Self::AgentDisconnected => "AGENT",
             Self::MissingAttribute(_) => "ATTRIBUTE",
+            Self::MemberOf => "MemberOf placement constraint unsatisfied.",
+            Self::DistinctInstance => "DistinctInstance placement constraint unsatisfied.",
+            Self::AwaitsDaemon => "DAEMON",
             Self::Lacks(Lack::Cpu) => "RESOURCE:CPU",
             Self::Lacks(Lack::Memory) => "RESOURCE:MEMORY",
             Self::Lacks(Lack::Ports) | Self::PortOfListener(_) => "RESOURCE:PORTS",
@@ -56,7 +65,13 @@ impl Unfit {
             Self::PortOfListener(port) => Some(format!(
                 "a load balancer on this host listens on port {port}"
             )),
-            Self::Inactive | Self::Draining | Self::AgentDisconnected | Self::Lacks(_) => None,
+            Self::AwaitsDaemon => Some("a critical daemon does not run there yet".to_owned()),
+            Self::MemberOf
+            | Self::DistinctInstance
+            | Self::Inactive
+            | Self::Draining
+            | Self::AgentDisconnected
+            | Self::Lacks(_) => None,
         }
     }
 }
@@ -68,6 +83,9 @@ impl fmt::Display for Unfit {
             Self::OtherCapacityProvider => "is in none of the capacity providers of your task",
             Self::VolumeElsewhere => "does not have a volume that your task needs",
             Self::Draining => "is draining",
+Self::MemberOf => "does not satisfy a memberOf placement constraint",
+Self::DistinctInstance => "already has a task that the distinctInstance placement constraint keeps apart",
+Self::AwaitsDaemon => "is waiting for a critical daemon to run",
             Self::AgentDisconnected => "encountered error \"AGENT\"",
             Self::MissingAttribute(_) => "is missing an attribute required by your task",
             Self::Lacks(Lack::Cpu) => "has insufficient CPU units available",
@@ -99,13 +117,24 @@ pub(super) fn unfit(
         InstanceStatus::Active if !instance.agent_connected => Some(Unfit::AgentDisconnected),
         InstanceStatus::Active => match missing {
             Some(required) => Some(Unfit::MissingAttribute(*required)),
-            None => reserved
-                .lack(&instance.registered, needed)
-                .map(Unfit::Lacks)
-                .or_else(|| {
-                    let port = state.port_of_listener(instance, needed);
-                    port.map(Unfit::PortOfListener)
-                }),
+            None => lack(state, instance, reserved, needed),
         },
     }
+}
+
+/// Returns the resource or the port that `instance`, with `reserved` taken, lacks for `needed`.
+pub(super) fn lack(
+    state: &ClusterState,
+    instance: &ContainerInstance,
+    reserved: &Resources,
+    needed: &Resources,
+) -> Option<Unfit> {
+    let lack = reserved
+        .lack(&instance.registered, needed)
+        .map(Unfit::Lacks);
+    lack.or_else(|| {
+        state
+            .port_of_listener(instance, needed)
+            .map(Unfit::PortOfListener)
+    })
 }

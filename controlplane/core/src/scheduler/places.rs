@@ -4,27 +4,22 @@
 //! placed on an instance changes its rank among them; what was placed anywhere changes the rank of a whole zone, and
 //! there are few zones. So N places on M instances in Z zones cost M + N (Z + log M).
 
+mod moves;
+
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use super::{
-    BinpackField, Demand, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter,
-};
+use super::query::groups_on;
+use super::zone::{Tally, Zone};
+use super::{Constraint, Demand, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter};
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 
 /// Smaller is better. The strategies that look at the instance alone, in their order; then the emptiest, then the lowest
 /// id, so that the same snapshot gives the same choice.
 type Rank<'a> = (Vec<usize>, u32, &'a ContainerInstanceId);
-
-/// Instances that have the same values of all attributes that tasks are spread over.
-#[derive(Debug)]
-struct Zone<'a> {
-    /// For each strategy, the value if it spreads over an attribute.
-    values: Vec<Option<&'a str>>,
-    fitting: BinaryHeap<Reverse<Rank<'a>>>,
-}
 
 /// The places for one demand; see [`Scratch::places`].
 #[derive(Debug)]
@@ -33,39 +28,44 @@ pub struct Places<'p, 'a> {
     demand: &'p Demand<'p>,
     /// Tasks of the same kind on each instance.
     counts: BTreeMap<&'a ContainerInstanceId, usize>,
-    /// For each strategy that spreads over an attribute: tasks of the same kind for each of its values.
-    per_value: Vec<BTreeMap<&'a str, usize>>,
-    zones: Vec<Zone<'a>>,
+    tally: Tally<'a>,
+    /// The instances that fit.
+    zones: Vec<(Zone<'a>, BinaryHeap<Reverse<Rank<'a>>>)>,
+    group: Arc<str>,
+    /// With `distinctInstance`, the instances that have a task of the group in the snapshot.
+    occupied: Option<BTreeSet<&'a ContainerInstanceId>>,
     /// Where the volumes of the demand begin with its first task.
     begun: Option<&'a ContainerInstanceId>,
 }
 
 impl<'p, 'a> Places<'p, 'a> {
     pub(super) fn new(scratch: &'p mut Scratch<'a>, demand: &'p Demand<'p>) -> Self {
+        let distinct = demand.constraints.contains(&&Constraint::DistinctInstance);
         let mut places = Self {
             counts: demand.kind.counts(scratch.state, demand.cluster),
+            occupied: distinct.then(|| demand.kind.occupied(scratch.state, demand.cluster)),
+            group: demand.kind.group(),
             scratch,
             demand,
-            per_value: vec![BTreeMap::new(); demand.strategy.len()],
+            tally: Tally::default(),
             zones: Vec::new(),
             begun: None,
         };
-        let mut zones = BTreeMap::new();
+        let mut zones: BTreeMap<_, BinaryHeap<_>> = BTreeMap::new();
         for instance in places.members() {
-            let values = places.values(instance);
             // The tasks on a full instance count too.
-            places.count(&values, places.on(instance));
+            let tasks = places.on(instance);
+            if tasks > 0 {
+                places
+                    .tally
+                    .change(&Zone::of(demand, instance), |count| *count += tasks);
+            }
             if places.unfit(instance).is_none() {
-                let rank = places.rank(instance);
-                let fitting: &mut Vec<_> = zones.entry(values).or_default();
-                fitting.push(Reverse(rank));
+                let fitting = zones.entry(Zone::of(demand, instance)).or_default();
+                fitting.push(Reverse(places.rank(instance)));
             }
         }
-        let zone = |(values, fitting)| Zone {
-            values,
-            fitting: BinaryHeap::from(fitting),
-        };
-        places.zones = zones.into_iter().map(zone).collect();
+        places.zones = zones.into_iter().collect();
         places
     }
 
@@ -74,29 +74,46 @@ impl<'p, 'a> Places<'p, 'a> {
     /// # Errors
     /// Tells for each instance why it does not fit, when none does.
     pub fn take(&mut self) -> Result<ContainerInstanceId, Nowhere> {
-        let zones = self.zones.iter().enumerate();
-        let heads = zones.filter_map(|(at, zone)| Some((at, zone, &zone.fitting.peek()?.0)));
-        let best = heads.min_by_key(|(_, zone, rank)| (self.keys(zone, rank), rank.1, rank.2));
-        let Some(zone) = best.map(|(at, ..)| at) else {
-            return Err(self.nowhere());
-        };
-        let chosen = self.zones[zone].fitting.pop();
-        let Reverse((.., id)) = chosen.expect("a head was seen");
+        match self.heads().min() {
+            Some((_, zone)) => Ok(self.take_in(zone).clone()),
+            None => Err(self.nowhere()),
+        }
+    }
+
+    /// Returns the best instance of each zone, ranked among all zones: by its provider's turn, then by the strategies.
+    fn heads(&self) -> impl Iterator<Item = ((usize, Rank<'a>), usize)> {
+        self.zones
+            .iter()
+            .enumerate()
+            .filter_map(|(at, (zone, fitting))| {
+                let Reverse((own, memory, id)) = fitting.peek()?;
+                let provider = zone.provider.map(|at| self.demand.capacity[at]);
+                let turn =
+                    provider.map_or(0, |one| capacity::turn(one, self.tally.of_provider(zone)));
+                let keys = self.tally.keys(self.demand.strategy, zone, own);
+                Some(((turn, (keys, *memory, *id)), at))
+            })
+    }
+
+    /// Takes the best instance of a zone that has one.
+    fn take_in(&mut self, zone: usize) -> &'a ContainerInstanceId {
+        let Reverse((.., id)) = self.zones[zone].1.pop().expect("a head was seen");
         let instance = &self.scratch.state.container_instances[id];
-        self.scratch.take(instance, &self.demand.needed);
+        self.scratch
+            .take(instance, Arc::clone(&self.group), &self.demand.needed);
         if !self.demand.volumes.is_empty() {
             self.begun = Some(id);
-            for zone in &mut self.zones {
-                zone.fitting.clear();
+            for (_, fitting) in &mut self.zones {
+                fitting.clear();
             }
         }
         *self.counts.entry(id).or_default() += 1;
-        self.count(&self.zones[zone].values.clone(), 1);
+        self.tally.change(&self.zones[zone].0, |count| *count += 1);
         if self.unfit(instance).is_none() {
             let rank = self.rank(instance);
-            self.zones[zone].fitting.push(Reverse(rank));
+            self.zones[zone].1.push(Reverse(rank));
         }
-        Ok(id.clone())
+        id
     }
 
     fn members(&self) -> impl Iterator<Item = &'a Arc<ContainerInstance>> + use<'a> {
@@ -109,24 +126,47 @@ impl<'p, 'a> Places<'p, 'a> {
     }
 
     fn unfit(&self, instance: &ContainerInstance) -> Option<Unfit> {
-        let state = self.scratch.state;
-        let elsewhere = state.volume_elsewhere(&self.demand.volumes, &instance.id);
-        let begun = self.begun.is_some_and(|begun| *begun != instance.id);
-        if instance.status != InstanceStatus::Inactive && (begun || elsewhere.is_some()) {
+        let (state, demand) = (self.scratch.state, self.demand);
+        if instance.status == InstanceStatus::Inactive {
+            return Some(Unfit::Inactive);
+        }
+        let elsewhere = state.volume_elsewhere(&demand.volumes, &instance.id);
+        if elsewhere.is_some() || self.begun.is_some_and(|begun| *begun != instance.id) {
             return Some(Unfit::VolumeElsewhere);
         }
-        let groups = &self.demand.capacity;
-        let is_provided = || groups.iter().any(|group| capacity::is_in(instance, group));
-        if instance.status != InstanceStatus::Inactive && !groups.is_empty() && !is_provided() {
+        if !demand.capacity.is_empty() && capacity::position(&demand.capacity, instance).is_none() {
             return Some(Unfit::OtherCapacityProvider);
         }
-        filter::unfit(
-            self.scratch.state,
-            instance,
-            self.scratch.reserved(instance),
-            &self.demand.needed,
-            &self.demand.required,
-        )
+        let reserved = self.scratch.reserved(instance);
+        let own = filter::unfit(state, instance, reserved, &demand.needed, &demand.required);
+        let broken = demand
+            .constraints
+            .iter()
+            .filter_map(|one| self.breaks(one, instance));
+        let farthest = broken.chain(own).min();
+        farthest.or_else(|| {
+            self.scratch
+                .awaits_daemon(instance)
+                .then_some(Unfit::AwaitsDaemon)
+        })
+    }
+
+    fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Unfit> {
+        let placed = self.scratch.placed(instance);
+        match constraint {
+            Constraint::DistinctInstance => {
+                let occupied = self.occupied.as_ref()?.contains(&instance.id);
+                (occupied || placed.contains(&self.group)).then_some(Unfit::DistinctInstance)
+            }
+            Constraint::MemberOf(query) => {
+                let groups = || {
+                    let mut groups = groups_on(self.scratch.state, instance);
+                    groups.extend(placed.iter().map(|group| &**group));
+                    groups
+                };
+                (!query.matches_with(instance, &groups)).then_some(Unfit::MemberOf)
+            }
+        }
     }
 
     pub(crate) fn nowhere(&self) -> Nowhere {
@@ -144,51 +184,23 @@ impl<'p, 'a> Places<'p, 'a> {
         self.counts.get(&instance.id).copied().unwrap_or(0)
     }
 
-    fn values(&self, instance: &'a ContainerInstance) -> Vec<Option<&'a str>> {
-        let value = |strategy: &Strategy| match strategy {
-            Strategy::Spread(SpreadField::Attribute(name)) => instance.attribute(name),
-            Strategy::Spread(SpreadField::Instance) | Strategy::Binpack(_) => None,
-        };
-        self.demand.strategy.iter().map(value).collect()
-    }
-
-    fn count(&mut self, values: &[Option<&'a str>], more: usize) {
-        for (value, counted) in values.iter().zip(&mut self.per_value) {
-            if let Some(value) = value {
-                *counted.entry(value).or_default() += more;
-            }
-        }
-    }
-
     fn rank(&self, instance: &'a ContainerInstance) -> Rank<'a> {
         let reserved = self.scratch.reserved(instance);
-        let left = |registered: u32, reserved: u32| registered.saturating_sub(reserved) as usize;
         let key = |strategy: &Strategy| match strategy {
             Strategy::Spread(SpreadField::Instance) => Some(self.on(instance)),
             Strategy::Spread(SpreadField::Attribute(_)) => None,
-            Strategy::Binpack(BinpackField::Cpu) => {
-                Some(left(instance.registered.cpu_units, reserved.cpu_units))
-            }
-            Strategy::Binpack(BinpackField::Memory) => {
-                Some(left(instance.registered.memory_mib, reserved.memory_mib))
-            }
+            Strategy::Binpack(field) => Some(field.left(instance, reserved)),
+            Strategy::Random => Some(self.lot(instance)),
         };
         let keys = self.demand.strategy.iter().filter_map(key).collect();
         (keys, reserved.memory_mib, &instance.id)
     }
 
-    /// Returns the keys of all strategies in their order, those of the zone's attributes between the instance's own.
-    fn keys(&self, zone: &Zone<'_>, rank: &Rank<'_>) -> Vec<usize> {
-        let mut own = rank.0.iter().copied();
-        let strategies = self.demand.strategy.iter().enumerate();
-        let keys = strategies.map(|(at, strategy)| match strategy {
-            Strategy::Spread(SpreadField::Attribute(_)) => zone.values[at]
-                .and_then(|value| self.per_value[at].get(value).copied())
-                .unwrap_or(0),
-            Strategy::Spread(SpreadField::Instance) | Strategy::Binpack(_) => {
-                own.next().unwrap_or(0)
-            }
-        });
-        keys.collect()
+    /// Draws an instance's lot from the version of the state. One that has got a task in this pass waits for the next round.
+    fn lot(&self, instance: &ContainerInstance) -> usize {
+        let round = self.scratch.placed(instance).len();
+        let seed = (self.scratch.state.version, round, &instance.id);
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(seed);
+        (round << 16) | (hash & 0xffff) as usize
     }
 }

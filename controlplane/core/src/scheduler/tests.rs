@@ -10,7 +10,7 @@ use crate::state::service::CapacityProvider;
 use crate::state::volume::Volume;
 
 /// An instance with `cpu` units and `memory` MiB in availability zone `zone`.
-fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> ContainerInstance {
+pub(super) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> ContainerInstance {
     ContainerInstance {
         id: ContainerInstanceId::new(id),
         cluster: ClusterName::new("default"),
@@ -27,6 +27,7 @@ fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> ContainerInstance {
         reserved: Resources::default(),
         desired_version: 0,
         given_attributes: BTreeMap::new(),
+        drained_by: BTreeSet::new(),
     }
 }
 
@@ -65,6 +66,7 @@ fn place(
         volumes: Vec::new(),
         strategy,
         capacity: Vec::new(),
+        constraints: Vec::new(),
         instance: None,
     };
     let mut places = scratch.places(&demand);
@@ -105,6 +107,7 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
         volumes: Vec::new(),
         strategy: &[],
         capacity: Vec::new(),
+        constraints: Vec::new(),
         instance: None,
     };
     let state = state(vec![arm, old, able]);
@@ -247,11 +250,11 @@ fn naive(
         let key = |one: &ContainerInstance| -> Vec<usize> {
             let keys = strategy.iter().map(|strategy| match strategy {
                 Strategy::Spread(SpreadField::Instance) => of(one),
+                Strategy::Random => unreachable!("it has no order to compare with"),
                 Strategy::Spread(SpreadField::Attribute(name)) => {
-                    let same = instances.iter().filter(|other| {
-                        one.attribute(name).is_some()
-                            && other.attribute(name) == one.attribute(name)
-                    });
+                    let same = instances
+                        .iter()
+                        .filter(|other| other.attribute(name) == one.attribute(name));
                     same.map(of).sum()
                 }
                 Strategy::Binpack(BinpackField::Cpu) => {
@@ -334,6 +337,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
         volumes: vec![data()],
         strategy: &default_strategy(),
         capacity: Vec::new(),
+        constraints: Vec::new(),
         instance: None,
     };
     for (home, expected) in [(Some("b"), "b"), (None, "a")] {
@@ -384,6 +388,7 @@ fn a_capacity_provider_is_its_hosts_or_all_of_them() {
             volumes: Vec::new(),
             strategy: &[],
             capacity: capacity::groups(&state, &cluster, None, &strategy),
+            constraints: Vec::new(),
             instance: None,
         };
         let mut scratch = Scratch::new(&state);

@@ -1,13 +1,13 @@
 //! Container instances: the hosts, as their agents register them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::task::StopCode;
-use crate::id::{ClusterName, ContainerInstanceId, TaskId};
+use crate::id::{ClusterName, ContainerInstanceId, ServiceName, TaskId};
 use crate::resources::Resources;
 use crate::{Event, Rejection, Timestamp};
 
@@ -62,6 +62,10 @@ pub struct ContainerInstance {
     /// Attributes that people have given it. They go before those of its agent.
     #[serde(default)]
     pub given_attributes: BTreeMap<String, String>,
+    /// The critical daemons whose failure has drained it; it is active again when the last has recovered. Empty when a user has
+    /// drained it.
+    #[serde(default)]
+    pub drained_by: BTreeSet<ServiceName>,
 }
 
 const MOST_ATTRIBUTES: usize = 50;
@@ -96,6 +100,24 @@ fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
 }
 
 impl ContainerInstance {
+    /// Returns whether new tasks may go there.
+    #[must_use]
+    pub fn takes_tasks(&self) -> bool {
+        self.status == InstanceStatus::Active && self.agent_connected
+    }
+
+    /// Returns whether it is active, or will be again when its critical daemons have recovered.
+    #[must_use]
+    pub fn is_in_service(&self) -> bool {
+        self.status == InstanceStatus::Active || !self.drained_by.is_empty()
+    }
+
+    /// Returns whether new tasks of daemons may go there.
+    #[must_use]
+    pub fn takes_daemons(&self) -> bool {
+        self.is_in_service() && self.agent_connected
+    }
+
     /// Returns the value of a custom or built-in attribute.
     #[must_use]
     pub fn attribute(&self, name: &str) -> Option<&str> {
@@ -151,6 +173,7 @@ impl ClusterState {
             registered: registration.registered,
             attributes: registration.attributes,
             network_namespace: registration.network_namespace,
+            drained_by: kept.map_or_else(BTreeSet::new, |known| known.drained_by.clone()),
             given_attributes: kept
                 .map_or_else(BTreeMap::new, |known| known.given_attributes.clone()),
         };
@@ -188,10 +211,11 @@ impl ClusterState {
             ));
         }
         let instance = self.usable_instance(id)?;
-        if instance.status == status {
+        if instance.status == status && instance.drained_by.is_empty() {
             return Ok(Vec::new());
         }
         instance.status = status;
+        instance.drained_by.clear();
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])
     }
 
@@ -249,12 +273,15 @@ impl ClusterState {
             )));
         }
         let mut events = vec![Event::ContainerInstanceDeregistered(id.clone())];
+        // Out of service first, so that the end of a critical daemon is not taken for its failure.
+        self.set_container_instance_status(id, InstanceStatus::Draining)?;
         for task in orphans {
             let reason = "Container instance deregistration forced by user";
             events.extend(self.end_task(&task, StopCode::UserInitiated, reason, at));
         }
         let instance = self.usable_instance(id)?;
         instance.status = InstanceStatus::Inactive;
+        instance.drained_by.clear();
         instance.agent_connected = false;
         instance.connection_changed_at = at;
         Ok(events)

@@ -1,5 +1,6 @@
 //! Services: a number of tasks of one definition, kept running and rolled from one to the next.
 
+mod daemon;
 mod events;
 mod failure;
 mod image;
@@ -21,6 +22,7 @@ use crate::Timestamp;
 use crate::id::{DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::scheduler::Strategy;
 
+pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
 pub use events::ServiceEvent;
 pub use image::ResolvedImage;
 pub use retry::Attempts;

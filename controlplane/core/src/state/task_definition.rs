@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use crate::id::{Family, TaskDefinitionId};
 use crate::resources::{Protocol, Resources};
+use crate::scheduler::Constraint;
 use crate::{Event, Rejection, Timestamp};
 
 pub use advanced::{
@@ -149,6 +150,11 @@ pub struct NewTaskDefinition {
     pub pid_mode: Option<PidMode>,
     #[serde(default)]
     pub ipc_mode: Option<IpcMode>,
+    #[serde(default)]
+    pub placement_constraints: Vec<Constraint>,
+    /// Whether it was registered as a daemon task definition; the two kinds are listed apart.
+    #[serde(default)]
+    pub for_daemons: bool,
 }
 
 /// A registered revision.
@@ -196,6 +202,16 @@ impl TaskDefinition {
         }
     }
 
+    /// Returns its placement constraints, and those of a service or a request.
+    #[must_use]
+    pub fn constraints_with<'a>(&'a self, others: &'a [Constraint]) -> Vec<&'a Constraint> {
+        self.content
+            .placement_constraints
+            .iter()
+            .chain(others)
+            .collect()
+    }
+
     /// Returns the container of that name.
     #[must_use]
     pub fn container(&self, name: &str) -> Option<&ContainerDefinition> {
@@ -203,6 +219,14 @@ impl TaskDefinition {
             .containers
             .iter()
             .find(|container| container.name == name)
+    }
+
+    /// Returns whether agents judge the health of its tasks: an essential container has a health check.
+    pub(crate) fn is_checked(&self) -> bool {
+        self.content
+            .containers
+            .iter()
+            .any(|one| one.essential && one.health_check.is_some())
     }
 
     /// Returns whether new tasks may use it.
@@ -260,6 +284,16 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         content.check()?;
+        if self
+            .revisions(&content.family)
+            .next()
+            .is_some_and(|known| known.content.for_daemons != content.for_daemons)
+        {
+            return Err(Rejection::client(format!(
+                "Family {} cannot have both task definitions and daemon task definitions; choose another name.",
+                content.family
+            )));
+        }
         let next = self
             .families
             .get(&content.family)

@@ -10,6 +10,7 @@ pub(crate) mod listener_attribute;
 pub(crate) mod name;
 pub(crate) mod number;
 pub(crate) mod parameter;
+pub(crate) mod placement;
 pub(crate) mod protocol;
 pub(crate) mod secret;
 pub(crate) mod service;

@@ -104,6 +104,7 @@ fn code(exception: Exception) -> Code {
         | Exception::MalformedPolicyDocument => Code::InvalidArgument,
         Exception::ClusterNotFoundException
         | Exception::ServiceNotFoundException
+        | Exception::DaemonNotFoundException
         | Exception::LoadBalancerNotFound
         | Exception::TargetGroupNotFound
         | Exception::ListenerNotFound
@@ -125,6 +126,7 @@ fn code(exception: Exception) -> Code {
         | Exception::ClusterContainsContainerInstancesException
         | Exception::ClusterContainsTasksException
         | Exception::ServiceNotActiveException
+        | Exception::DaemonNotActiveException
         | Exception::OperationNotPermitted
         | Exception::ResourceInUse
         | Exception::InvalidRequestException

@@ -111,7 +111,7 @@ macro_rules! services {
 
 services! {
     Ecs: Ecs, Tags, CapacityProviders, ServiceDeployments, TaskProtection, Execute,
-        AccountSettings, Attributes, Chosen, Deletion;
+        AccountSettings, Attributes, Chosen, Deletion, Daemons, DaemonDefinitions, DaemonDeployments;
     Iam: Iam, Roles, Users, Credentials, ManagedPolicies, IdentityProviders;
     Sts: Sts;
     Logs: Logs;

@@ -1,5 +1,7 @@
 //! What a request is about, as policies name it.
 
+mod daemon;
+
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
@@ -156,6 +158,7 @@ pub(super) fn named(
         }
     };
     let mut found = match call.service {
+        Service::Ecs if call.operation.contains("Daemon") => daemon::named(state, call, members),
         Service::Ecs => ecs(state, call, members),
         Service::Iam => iam(state, caller, call, members),
         Service::SecretsManager => all(&["SecretId", "SecretIdList", "Name"], &|text| {

@@ -13,7 +13,7 @@ use roadstead_wire::request;
 
 use super::resource::{Members, registered};
 use super::task_endpoint::{role, role_arn};
-use crate::api::{convert, policies_of_role};
+use crate::api::{convert, daemon_definition, policies_of_role};
 
 const PASS_ROLE: &str = "iam:PassRole";
 /// Not one of AWS's actions: their hosts are the caller's own account, and here the control plane may be on them.
@@ -30,6 +30,12 @@ pub(super) fn needed(state: &ClusterState, call: &Call, members: &Members<'_>) -
             let asked = request::read::<RegisterTaskDefinitionRequest>(&call.input).ok();
             let content =
                 asked.and_then(|asked| convert::task_definition::from_request(asked).ok());
+            content.map_or_else(Vec::new, |content| of(state, &content))
+        }
+        (Service::Ecs, "RegisterDaemonTaskDefinition") => {
+            let content = request::read(&call.input)
+                .ok()
+                .and_then(|asked| daemon_definition(asked).ok());
             content.map_or_else(Vec::new, |content| of(state, &content))
         }
         // Other commands may run in it than were registered.

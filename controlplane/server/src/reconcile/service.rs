@@ -4,8 +4,6 @@
 //! room. What has happened is read from the two snapshots, which share all that is the same: a control plane with fifty
 //! thousand quiet tasks does not look at each of them for every report.
 
-use std::time::Duration;
-
 use roadstead_core::deployment::{self, Outside, Rest, Resting};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
@@ -16,33 +14,24 @@ use super::TICK;
 use crate::leader::Reign;
 use crate::{clock, id};
 
-/// All services are looked at this often, whatever has happened: what a mistake in `Resting` would overlook waits no longer.
-const SWEEP: Duration = Duration::from_secs(10);
-
 /// What the passes of one reign remember.
 #[derive(Debug, Default)]
 pub(super) struct Passes {
     resting: Resting,
-    swept: Timestamp,
 }
 
 impl Passes {
     pub(super) fn decide(&mut self, state: &ClusterState, reign: &Reign) -> Vec<Command> {
         let now = clock::now();
         self.resting.wake(state, now);
-        if now.since(self.swept) >= SWEEP {
-            self.swept = now;
-            self.resting.wake_all();
-        }
+        self.resting.sweep(now);
         let mut scratch = Scratch::new(state);
         let mut outside = Edge(reign);
         let mut commands = Vec::new();
-        for service in state.services.values() {
-            if !self.resting.contains(&service.id) {
-                let step = deployment::advance(state, &mut scratch, service, now, &mut outside);
-                commands.extend(step.commands);
-                self.resting.note(&service.id, at_a_tick(step.rest, now));
-            }
+        for service in self.resting.awake(state) {
+            let step = deployment::advance(state, &mut scratch, service, now, &mut outside);
+            commands.extend(step.commands);
+            self.resting.note(&service.id, at_a_tick(step.rest, now));
         }
         commands
     }

@@ -369,7 +369,8 @@ impl Service<'_> {
         {
             self.container.memory_reservation = Some(MEMORY_RESERVATION);
         }
-        if self.starts_first {
+        // A daemon never has two tasks on a host.
+        if self.starts_first && self.request.scheduling_strategy.is_none() {
             self.replace(100, 200);
         } else if self.keeps_files {
             // As Compose itself does.

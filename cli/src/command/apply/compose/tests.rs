@@ -51,6 +51,33 @@ fn a_compose_file_becomes_definitions_services_and_listeners() {
 }
 
 #[test]
+fn swarms_placement_becomes_a_daemon_with_constraints() {
+    let (project, left_out) = convert(
+        "
+services:
+  logs:
+    image: logs
+    deploy:
+      mode: global
+      placement: {constraints: [node.labels.disk==ssd, node.hostname != db, node.role == manager]}
+",
+    )
+    .unwrap();
+    let service = &project.services[0];
+    assert_eq!(service.scheduling_strategy(), "DAEMON");
+    let expressions: Vec<_> = service
+        .placement_constraints
+        .iter()
+        .flat_map(|one| &one.expression)
+        .collect();
+    assert_eq!(
+        expressions,
+        ["attribute:disk == 'ssd'", "not(ec2InstanceId == 'db')"]
+    );
+    assert!(lines(&left_out).contains("deploy.placement.constraints"));
+}
+
+#[test]
 fn what_cannot_be_read_is_refused_with_its_path() {
     let problems = convert(
         "

@@ -1,14 +1,15 @@
 //! Services: created, and updated in what can be updated.
 
 use roadstead_client::proto::ecs::{
-    CreateServiceRequest, LoadBalancer, Service, Tag, UpdateServiceRequest,
+    CreateServiceRequest, LoadBalancer, PlacementStrategy, Service, Tag, UpdateServiceRequest,
 };
 use serde_json::Value as Json;
 
 use super::{Action, Change, json};
-use crate::command::apply::difference::{self, Scope};
+use crate::command::apply::difference::{self, Difference, Scope};
 use crate::command::apply::found::{Found, Revision};
 use crate::command::apply::project::Project;
+use crate::command::placement::{DAEMON, first_count};
 use crate::output::arn::{last_part, target_group_name};
 
 /// The tag that marks the services of a project.
@@ -18,7 +19,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     let name = wanted.service_name.as_deref().unwrap_or_default();
     let Some(service) = found.services.get(name) else {
         let mut request = wanted.clone();
-        request.desired_count.get_or_insert(1);
+        request.desired_count = first_count(wanted);
         if let Some(project) = &project.name {
             request.tags.push(Tag {
                 key: Some(PROJECT.to_owned()),
@@ -27,6 +28,13 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         }
         return Change::of("service", name, Action::CreateService(Box::new(request)));
     };
+    let is_daemon = service.scheduling_strategy() == DAEMON;
+    if is_daemon != (wanted.scheduling_strategy() == DAEMON) {
+        let what = format!(
+            "the scheduling strategy of a service cannot be changed: delete it with `ctl service delete {name} --force` first, or give the new one another name"
+        );
+        return Change::of("service", name, Action::Impossible(what));
+    }
     let balancers = |all: &[LoadBalancer]| Json::Array(all.iter().map(balancer).collect());
     let fixed = difference::between(
         &balancers(&service.load_balancers),
@@ -45,7 +53,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     let mut request = UpdateServiceRequest {
         cluster: None,
         service: None,
-        desired_count: wanted.desired_count,
+        desired_count: wanted.desired_count.filter(|_| !is_daemon),
         task_definition: Some(revision(wanted.task_definition.as_deref(), found)),
         deployment_configuration: wanted.deployment_configuration,
         force_new_deployment: None,
@@ -53,6 +61,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         network_configuration: wanted.network_configuration.clone(),
         platform_version: wanted.platform_version.clone(),
         from_task_definition: None,
+        availability_zone_rebalancing: wanted.availability_zone_rebalancing.clone(),
         ..UpdateServiceRequest::default()
     };
     let current = Service {
@@ -62,12 +71,56 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
             .map(|arn| last_part(arn).to_owned()),
         ..service.clone()
     };
-    let differences = difference::between(&json(&current), &json(&request), Scope::Said);
+    let mut differences = difference::between(&json(&current), &json(&request), Scope::Said);
+    differences.extend(placement(service, wanted, &mut request));
     request.service = Some(name.to_owned());
     // The family alone: its newest revision is the one that is wanted, also when another number was foreseen.
     request.task_definition.clone_from(&wanted.task_definition);
     let update = Action::UpdateService(Box::new(request));
     Change::unless_equal("service", name, differences, update)
+}
+
+/// Adds the lists that say where tasks go to an update, and returns how they differ. A list in the file replaces the service's whole.
+fn placement(
+    service: &Service,
+    wanted: &CreateServiceRequest,
+    request: &mut UpdateServiceRequest,
+) -> Vec<Difference> {
+    request
+        .placement_constraints
+        .clone_from(&wanted.placement_constraints);
+    request.placement_strategy = wanted.placement_strategy.iter().map(as_described).collect();
+    request
+        .capacity_provider_strategy
+        .clone_from(&wanted.capacity_provider_strategy);
+    let (found, said) = (json(service), json(&*request));
+    let lists = [
+        "placementConstraints",
+        "placementStrategy",
+        "capacityProviderStrategy",
+    ];
+    let given = lists.into_iter().filter(|list| said[list].get(0).is_some());
+    let compare = |list: &str| {
+        let only = |all: &Json| serde_json::json!({ list: all[list] });
+        difference::between(&only(&found), &only(&said), Scope::Everything)
+    };
+    given.flat_map(compare).collect()
+}
+
+/// Spells a strategy as descriptions do, so that a second run finds no difference.
+fn as_described(strategy: &PlacementStrategy) -> PlacementStrategy {
+    let field = strategy
+        .field
+        .as_deref()
+        .map(|field| match (strategy.r#type(), field) {
+            ("binpack", _) => field.to_uppercase(),
+            (_, "host") => "instanceId".to_owned(),
+            _ => field.to_owned(),
+        });
+    PlacementStrategy {
+        field,
+        ..strategy.clone()
+    }
 }
 
 /// Returns `family:revision` of what a service names: a family alone stands for its newest revision, which may be one

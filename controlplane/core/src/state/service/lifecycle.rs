@@ -58,6 +58,8 @@ impl ClusterState {
                 "serviceName must have 1 to 255 letters, digits, hyphens or underscores.",
             ));
         }
+        let spec = self.with_daemon_count(&id, spec);
+        self.check_placement(&spec)?;
         // Services of 0.1.0 do not know whether the user has named the placement strategy that they have.
         let same = |known: &ServiceSpec| {
             let mut asked = spec.clone();
@@ -146,6 +148,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let service = self.active_service(id)?;
         let before = &service.spec;
+        super::check_desired_count(&before.settings.scheduling, update.desired_count)?;
         let configuration = self.configuration_for(before, &update);
         if let Some(from) = update.from.filter(|from| *from != before.task_definition) {
             return Err(Rejection::new(
@@ -196,6 +199,7 @@ impl ClusterState {
                 ..before.settings.clone().updated(update.settings)
             },
         };
+        self.check_placement(&spec)?;
         let rolls = update.force_new_deployment
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
@@ -275,7 +279,7 @@ impl ClusterState {
                 "Service not found.",
             ));
         }
-        if service.spec.desired_count > 0 && !force {
+        if service.spec.desired_count > 0 && !force && !service.spec.settings.is_daemon() {
             return Err(Rejection::invalid(
                 "The service cannot be stopped while it is scaled above 0.",
             ));

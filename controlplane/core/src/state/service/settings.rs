@@ -1,9 +1,11 @@
-//! What a service says that decides little on hosts of one's own: it is kept, and described as it was sent.
+//! What a service says beside its revision and its rollouts: where its tasks go, and what is only kept to be described as it was sent.
 
 use serde::{Deserialize, Serialize};
 
+use super::{ManagedDaemon, Scheduling};
 use crate::Rejection;
 use crate::id::ServiceId;
+use crate::scheduler::Constraint;
 use crate::state::task::TaskSettings;
 use crate::state::task_definition::{TaskDefinition, tag};
 
@@ -18,7 +20,7 @@ pub enum LaunchType {
     Fargate,
 }
 
-/// One item of a capacity provider strategy; every provider stands for the cluster's own hosts.
+/// One item of a capacity provider strategy; `scheduler/capacity.rs` says which hosts it stands for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CapacityProvider {
     pub name: String,
@@ -59,6 +61,8 @@ pub struct ServiceSettings {
     pub execute_command: Option<bool>,
     pub availability_zone_rebalancing: Option<bool>,
     pub tags: Vec<(String, String)>,
+    pub placement_constraints: Vec<Constraint>,
+    pub scheduling: Scheduling,
 }
 
 /// What an update changes for tasks that begin from then on; `None` leaves it as it is.
@@ -71,14 +75,40 @@ pub struct SettingsUpdate {
     pub propagate_tags: Option<PropagateTags>,
     pub execute_command: Option<bool>,
     pub availability_zone_rebalancing: Option<bool>,
+    pub placement_constraints: Option<Vec<Constraint>>,
+    /// Has an effect only on a managed daemon.
+    pub managed_daemon: Option<ManagedDaemon>,
 }
 
 impl ServiceSettings {
+    /// Returns whether the service has one task on each of its instances, and no desired count of its user's.
+    #[must_use]
+    pub fn is_daemon(&self) -> bool {
+        self.scheduling != Scheduling::Replica
+    }
+
+    /// Returns what only a managed daemon has.
+    #[must_use]
+    pub fn managed_daemon(&self) -> Option<&ManagedDaemon> {
+        match &self.scheduling {
+            Scheduling::Managed(daemon) => Some(daemon),
+            Scheduling::Replica | Scheduling::Daemon => None,
+        }
+    }
+
     /// Returns the settings after an update.
     pub(super) fn updated(mut self, update: SettingsUpdate) -> Self {
         if let Some(providers) = update.capacity_providers {
             self.capacity_providers = providers;
             self.launch_type = None;
+        }
+        if let Some(constraints) = update.placement_constraints {
+            self.placement_constraints = constraints;
+        }
+        if let (Scheduling::Managed(daemon), Some(wanted)) =
+            (&mut self.scheduling, update.managed_daemon)
+        {
+            *daemon = wanted;
         }
         self.managed_tags = update.managed_tags.or(self.managed_tags);
         self.propagate_tags = update.propagate_tags.or(self.propagate_tags);
@@ -100,7 +130,10 @@ impl ServiceSettings {
         TaskSettings {
             launch_type: self.launch_type.or(provided.then_some(LaunchType::Fargate)),
             tags: self.tags_of_task(service, definition),
-            client_token: None,
+            distinct_instance: self.is_daemon()
+                || self
+                    .placement_constraints
+                    .contains(&Constraint::DistinctInstance),
             ..TaskSettings::default()
         }
     }

@@ -32,6 +32,10 @@ pub struct TaskSettings {
     /// In the place of the definition's.
     pub task_role_arn: Option<String>,
     pub execution_role_arn: Option<String>,
+    /// Whether it starts only on an instance that has no other task of its service or group.
+    pub distinct_instance: bool,
+    /// The task whose place it takes, when rebalancing has started it.
+    pub replaces: Option<TaskId>,
 }
 
 impl ClusterState {

@@ -7,11 +7,20 @@ use super::{NewTask, Task};
 use crate::deployment::incumbent;
 use crate::id::{ContainerInstanceId, ServiceId, VolumeId};
 use crate::resources::{Lack, Resources};
+use crate::scheduler::Kind;
 use crate::state::ClusterState;
-use crate::state::container_instance::InstanceStatus;
 use crate::state::service::Service;
 use crate::state::task_definition::TaskDefinition;
 use crate::{Event, Rejection, Timestamp};
+
+impl NewTask {
+    fn service_id(&self) -> Option<ServiceId> {
+        Some(ServiceId {
+            cluster: self.cluster.clone(),
+            service: self.service.as_ref()?.name.clone(),
+        })
+    }
+}
 
 impl ClusterState {
     pub(in crate::state) fn start_tasks(
@@ -21,6 +30,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let definitions = self.check_start(&tasks)?;
         self.check_token(&tasks, at)?;
+        self.check_distinct(&tasks)?;
         crate::deployment::check_ceiling(self, &tasks)?;
         let mut events = Vec::new();
         let started: Vec<_> = tasks
@@ -72,7 +82,7 @@ impl ClusterState {
                 .get(&new.container_instance)
                 .filter(|instance| instance.cluster == new.cluster)
                 .filter(|instance| {
-                    instance.status == InstanceStatus::Active && instance.agent_connected
+                    instance.takes_tasks() || (instance.takes_daemons() && self.is_of_daemon(new))
                 })
                 .ok_or_else(|| {
                     Rejection::stale(format!(
@@ -129,15 +139,37 @@ impl ClusterState {
         Ok(definitions)
     }
 
+    /// Refuses a task whose instance has got another one of its group meanwhile. Tasks that start together are of one group.
+    fn check_distinct(&self, tasks: &[NewTask]) -> Result<(), Rejection> {
+        let Some(first) = tasks.first().filter(|one| one.settings.distinct_instance) else {
+            return Ok(());
+        };
+        let family = format!("family:{}", first.task_definition.family);
+        let service = first.service_id();
+        let kind = match service.as_ref().zip(first.service.as_ref()) {
+            Some((id, of)) => Kind::Deployment(id, of.deployment),
+            None => Kind::Group(first.group.as_ref().unwrap_or(&family)),
+        };
+        let mut occupied = kind.occupied(self, &first.cluster);
+        let mut wanted = tasks.iter().map(|one| &one.container_instance);
+        match wanted.find(|id| !occupied.insert(*id)) {
+            None => Ok(()),
+            Some(id) => Err(Rejection::stale(format!(
+                "container instance {id} has a task of the same group"
+            ))),
+        }
+    }
+
+    fn is_of_daemon(&self, new: &NewTask) -> bool {
+        let service = new.service_id().and_then(|id| self.services.get(&id));
+        service.is_some_and(|one| one.spec.settings.is_daemon())
+    }
+
     fn check_start_of_service(&self, new: &NewTask) -> Result<(), Rejection> {
         let Some(of) = &new.service else {
             return self.active_cluster(&new.cluster).map(|_| ());
         };
-        let id = ServiceId {
-            cluster: new.cluster.clone(),
-            service: of.name.clone(),
-        };
-        let service = self.services.get(&id);
+        let service = new.service_id().and_then(|id| self.services.get(&id));
         let may_start = |service: &&Arc<Service>| {
             let starts = if of.stands_in {
                 incumbent(self, service)

@@ -142,6 +142,7 @@ impl ClusterState {
             self.release(&task);
             self.note_ended(&task, before, at);
         }
+        self.drain_if_critical(&task, at);
         Some(Event::TaskStatusChanged(id, task.last_status))
     }
 

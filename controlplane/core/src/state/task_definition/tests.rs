@@ -50,6 +50,8 @@ fn shop() -> NewTaskDefinition {
         volumes: Vec::new(),
         pid_mode: None,
         ipc_mode: None,
+        placement_constraints: Vec::new(),
+        for_daemons: false,
     }
 }
 

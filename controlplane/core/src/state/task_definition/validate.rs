@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition, tag};
 use crate::Rejection;
+use crate::scheduler::{Constraint, check_constraints};
 
 const MOST_CONTAINERS: usize = 10;
 const LONGEST_NAME: usize = 255;
@@ -44,6 +45,15 @@ impl NewTaskDefinition {
         self.check_volumes()?;
         self.check_order()?;
         self.check_fargate()?;
+        if self
+            .placement_constraints
+            .contains(&Constraint::DistinctInstance)
+        {
+            return refuse(
+                "placementConstraints of a task definition must be memberOf; give distinctInstance to the service or to RunTask.",
+            );
+        }
+        check_constraints(&[], &self.placement_constraints)?;
         tag::check(&self.tags)
     }
 

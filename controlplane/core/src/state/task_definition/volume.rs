@@ -79,6 +79,21 @@ impl NewTaskDefinition {
         })
     }
 
+    /// Tells whether a task may keep files that a task on another host would not find.
+    pub(crate) fn keeps_files_on_host(&self) -> bool {
+        let is_path = |name: &String| {
+            self.volumes
+                .iter()
+                .any(|one| one.name == *name && matches!(one.source, VolumeSource::HostPath(_)))
+        };
+        let mut points = self
+            .containers
+            .iter()
+            .flat_map(|one| &one.advanced.mount_points);
+        self.shared_volumes().next().is_some()
+            || points.any(|one| one.read_only != Some(true) && is_path(&one.source_volume))
+    }
+
     pub(super) fn check_volumes(&self) -> Result<(), Rejection> {
         if self.volumes.len() > MOST_VOLUMES {
             return refuse("volumes may have at most 100 volumes.");

@@ -78,6 +78,8 @@ fn definition(family: &str, host_port: u16) -> NewTaskDefinition {
         volumes: Vec::new(),
         pid_mode: None,
         ipc_mode: None,
+        placement_constraints: Vec::new(),
+        for_daemons: false,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::resources::{Protocol, Resources};
+use roadstead_core::scheduler::capacity;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
 use roadstead_core::state::task::LastStatus;
 use roadstead_proto::ecs;
@@ -67,6 +68,8 @@ pub(crate) fn to_proto(
         registered_at: Some(seconds(instance.registered_at)),
         attachments: Vec::new(),
         tags: Vec::new(),
+status_reason: instance.drained_by.first().map(|daemon| format!("The critical daemon {daemon} has failed here; the instance is ACTIVE again when that is healthy.")),
+capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owned),
     }
 }
 

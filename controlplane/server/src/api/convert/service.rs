@@ -6,7 +6,7 @@ mod view;
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::DeploymentId;
-use roadstead_core::scheduler::{BinpackField, SpreadField, Strategy, default_strategy};
+use roadstead_core::scheduler::{Strategy, default_strategy};
 use roadstead_core::state::service::{
     Deployment, RolloutState, Service, ServiceEvent, ServiceLoadBalancer, ServiceSpec,
     ServiceStatus,
@@ -14,23 +14,11 @@ use roadstead_core::state::service::{
 use roadstead_core::state::task::{DesiredStatus, LastStatus};
 use roadstead_proto::ecs;
 
+use super::placement::strategy_to_proto;
 use super::{count, seconds};
 
-pub(crate) use request::{spec_from_request, strategies, update_from_request};
+pub(crate) use request::{spec_from_request, update_from_request};
 pub(crate) use view::view;
-
-fn strategy_to_proto(strategy: &Strategy) -> ecs::PlacementStrategy {
-    let (kind, field) = match strategy {
-        Strategy::Spread(SpreadField::Instance) => ("spread", "instanceId".to_owned()),
-        Strategy::Spread(SpreadField::Attribute(name)) => ("spread", format!("attribute:{name}")),
-        Strategy::Binpack(BinpackField::Cpu) => ("binpack", "CPU".to_owned()),
-        Strategy::Binpack(BinpackField::Memory) => ("binpack", "MEMORY".to_owned()),
-    };
-    ecs::PlacementStrategy {
-        r#type: Some(kind.to_owned()),
-        field: Some(field),
-    }
-}
 
 /// Describes a service.
 pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service {
@@ -76,12 +64,10 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
             .collect(),
         events: service.events.iter().map(|one| event(one)).collect(),
         created_at: Some(seconds(service.created_at)),
-        placement_constraints: Vec::new(),
         placement_strategy: own_strategy(spec).iter().map(strategy_to_proto).collect(),
         health_check_grace_period_seconds: (!spec.load_balancers.is_empty()
             || spec.health_check_grace_period_seconds > 0)
             .then(|| count(spec.health_check_grace_period_seconds)),
-        scheduling_strategy: Some("REPLICA".to_owned()),
         ..ecs::Service::default()
     };
     settings::describe(&spec.settings, described)

@@ -15,7 +15,7 @@ use roadstead_core::state::task_definition::{
 };
 use roadstead_proto::ecs;
 
-use super::{count, seconds};
+use super::{count, placement, seconds};
 use amount::{CPU, MEMORY, amount};
 
 pub(crate) use container::to_proto as container_to_proto;
@@ -41,9 +41,6 @@ pub(crate) fn from_request(
         pid_mode,
         ipc_mode,
     } = request;
-    if !placement_constraints.is_empty() {
-        return Err(unsupported("placementConstraints"));
-    }
     let known = ["EC2", "FARGATE"];
     if let Some(other) = requires_compatibilities
         .iter()
@@ -88,6 +85,8 @@ pub(crate) fn from_request(
             .collect::<Result<_, _>>()?,
         pid_mode: pid_mode_from_proto(given(pid_mode).as_deref())?,
         ipc_mode: ipc_mode_from_proto(given(ipc_mode).as_deref())?,
+        placement_constraints: placement::constraints(&placement_constraints)?,
+        for_daemons: false,
     })
 }
 
@@ -182,7 +181,7 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
             .into_iter()
             .map(attribute)
             .collect(),
-        placement_constraints: Vec::new(),
+        placement_constraints: placement::constraints_to_proto(&content.placement_constraints),
         compatibilities: capability::compatibilities(content),
         requires_compatibilities: content.requires_compatibilities.clone(),
         cpu: content.cpu_units.map(|units| units.to_string()),

@@ -1,7 +1,8 @@
-//! Capacity providers: groups of hosts, by the name that each host has in its attribute `capacity-provider`. Nobody calls these operations
-//! by gRPC: their messages are here.
+//! Capacity providers: groups of hosts, by the name that each host has in its attribute `capacity-provider`. Nobody calls ECS's operations
+//! on them by gRPC: their messages are here.
 
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::service::check_capacity;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::ecs::{self, CapacityProviderStrategyItem, Failure};
 use roadstead_wire::Fault;
@@ -169,6 +170,42 @@ async fn put_of_cluster(
     let state = api.write(command).await?;
     Ok(PutClusterCapacityProvidersResponse {
         cluster: cluster::found(&state, &name, &cluster::ALL),
+    })
+}
+
+/// Gives a cluster its default strategy, and makes the providers of it that are new.
+pub(in crate::api) async fn set_default_strategy(
+    api: &Api,
+    request: ecs::SetDefaultStrategyRequest,
+) -> Result<ecs::UpdateClusterResponse, Refusal> {
+    let state = api.read().await?;
+    let cluster = state.active_cluster(&name::cluster(request.cluster.as_deref()))?;
+    let strategy = convert::capacity_providers(&request.strategy)?;
+    check_capacity(None, &strategy)?;
+    let mut capacity_providers = cluster.capacity_providers.clone();
+    for name in strategy.into_iter().map(|one| one.name) {
+        if capacity_providers.contains(&name) {
+            continue;
+        }
+        if !OWN.contains(&name.as_str()) && !document::is_there::<CapacityProvider>(&state, &name) {
+            create(
+                api,
+                CreateCapacityProviderRequest {
+                    name: Some(name.clone()),
+                    ..Default::default()
+                },
+            )
+            .await?;
+        }
+        capacity_providers.push(name);
+    }
+    let request = PutClusterCapacityProvidersRequest {
+        cluster: request.cluster,
+        capacity_providers,
+        default_capacity_provider_strategy: request.strategy,
+    };
+    Ok(ecs::UpdateClusterResponse {
+        cluster: put_of_cluster(api, request).await?.cluster,
     })
 }
 

@@ -10,7 +10,7 @@ use roadstead_proto::ecs::{
     UpdateContainerInstancesStateRequest, UpdateContainerInstancesStateResponse,
 };
 
-use crate::api::convert::{container_instance as convert, name};
+use crate::api::convert::{container_instance as convert, name, placement};
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
 use crate::api::{Api, missing, within};
@@ -22,6 +22,11 @@ pub(super) async fn list(
 ) -> Result<ListContainerInstancesResponse, Refusal> {
     let cluster = name::cluster(request.cluster.as_deref());
     let wanted = request.status.as_deref().map(status).transpose()?;
+    let filter = request
+        .filter
+        .as_deref()
+        .map(|text| placement::query(text, "filter"))
+        .transpose()?;
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
     let arns = state.arns();
@@ -29,7 +34,11 @@ pub(super) async fn list(
         let shown = wanted.map_or(one.status != InstanceStatus::Inactive, |wanted| {
             one.status == wanted
         });
-        one.cluster == cluster && shown
+        one.cluster == cluster
+            && shown
+            && filter
+                .as_ref()
+                .is_none_or(|query| query.matches(&state, one))
     });
     let all = listed.map(|one| arns.container_instance(&cluster, &one.id));
     let (container_instance_arns, next_token) = page(

@@ -10,7 +10,7 @@ use roadstead_proto::ecs::{
 };
 
 use crate::api::convert::service::settings;
-use crate::api::convert::{name, service as convert};
+use crate::api::convert::{name, placement, service as convert};
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
 use crate::api::{Api, missing, within};
@@ -30,6 +30,7 @@ pub(super) async fn create(
     let definition = definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
     let spec = convert::spec_from_request(&request, definition)?;
     let id = ServiceId { cluster, service };
+    let spec = placement::with_default_rebalancing(&state, &id, spec);
     let command = Command::CreateService {
         id: id.clone(),
         spec,
@@ -116,21 +117,15 @@ pub(super) async fn list(
     let arns = state.arns();
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
     let launch_type = launch_type.map(settings::launch_type_name);
-    let has_strategy = match request.scheduling_strategy.as_deref() {
-        None | Some("REPLICA") => true,
-        Some("DAEMON") => false,
-        Some(other) => {
-            return Err(Rejection::invalid(format!(
-                "schedulingStrategy '{other}' is unknown; use REPLICA or DAEMON."
-            ))
-            .into());
-        }
-    };
+    let scheduling = placement::scheduling(request.scheduling_strategy.as_deref())?;
     let listed = state.services.values().filter(|service| {
         let own = settings::launch_type_to_proto(&service.spec.settings);
         service.id.cluster == cluster
             && service.status == ServiceStatus::Active
-            && has_strategy
+            && service.spec.settings.managed_daemon().is_none()
+            && scheduling
+                .as_ref()
+                .is_none_or(|wanted| *wanted == service.spec.settings.scheduling)
             && launch_type.is_none_or(|wanted| own.as_deref() == Some(wanted))
     });
     let all = listed.map(|service| arns.service(&service.id));
@@ -169,7 +164,7 @@ pub(in crate::api) fn reference(
 }
 
 /// Finds the revision that a reference means now: a family alone is its newest active one.
-pub(super) fn resolve(
+pub(in crate::api) fn resolve(
     state: &ClusterState,
     reference: Option<&str>,
 ) -> Result<TaskDefinitionId, Rejection> {

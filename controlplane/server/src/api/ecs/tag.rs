@@ -2,14 +2,14 @@
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
 use roadstead_core::state::tagged::Tagged;
-use roadstead_core::{Command, Rejection, arn};
+use roadstead_core::{ClusterState, Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use super::capacity_provider;
 use crate::api::convert::name;
 use crate::api::given;
 use crate::api::status::Refusal;
-use crate::api::{Api, calls};
+use crate::api::{Api, calls, daemon};
 
 calls! {
     /// The operations of Amazon ECS on tags.
@@ -54,7 +54,7 @@ async fn change(
         return Ok(Nothing {});
     }
     let command = Command::Tag {
-        resource: resource(arn)?,
+        resource: resource(&*api.read().await?, arn)?,
         added,
         removed,
     };
@@ -92,7 +92,7 @@ async fn list(
     let arn = request.resource_arn.as_deref();
     let tags = match provider(arn) {
         Some(name) => capacity_provider::tags(&state, name)?,
-        None => state.tags(&resource(arn)?)?.to_vec(),
+        None => state.tags(&resource(&state, arn)?)?.to_vec(),
     };
     let tags = tags.into_iter().map(|(key, value)| Tag { key, value });
     Ok(ListTagsForResourceResponse {
@@ -109,10 +109,16 @@ fn provider(arn: Option<&str>) -> Option<&str> {
 }
 
 /// Tasks and container instances get theirs when they begin.
-fn resource(arn: Option<&str>) -> Result<Tagged, Rejection> {
+fn resource(state: &ClusterState, arn: Option<&str>) -> Result<Tagged, Rejection> {
     let arn = given(arn, "resourceArn")?;
     match arn::resource(arn).as_deref() {
         Some(["cluster", _]) => Ok(Tagged::Cluster(name::cluster(Some(arn)))),
+        Some(["daemon", ..]) => Ok(Tagged::Service(
+            daemon::find(state, Some(arn))?.0.id.clone(),
+        )),
+        Some(["daemon-task-definition", _]) => Ok(Tagged::TaskDefinition(
+            daemon::definition::find(state, Some(arn))?.id.clone(),
+        )),
         Some(["service", cluster, service]) => Ok(Tagged::Service(ServiceId {
             cluster: ClusterName::new(*cluster),
             service: ServiceName::new(*service),
@@ -127,7 +133,7 @@ fn resource(arn: Option<&str>) -> Result<Tagged, Rejection> {
             ))),
         },
         _ => Err(Rejection::invalid(format!(
-            "resourceArn may be that of a cluster, a service, a task definition or a capacity provider, not {arn}."
+            "resourceArn may be that of a cluster, a service, a daemon, a task definition or a capacity provider, not {arn}."
         ))),
     }
 }

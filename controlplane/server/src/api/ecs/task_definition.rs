@@ -55,7 +55,9 @@ pub(in crate::api) fn preview(
     Ok(registered(&copy, &content))
 }
 
-fn checked(request: RegisterTaskDefinitionRequest) -> Result<NewTaskDefinition, Rejection> {
+pub(in crate::api) fn checked(
+    request: RegisterTaskDefinitionRequest,
+) -> Result<NewTaskDefinition, Rejection> {
     if request.encoded_len() > LARGEST_DEFINITION {
         return Err(Rejection::client(
             "A task definition may have at most 64 KiB.",
@@ -152,6 +154,7 @@ pub(super) async fn list(
     let wanted = request.family_prefix.map(Family::new);
     let matches = |one: &TaskDefinition| {
         convert::status(one) == status
+            && !one.content.for_daemons
             && wanted
                 .as_ref()
                 .is_none_or(|family| one.id.family == *family)
@@ -191,7 +194,11 @@ pub(super) async fn families(
     };
     let prefix = request.family_prefix.unwrap_or_default();
     // A family whose revisions are all deleted keeps only its numbers.
-    let all = state.task_definitions.keys().map(|id| &id.family);
+    let all = state
+        .task_definitions
+        .values()
+        .filter(|one| !one.content.for_daemons)
+        .map(|one| &one.id.family);
     let all: BTreeSet<&Family> = all.collect();
     let found = all
         .into_iter()

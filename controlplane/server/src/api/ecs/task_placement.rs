@@ -4,7 +4,9 @@ pub(in crate::api) mod chosen;
 
 use prost::Message;
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
-use roadstead_core::scheduler::{Demand, Kind, Nowhere, Scratch, Strategy, capacity};
+use roadstead_core::scheduler::{
+    Constraint, Demand, Kind, Nowhere, Scratch, Strategy, capacity, check_constraints,
+};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{
     CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
@@ -18,7 +20,7 @@ use sha2::{Digest as _, Sha256};
 use super::service::resolve;
 use crate::api::Api;
 use crate::api::convert::service::settings;
-use crate::api::convert::{name, service, task as convert};
+use crate::api::convert::{name, placement, task as convert};
 use crate::api::status::Refusal;
 use crate::{clock, id};
 
@@ -60,6 +62,7 @@ struct Wanted {
     group: Option<String>,
     started_by: Option<String>,
     strategy: Vec<Strategy>,
+    constraints: Vec<Constraint>,
     launch_type: Option<LaunchType>,
     capacity_providers: Vec<CapacityProvider>,
     overrides: Vec<ContainerOverride>,
@@ -84,11 +87,7 @@ impl<E: Into<Refusal>> From<E> for Attempt {
 impl Wanted {
     fn read(request: RunTaskRequest) -> Result<Self, Rejection> {
         let (propagate_tags, settings) = read_settings(&request)?;
-        if !request.placement_constraints.is_empty() {
-            return Err(Rejection::client(
-                "placementConstraints is not supported yet; leave it out.",
-            ));
-        }
+        let constraints = placement::constraints(&request.placement_constraints)?;
         let count = request.count.unwrap_or(1);
         if !(1..=MOST_TASKS).contains(&count) {
             return Err(Rejection::invalid("count must be 1 to 10."));
@@ -119,6 +118,7 @@ impl Wanted {
         let overrides = request.overrides.unwrap_or_default();
         let settings = TaskSettings {
             size: convert::size_from_proto(&overrides)?,
+            distinct_instance: constraints.contains(&Constraint::DistinctInstance),
             task_role_arn: overrides.task_role_arn.filter(|arn| !arn.is_empty()),
             execution_role_arn: overrides.execution_role_arn.filter(|arn| !arn.is_empty()),
             ..settings
@@ -129,7 +129,8 @@ impl Wanted {
             count,
             group: request.group,
             started_by: request.started_by,
-            strategy: service::strategies(&request.placement_strategy)?,
+            constraints,
+            strategy: placement::strategies(&request.placement_strategy)?,
             launch_type: settings::launch_type(request.launch_type.as_deref())?,
             capacity_providers: settings::capacity_providers(&request.capacity_provider_strategy)?,
             overrides: overrides
@@ -154,6 +155,7 @@ impl Wanted {
         self.definition = Some(id.to_string());
         let definition = &state.task_definitions[&id];
         self.check_overrides(definition)?;
+        check_constraints(&self.constraints, &definition.content.placement_constraints)?;
         check_instances(&state, &self.cluster)?;
         let (tasks, failures) = self.place(&state, definition);
         if tasks.is_empty() {
@@ -242,6 +244,7 @@ impl Wanted {
             required: definition.requirements(),
             volumes: definition.shared_volumes(&self.cluster),
             strategy: &self.strategy,
+            constraints: definition.constraints_with(&self.constraints),
             capacity: capacity::groups(
                 state,
                 &self.cluster,

@@ -4,13 +4,12 @@
 pub(super) const ELSEWHERE: &str = ", as Amazon ECS does without it";
 
 /// Operations that are not served, by service and pattern; the first that fits counts.
-pub(super) const ABSENT: [(&str, &[&str], &str); 22] = [
+pub(super) const ABSENT: [(&str, &[&str], &str); 21] = [
     (
         "ecs",
         &["*ExpressGateway*"],
         ", as it is a service of AWS's own",
     ),
-    ("ecs", &["*Daemon*"], ", as there are no daemons yet"),
     (
         "ecs",
         &["*TaskSet*"],
@@ -121,7 +120,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 17] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 15] = [
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
@@ -130,26 +129,15 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 17] = [
     ),
     (
         "ecs",
-        &["CreateService", "RunTask", "StartTask"],
-        &["enableExecuteCommand"],
-        "every container can be reached",
-    ),
-    (
-        "ecs",
-        &["CreateService"],
-        &["availabilityZoneRebalancing"],
-        "tasks stay where they are",
-    ),
-    (
-        "ecs",
         &[
-            "PutClusterCapacityProviders",
-            "CreateCluster",
             "CreateService",
             "RunTask",
+            "StartTask",
+            "CreateDaemon",
+            "UpdateDaemon",
         ],
-        &["weight", "base"],
-        "a strategy spreads over all its hosts",
+        &["enableExecuteCommand"],
+        "every container can be reached",
     ),
     (
         "ecs",

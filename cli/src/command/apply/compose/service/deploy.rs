@@ -7,7 +7,27 @@ use roadstead_client::proto::ecs::{
 use super::super::amount::{cpu_units, mebibytes, seconds};
 use super::super::{members, text, texts};
 use super::{Service, count};
+use crate::command::placement::{DAEMON, constraint, strategy};
 use crate::input::Value;
+
+/// The labels of Swarm's nodes are the attributes of container instances.
+const LABEL: &str = "node.labels.";
+
+/// Says a constraint of Swarm in the cluster query language. Its `!=` also holds for a node without the label.
+fn expression(constraint: &str) -> Option<String> {
+    let equals = constraint.split_once("==");
+    let (subject, value) = equals.or_else(|| constraint.split_once("!="))?;
+    let subject = match subject.trim() {
+        "node.hostname" => "ec2InstanceId".to_owned(),
+        other => format!("attribute:{}", other.strip_prefix(LABEL)?),
+    };
+    let test = format!("{subject} == '{}'", value.trim());
+    Some(if equals.is_some() {
+        test
+    } else {
+        format!("not({test})")
+    })
+}
 
 impl Service<'_> {
     pub(super) fn health_check(&mut self, value: &Value) {
@@ -59,9 +79,57 @@ impl Service<'_> {
                 "resources" => self.resources(value),
                 "update_config" => self.update(value),
                 "mode" if text(value).as_deref() == Some("replicated") => {}
+                "mode" if text(value).as_deref() == Some("global") => {
+                    self.request.scheduling_strategy = Some(DAEMON.to_owned());
+                }
+                "placement" => self.placement(value),
                 "restart_policy"
                     if value.member("condition").and_then(text).as_deref() != Some("none") => {}
                 "labels" => self.leave_out(&member, "labels of containers are `labels`"),
+                _ => self.leave_out(&member, "not supported"),
+            }
+        }
+    }
+
+    fn placement(&mut self, value: &Value) {
+        for (name, value) in members(value) {
+            let member = format!("deploy.placement.{name}");
+            match (name.as_str(), value) {
+                ("max_replicas_per_node", _) if text(value).as_deref() == Some("1") => {
+                    self.request
+                        .placement_constraints
+                        .push(constraint("distinctInstance"));
+                }
+                ("constraints", _) => {
+                    for one in texts(value) {
+                        match expression(&one) {
+                            Some(query) => {
+                                self.request.placement_constraints.push(constraint(&query));
+                            }
+                            None => self.leave_out(
+                                &member,
+                                "only node.labels.NAME and node.hostname choose hosts",
+                            ),
+                        }
+                    }
+                }
+                ("preferences", Value::List(preferences)) => {
+                    for one in preferences {
+                        let label = one.member("spread").and_then(text).unwrap_or_default();
+                        match label.strip_prefix(LABEL) {
+                            Some(name) => self
+                                .request
+                                .placement_strategy
+                                .push(strategy(&format!("spread:attribute:{name}"))),
+                            None => {
+                                self.leave_out(
+                                    &member,
+                                    "tasks are spread only by node.labels.NAME",
+                                );
+                            }
+                        }
+                    }
+                }
                 _ => self.leave_out(&member, "not supported"),
             }
         }

@@ -2,9 +2,8 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::scheduler::{BinpackField, SpreadField, Strategy, default_strategy};
 use roadstead_core::state::service::{
-    CircuitBreaker, DeploymentConfiguration, ServiceLoadBalancer, ServiceSpec, ServiceUpdate,
+    CircuitBreaker, ServiceLoadBalancer, ServiceSpec, ServiceUpdate,
 };
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_proto::ecs;
@@ -12,30 +11,16 @@ use roadstead_proto::ecs;
 use super::settings;
 use crate::api::convert::name;
 use crate::api::convert::number::{port, unsigned};
+use crate::api::convert::placement::{self, strategies};
 
 /// Reads a request to create; the task definition has been resolved.
 pub(crate) fn spec_from_request(
     request: &ecs::CreateServiceRequest,
     definition: &TaskDefinition,
 ) -> Result<ServiceSpec, Rejection> {
-    match request.scheduling_strategy.as_deref() {
-        None | Some("REPLICA") => {}
-        Some(other) => {
-            return Err(Rejection::client(format!(
-                "schedulingStrategy '{other}' is not supported; use REPLICA."
-            )));
-        }
-    }
-    if !request.placement_constraints.is_empty() {
-        return Err(Rejection::client(
-            "placementConstraints is not supported yet; leave it out.",
-        ));
-    }
-    let desired_count = unsigned(request.desired_count, "desiredCount")?
-        .ok_or_else(|| Rejection::invalid("desiredCount is required."))?;
+    let (desired_count, mut configuration) = placement::count_and_defaults(request, definition)?;
     let balancers: Result<Vec<_>, Rejection> =
         request.load_balancers.iter().map(load_balancer).collect();
-    let mut configuration = DeploymentConfiguration::default_for(definition);
     if let Some(given) = &request.deployment_configuration {
         let (minimum, maximum) = percents(given)?;
         configuration.circuit_breaker = given.deployment_circuit_breaker.map(circuit_breaker);
@@ -108,7 +93,7 @@ pub(crate) fn update_from_request(
 }
 
 /// Returns what an update lists: nothing, if it is one message without members.
-fn all<T: Default + PartialEq>(given: &[T]) -> &[T] {
+pub(super) fn all<T: Default + PartialEq>(given: &[T]) -> &[T] {
     match given {
         [only] if *only == T::default() => &[],
         given => given,
@@ -150,38 +135,4 @@ fn load_balancer(balancer: &ecs::LoadBalancer) -> Result<ServiceLoadBalancer, Re
         container_name: balancer.container_name.clone().unwrap_or_default(),
         container_port: port(balancer.container_port, "containerPort", false)?,
     })
-}
-
-/// Reads placement strategies; none means ECS's default.
-pub(crate) fn strategies(given: &[ecs::PlacementStrategy]) -> Result<Vec<Strategy>, Rejection> {
-    if given.is_empty() {
-        return Ok(default_strategy());
-    }
-    if given.len() > 5 {
-        return Err(Rejection::invalid(
-            "placementStrategy may have at most 5 entries.",
-        ));
-    }
-    given.iter().map(strategy).collect()
-}
-
-fn strategy(given: &ecs::PlacementStrategy) -> Result<Strategy, Rejection> {
-    let field = given.field.as_deref().unwrap_or_default();
-    match (given.r#type.as_deref(), field) {
-        (Some("spread"), "instanceId" | "host") => Ok(Strategy::Spread(SpreadField::Instance)),
-        (Some("spread"), _) if field.starts_with("attribute:") => Ok(Strategy::Spread(
-            SpreadField::Attribute(field["attribute:".len()..].to_owned()),
-        )),
-        (Some("binpack"), _) if field.eq_ignore_ascii_case("cpu") => {
-            Ok(Strategy::Binpack(BinpackField::Cpu))
-        }
-        (Some("binpack"), _) if field.eq_ignore_ascii_case("memory") => {
-            Ok(Strategy::Binpack(BinpackField::Memory))
-        }
-        (kind, _) => Err(Rejection::invalid(format!(
-            "placementStrategy type '{}' with field '{field}' is not supported; use spread by instanceId, host or \
-             attribute:NAME, or binpack by cpu or memory.",
-            kind.unwrap_or_default()
-        ))),
-    }
 }

@@ -1,4 +1,4 @@
-//! What services and tasks say beside what schedules them: networks, capacity, tags.
+//! What services and tasks say beside their revision: constraints, networks, capacity, tags.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::service::{
@@ -7,8 +7,9 @@ use roadstead_core::state::service::{
 };
 use roadstead_proto::ecs;
 
-use crate::api::convert::count;
+use super::request::all;
 use crate::api::convert::number::unsigned;
+use crate::api::convert::{count, placement};
 
 /// ECS takes tokens of services up to this length.
 const LONGEST_TOKEN: usize = 36;
@@ -43,6 +44,9 @@ pub(super) fn from_request(
         execute_command: request.enable_execute_command,
         availability_zone_rebalancing: switch(rebalancing, "availabilityZoneRebalancing")?,
         tags: tags(&request.tags),
+        placement_constraints: placement::constraints(&request.placement_constraints)?,
+        scheduling: placement::scheduling(request.scheduling_strategy.as_deref())?
+            .unwrap_or_default(),
     })
 }
 
@@ -52,6 +56,11 @@ pub(super) fn update_from_request(
     let rebalancing = request.availability_zone_rebalancing.as_deref();
     let providers = capacity_providers(&request.capacity_provider_strategy)?;
     Ok(SettingsUpdate {
+        placement_constraints: match request.placement_constraints.as_slice() {
+            [] => None,
+            given => Some(placement::constraints(all(given))?),
+        },
+        managed_daemon: None,
         capacity_providers: Some(providers).filter(|providers| !providers.is_empty()),
         managed_tags: request.enable_ecs_managed_tags,
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
@@ -63,6 +72,11 @@ pub(super) fn update_from_request(
 /// Adds what a service has said to its description, and nothing that it has not.
 pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs::Service {
     let rebalancing = settings.availability_zone_rebalancing.unwrap_or(false);
+    let scheduling = if settings.is_daemon() {
+        "DAEMON"
+    } else {
+        "REPLICA"
+    };
     let propagate_tags = match settings.propagate_tags {
         None | Some(PropagateTags::None) => "NONE",
         Some(PropagateTags::Service) => "SERVICE",
@@ -84,6 +98,8 @@ pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs
         // Terraform takes a service without this for one that has changed.
         availability_zone_rebalancing: Some(switch_to_proto(rebalancing).to_owned()),
         tags: tags_to_proto(&settings.tags),
+        placement_constraints: placement::constraints_to_proto(&settings.placement_constraints),
+        scheduling_strategy: Some(scheduling.to_owned()),
         ..service
     }
 }

@@ -79,7 +79,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
 }
 
 impl Wanted {
-    /// Places a task on each chosen instance where one fits; neither strategies nor capacity providers have a say.
+    /// Places a task on each chosen instance where one fits; strategies, constraints and capacity providers have no say.
     pub(super) fn place_where_chosen(
         &self,
         state: &ClusterState,
@@ -98,6 +98,7 @@ impl Wanted {
                     let demand = Demand {
                         instance: Some(instance),
                         capacity: Vec::new(),
+                        constraints: Vec::new(),
                         ..demand.clone()
                     };
                     match scratch.places(&demand).take() {

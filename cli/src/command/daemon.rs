@@ -1,0 +1,275 @@
+//! `ctl daemon`: managed daemons. Each is a service too, whose rollouts are followed and described as any other's.
+
+use clap::Subcommand;
+use roadstead_client::proto::ecs::daemons_client::DaemonsClient;
+use roadstead_client::proto::ecs::{
+    CreateDaemonRequest, DaemonAlarmConfiguration, DaemonDeploymentConfiguration, DaemonDetail,
+    DaemonRevision, DaemonSummary, DeleteDaemonRequest, DescribeDaemonRequest,
+    DescribeDaemonResponse, DescribeDaemonRevisionsRequest, ListDaemonsRequest,
+    ListDaemonsResponse, UpdateDaemonRequest,
+};
+
+use super::service;
+use crate::connection::{Connection, every_page};
+use crate::error::Error;
+use crate::output::{self, arn::last_part};
+use crate::rollout::{self, Follow};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Create a daemon.
+    Create {
+        /// Name of the new daemon.
+        name: String,
+        /// Family with or without a revision, or ARN.
+        #[arg(long, value_name = "FAMILY[:REVISION]")]
+        task_definition: String,
+        #[command(flatten)]
+        settings: Settings,
+    },
+    /// Change a daemon, and follow the rollout when that starts one.
+    Update {
+        /// Name or ARN of the daemon.
+        daemon: String,
+        /// Family with or without a revision, or ARN.
+        #[arg(long, value_name = "FAMILY[:REVISION]")]
+        task_definition: Option<String>,
+        #[command(flatten)]
+        settings: Settings,
+        #[command(flatten)]
+        follow: Follow,
+    },
+    /// List the daemons.
+    List,
+    /// Describe a daemon with its deployments and newest events.
+    Describe {
+        /// Name or ARN of the daemon.
+        daemon: String,
+    },
+    /// Delete a daemon and stop its tasks; the hosts that it has drained become active.
+    Delete {
+        /// Name or ARN of the daemon.
+        daemon: String,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Settings {
+    /// Run only on the hosts of this capacity provider. Can be repeated [default: all hosts].
+    #[arg(long = "capacity-provider", value_name = "NAME")]
+    capacity_providers: Vec<String>,
+    /// Whether a host takes no task before the daemon runs there, and drains when it fails [default: true].
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    critical: Option<bool>,
+    /// On how many of the hosts a rollout replaces it at once; always on one at least [default: 25].
+    #[arg(long, value_name = "PERCENT")]
+    drain_percent: Option<f64>,
+    /// How long a rollout waits after each step [default: 0].
+    #[arg(long, value_name = "MINUTES")]
+    bake_minutes: Option<i32>,
+    /// Roll back when this alarm goes off during a rollout. Can be repeated.
+    #[arg(long = "alarm", value_name = "NAME")]
+    alarms: Vec<String>,
+}
+
+impl Settings {
+    fn rollout(&self) -> DaemonDeploymentConfiguration {
+        DaemonDeploymentConfiguration {
+            drain_percent: self.drain_percent,
+            alarms: (!self.alarms.is_empty()).then(|| DaemonAlarmConfiguration {
+                alarm_names: self.alarms.clone(),
+                enable: Some(true),
+            }),
+            bake_time_in_minutes: self.bake_minutes,
+        }
+    }
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::Create {
+            name,
+            task_definition,
+            settings,
+        } => {
+            let request = CreateDaemonRequest {
+                daemon_name: Some(name),
+                cluster_arn: connection.cluster.clone(),
+                daemon_task_definition_arn: Some(task_definition),
+                deployment_configuration: Some(settings.rollout()),
+                capacity_provider_arns: settings.capacity_providers,
+                critical: settings.critical,
+                ..Default::default()
+            };
+            let created = connection
+                .call(async |channel| {
+                    DaemonsClient::new(channel)
+                        .create_daemon(request.clone())
+                        .await
+                })
+                .await?;
+            show(connection, &created).await
+        }
+        Command::Update {
+            daemon,
+            task_definition,
+            settings,
+            follow,
+        } => {
+            let request = UpdateDaemonRequest {
+                daemon_arn: Some(arn(connection, &daemon).await?),
+                daemon_task_definition_arn: task_definition,
+                deployment_configuration: Some(settings.rollout()),
+                capacity_provider_arns: settings.capacity_providers,
+                critical: settings.critical,
+                ..Default::default()
+            };
+            Box::pin(update(connection, request, &follow)).await
+        }
+        Command::List => {
+            let daemon_summaries_list = all(connection).await?;
+            let mut rows = Vec::new();
+            for daemon in &daemon_summaries_list {
+                rows.push(describe(connection, daemon.daemon_arn()).await?);
+            }
+            connection.show(
+                &ListDaemonsResponse {
+                    daemon_summaries_list,
+                    next_token: None,
+                },
+                |_| output::placement::daemons(&rows),
+            )
+        }
+        Command::Describe { daemon } => {
+            let row = describe(connection, &arn(connection, &daemon).await?).await?;
+            let service = service::find(connection, last_part(&daemon)).await?;
+            connection.show(
+                &DescribeDaemonResponse {
+                    daemon: Some(row.0.clone()),
+                },
+                |_| {
+                    [
+                        output::placement::daemons(&[row]),
+                        output::service::service(&service),
+                    ]
+                    .join("\n\n")
+                },
+            )
+        }
+        Command::Delete { daemon } => {
+            let request = DeleteDaemonRequest {
+                daemon_arn: Some(arn(connection, &daemon).await?),
+            };
+            let deleted = connection
+                .call(async |channel| {
+                    DaemonsClient::new(channel)
+                        .delete_daemon(request.clone())
+                        .await
+                })
+                .await?;
+            connection.show(&deleted, |_| {
+                format!("Daemon {} is being deleted.", last_part(&daemon))
+            })
+        }
+    }
+}
+
+async fn update(
+    connection: &Connection,
+    request: UpdateDaemonRequest,
+    follow: &Follow,
+) -> Result<(), Error> {
+    let patience = follow
+        .patience()?
+        .filter(|_| request.daemon_task_definition_arn.is_some());
+    let name = last_part(request.daemon_arn());
+    let before = service::find(connection, name).await?;
+    let updated = connection
+        .call(async |channel| {
+            DaemonsClient::new(channel)
+                .update_daemon(request.clone())
+                .await
+        })
+        .await?;
+    let Some(patience) = patience else {
+        return show(connection, &updated).await;
+    };
+    let after = service::find(connection, name).await?;
+    rollout::follow(connection, &before, &after, patience).await
+}
+
+async fn show(connection: &Connection, daemon: &DaemonSummary) -> Result<(), Error> {
+    let row = describe(connection, daemon.daemon_arn()).await?;
+    connection.show(daemon, |_| output::placement::daemons(&[row]))
+}
+
+async fn all(connection: &Connection) -> Result<Vec<DaemonSummary>, Error> {
+    every_page(async |next_token| {
+        let request = ListDaemonsRequest {
+            cluster_arn: connection.cluster.clone(),
+            next_token,
+            ..Default::default()
+        };
+        let page = connection
+            .call(async |channel| {
+                DaemonsClient::new(channel)
+                    .list_daemons(request.clone())
+                    .await
+            })
+            .await?;
+        Ok((page.daemon_summaries_list, page.next_token))
+    })
+    .await
+}
+
+async fn arn(connection: &Connection, given: &str) -> Result<String, Error> {
+    let mut arns = all(connection)
+        .await?
+        .into_iter()
+        .filter_map(|one| one.daemon_arn);
+    let found = arns.find(|arn| arn == given || last_part(arn) == given);
+    found.ok_or_else(|| {
+        Error::Unfit(format!(
+            "there is no daemon {given}; `ctl daemon list` shows those of the cluster"
+        ))
+    })
+}
+
+/// Returns a daemon and its newest revision.
+async fn describe(
+    connection: &Connection,
+    arn: &str,
+) -> Result<(DaemonDetail, DaemonRevision), Error> {
+    let request = DescribeDaemonRequest {
+        daemon_arn: Some(arn.to_owned()),
+    };
+    let described = connection
+        .call(async |channel| {
+            DaemonsClient::new(channel)
+                .describe_daemon(request.clone())
+                .await
+        })
+        .await?;
+    let daemon = described.daemon.unwrap_or_default();
+    let newest = daemon
+        .current_revisions
+        .first()
+        .and_then(|one| one.arn.clone());
+    let request = DescribeDaemonRevisionsRequest {
+        daemon_revision_arns: Vec::from_iter(newest),
+    };
+    let mut found = connection
+        .call(async |channel| {
+            DaemonsClient::new(channel)
+                .describe_daemon_revisions(request.clone())
+                .await
+        })
+        .await?;
+    Ok((
+        daemon,
+        found
+            .daemon_revisions
+            .pop()
+            .ok_or(Error::Failures(found.failures))?,
+    ))
+}

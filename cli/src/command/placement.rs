@@ -1,0 +1,187 @@
+//! The flags that say where tasks go, of `service create`, `service update` and `task run`.
+
+use roadstead_client::proto::ecs::{
+    CapacityProviderStrategyItem, CreateServiceRequest, PlacementConstraint, PlacementStrategy,
+    RunTaskRequest, UpdateServiceRequest,
+};
+
+pub(super) const DAEMON: &str = "DAEMON";
+const HEADING: &str = "Placement";
+
+/// What tasks and services both take.
+#[derive(Debug, Default, Clone, clap::Args)]
+pub(crate) struct Placement {
+    /// `distinctInstance`, or an expression such as 'attribute:disk == ssd'. Can be repeated; all must hold.
+    #[arg(long = "constraint", value_name = "EXPRESSION", help_heading = HEADING)]
+    constraints: Vec<String>,
+    /// spread:zone, spread:host, spread:attribute:NAME, binpack:cpu, binpack:memory or random. Can be repeated; a later one breaks ties.
+    #[arg(long = "placement-strategy", value_name = "TYPE[:FIELD]", help_heading = HEADING)]
+    placement_strategies: Vec<String>,
+    /// Uses the hosts whose attribute capacity-provider is NAME: BASE tasks first, the rest by WEIGHT. Can be repeated.
+    #[arg(long = "capacity-provider", value_name = "NAME[:WEIGHT[:BASE]]", value_parser = capacity_provider, help_heading = HEADING)]
+    capacity_providers: Vec<CapacityProviderStrategyItem>,
+}
+
+#[derive(Debug, Default, Clone, clap::Args)]
+pub(crate) struct OfNewService {
+    #[command(flatten)]
+    placement: Placement,
+    /// Run one task on each host that meets the constraints, in place of a desired count.
+    #[arg(long, conflicts_with = "desired_count", help_heading = HEADING)]
+    daemon: bool,
+    /// Whether tasks move to stay evenly spread, as when a host joins [default: on].
+    #[arg(long, value_enum, help_heading = HEADING)]
+    rebalancing: Option<Switch>,
+}
+
+#[derive(Debug, Default, Clone, clap::Args)]
+pub(crate) struct OfUpdate {
+    #[command(flatten)]
+    placement: Placement,
+    /// Take away the service's constraints.
+    #[arg(long, conflicts_with = "constraints", help_heading = HEADING)]
+    no_constraints: bool,
+    /// Whether tasks move to stay evenly spread, as when a host joins.
+    #[arg(long, value_enum, help_heading = HEADING)]
+    rebalancing: Option<Switch>,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum Switch {
+    On,
+    Off,
+}
+
+impl Switch {
+    fn to_proto(self) -> String {
+        match self {
+            Self::On => "ENABLED".to_owned(),
+            Self::Off => "DISABLED".to_owned(),
+        }
+    }
+}
+
+impl Placement {
+    /// Lays the flags over what a file says.
+    pub(super) fn over(&self, mut file: RunTaskRequest) -> RunTaskRequest {
+        self.replace(
+            &mut file.placement_constraints,
+            &mut file.placement_strategy,
+            &mut file.capacity_provider_strategy,
+        );
+        file
+    }
+
+    /// Replaces each list for which there are flags.
+    fn replace(
+        &self,
+        constraints: &mut Vec<PlacementConstraint>,
+        strategies: &mut Vec<PlacementStrategy>,
+        providers: &mut Vec<CapacityProviderStrategyItem>,
+    ) {
+        if !self.constraints.is_empty() {
+            *constraints = self
+                .constraints
+                .iter()
+                .map(|text| constraint(text))
+                .collect();
+        }
+        if !self.placement_strategies.is_empty() {
+            *strategies = self
+                .placement_strategies
+                .iter()
+                .map(|text| strategy(text))
+                .collect();
+        }
+        if !self.capacity_providers.is_empty() {
+            providers.clone_from(&self.capacity_providers);
+        }
+    }
+}
+
+impl OfNewService {
+    /// Lays the flags over what a file says.
+    pub(super) fn over(&self, mut file: CreateServiceRequest) -> CreateServiceRequest {
+        self.placement.replace(
+            &mut file.placement_constraints,
+            &mut file.placement_strategy,
+            &mut file.capacity_provider_strategy,
+        );
+        if self.daemon {
+            file.scheduling_strategy = Some(DAEMON.to_owned());
+        }
+        if let Some(switch) = self.rebalancing {
+            file.availability_zone_rebalancing = Some(switch.to_proto());
+        }
+        file.desired_count = first_count(&file);
+        file
+    }
+}
+
+impl OfUpdate {
+    /// Returns an update that says nothing but these flags.
+    pub(super) fn request(&self) -> UpdateServiceRequest {
+        let mut request = UpdateServiceRequest {
+            availability_zone_rebalancing: self.rebalancing.map(Switch::to_proto),
+            // One without members says that there are none.
+            placement_constraints: Vec::from_iter(
+                self.no_constraints.then(PlacementConstraint::default),
+            ),
+            ..UpdateServiceRequest::default()
+        };
+        self.placement.replace(
+            &mut request.placement_constraints,
+            &mut request.placement_strategy,
+            &mut request.capacity_provider_strategy,
+        );
+        request
+    }
+}
+
+/// Returns the count with which the service of a file begins. A daemon has none, although its description shows one.
+pub(super) fn first_count(file: &CreateServiceRequest) -> Option<i32> {
+    (file.scheduling_strategy() != DAEMON).then(|| file.desired_count.unwrap_or(1))
+}
+
+/// Reads `distinctInstance`, or the expression of a `memberOf`.
+pub(super) fn constraint(text: &str) -> PlacementConstraint {
+    let (kind, expression) = match text {
+        "distinctInstance" => (text, None),
+        _ => ("memberOf", Some(text.to_owned())),
+    };
+    PlacementConstraint {
+        r#type: Some(kind.to_owned()),
+        expression,
+    }
+}
+
+/// Reads `TYPE[:FIELD]`.
+pub(super) fn strategy(text: &str) -> PlacementStrategy {
+    let (kind, field) = match text.split_once(':') {
+        Some((kind, "zone")) => (kind, Some("attribute:ecs.availability-zone")),
+        Some((kind, field)) => (kind, Some(field)),
+        None => (text, None),
+    };
+    PlacementStrategy {
+        r#type: Some(kind.to_owned()),
+        field: field.map(str::to_owned),
+    }
+}
+
+/// Reads `NAME[:WEIGHT[:BASE]]`; the weight is 1 unless it is given.
+pub(super) fn capacity_provider(text: &str) -> Result<CapacityProviderStrategyItem, &'static str> {
+    let mut parts = text.splitn(3, ':');
+    let capacity_provider = parts.next().map(str::to_owned);
+    let mut number = || {
+        parts
+            .next()
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| "weight and base are whole numbers, as in spot:3 or own:1:2")
+    };
+    Ok(CapacityProviderStrategyItem {
+        capacity_provider,
+        weight: number()?.or(Some(1)),
+        base: number()?,
+    })
+}

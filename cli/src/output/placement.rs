@@ -1,0 +1,197 @@
+//! Plans, daemons, and where the tasks of a service go, for people.
+
+use std::time::Duration;
+
+use roadstead_client::proto::ecs::{
+    CapacityProviderStrategyItem, DaemonDetail, DaemonRevision, DaemonRevisionDetail, PlanResponse,
+    Service,
+};
+
+use super::grid::{grid, number, short, text};
+
+/// Returns the fields of a service's description that say where its tasks go, as the flags spell them.
+pub(super) fn of_service(service: &Service) -> impl Iterator<Item = (&'static str, String)> {
+    let constraints = service
+        .placement_constraints
+        .iter()
+        .map(|one| text(one.expression.as_ref().or(one.r#type.as_ref())));
+    let strategies = service
+        .placement_strategy
+        .iter()
+        .map(|one| match &one.field {
+            Some(field) => format!("{}:{field}", one.r#type()),
+            None => one.r#type().to_owned(),
+        });
+    let fields = [
+        ("Scheduling", service.scheduling_strategy().to_owned()),
+        ("Constraints", constraints.collect::<Vec<_>>().join("; ")),
+        ("Placement", strategies.collect::<Vec<_>>().join(", ")),
+        ("Capacity", capacity(&service.capacity_provider_strategy)),
+        (
+            "Rebalancing",
+            service.availability_zone_rebalancing().to_owned(),
+        ),
+    ];
+    fields.into_iter().filter(|(_, value)| !value.is_empty())
+}
+
+/// Returns a capacity provider strategy on one line.
+pub(super) fn capacity(strategy: &[CapacityProviderStrategyItem]) -> String {
+    let items = strategy.iter().map(|one| {
+        format!(
+            "{} (weight {}, base {})",
+            one.capacity_provider(),
+            one.weight(),
+            one.base()
+        )
+    });
+    items.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns one row for each daemon, with its newest revision.
+pub(crate) fn daemons(daemons: &[(DaemonDetail, DaemonRevision)]) -> String {
+    let rows = daemons.iter().map(|(daemon, revision)| {
+        let sum = |count: fn(&DaemonRevisionDetail) -> i32| {
+            daemon
+                .current_revisions
+                .iter()
+                .map(count)
+                .sum::<i32>()
+                .to_string()
+        };
+        let providers = daemon
+            .current_revisions
+            .iter()
+            .take(1)
+            .flat_map(|one| &one.capacity_providers);
+        let providers: Vec<_> = providers.map(|one| short(one.arn.as_ref())).collect();
+        [
+            short(daemon.daemon_arn.as_ref()),
+            text(daemon.status.as_ref()),
+            short(revision.daemon_task_definition_arn.as_ref()),
+            if revision.critical() { "yes" } else { "no" }.to_owned(),
+            if providers.is_empty() {
+                "all".to_owned()
+            } else {
+                providers.join(", ")
+            },
+            sum(DaemonRevisionDetail::total_running_count),
+            sum(DaemonRevisionDetail::total_without_daemon_count),
+        ]
+    });
+    grid(
+        [
+            "NAME",
+            "STATUS",
+            "TASK DEFINITION",
+            "CRITICAL",
+            "HOSTS",
+            "RUNNING",
+            "MISSING",
+        ],
+        rows,
+    )
+}
+
+/// Returns the moves of a plan, and how each service fares.
+pub(crate) fn plan(plan: &PlanResponse) -> String {
+    let mut parts = vec![moves(plan)];
+    if plan.omitted_moves() > 0 {
+        parts.push(format!(
+            "{} more starts and stops are not shown.",
+            plan.omitted_moves()
+        ));
+    }
+    if !plan.services.is_empty() {
+        let rows = plan.services.iter().map(|one| {
+            [
+                text(one.service.as_ref()),
+                number(one.desired_count),
+                number(one.running_before),
+                number(one.fewest_running),
+                number(one.most_running),
+                number(one.running_after),
+            ]
+        });
+        parts.push(grid(
+            [
+                "SERVICE",
+                "DESIRED",
+                "RUNNING NOW",
+                "FEWEST",
+                "MOST",
+                "AT THE END",
+            ],
+            rows,
+        ));
+    }
+    let down = plan.services.iter().filter(|one| {
+        one.fewest_running() == 0 && one.running_before() > 0 && one.running_after() > 0
+    });
+    parts.extend(down.map(|one| {
+        format!(
+            "Service {} would have no running task for a while.",
+            one.service()
+        )
+    }));
+    if !plan.standalone_tasks.is_empty() {
+        parts.push(format!(
+            "These tasks belong to no service, so nothing would move or replace them: {}.",
+            plan.standalone_tasks.join(", ")
+        ));
+    }
+    if unfinished(plan).is_none() {
+        parts.push("This would finish, provided that new tasks start and pass their checks. Nothing was changed.".to_owned());
+    }
+    parts.join("\n\n")
+}
+
+fn moves(plan: &PlanResponse) -> String {
+    if plan.moves.is_empty() {
+        return "No task would start or stop.".to_owned();
+    }
+    let rows = plan.moves.iter().map(|one| {
+        let after = Duration::from_secs(one.after_seconds().unsigned_abs().into());
+        [
+            number(one.step),
+            humantime::format_duration(after).to_string(),
+            one.action().to_lowercase(),
+            text(one.service.as_ref()),
+            text(one.task_definition.as_ref()),
+            format!("{:.8}", one.task.as_deref().unwrap_or("new")),
+            format!("{:.8} ({})", one.container_instance(), one.host_name()),
+        ]
+    });
+    grid(
+        [
+            "STEP",
+            "AFTER",
+            "ACTION",
+            "SERVICE",
+            "TASK DEFINITION",
+            "TASK",
+            "INSTANCE",
+        ],
+        rows,
+    )
+}
+
+/// Says why a plan does not end with every service in its steady state.
+pub(crate) fn unfinished(plan: &PlanResponse) -> Option<String> {
+    if plan.cut_short() {
+        return Some(
+            "the server ran out of time for this plan, so it shows only the beginning".to_owned(),
+        );
+    }
+    let lines = plan.services.iter().filter_map(|one| {
+        Some(format!(
+            "\n  service {} {}",
+            one.service(),
+            one.unfinished.as_ref()?
+        ))
+    });
+    let lines: String = lines.collect();
+    (!lines.is_empty()).then(|| {
+        format!("this would not finish by itself (nothing was changed). In the end:{lines}")
+    })
+}

@@ -1,0 +1,335 @@
+//! One look at a daemon: one task on each of its instances, and none elsewhere.
+//!
+//! ```text
+//! start   on each instance that has no task of it, not even one that is stopping
+//! stop    unhealthy tasks; old ones, as far as the floor lets; on a draining instance, after all other tasks there
+//! ```
+//!
+//! An instance whose agent is silent keeps its task and is not counted: no other instance can stand in for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::pass::{Member, Pass};
+use super::{Fitness, Outside, Rest, Step, conclude, new_task};
+use crate::id::{ContainerInstanceId, TaskId};
+use crate::scheduler::daemon::Reach;
+use crate::scheduler::{Kind, Scratch, Unfit};
+use crate::state::container_instance::ContainerInstance;
+use crate::state::service::{RolloutState, Scheduling};
+use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::{Command, Timestamp};
+
+/// The pause after failed starts holds for all instances, so one bad instance must not make it as long as a replica's.
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+/// Returns what a daemon has to do now.
+pub(super) fn advance(
+    scratch: &mut Scratch<'_>,
+    pass: &Pass<'_>,
+    reach: &Reach<'_>,
+    outside: &mut impl Outside,
+) -> Step {
+    let mut look = Look {
+        pass,
+        reach,
+        commands: Vec::new(),
+        stops: BTreeMap::new(),
+        problem: None,
+        rest: pass.until.map_or(Rest::UntilChange, Rest::Until),
+        waits: false,
+    };
+    let count = reach.count();
+    if count == pass.service.spec.desired_count {
+        look.replace_old(scratch);
+    } else {
+        // The floor of this pass is out of date. Starts follow at once, before replicas take the room.
+        let service = pass.service.id.clone();
+        look.commands
+            .push(Command::SetDaemonCount { service, count });
+    }
+    look.start(scratch, outside);
+    look.stop_unhealthy();
+    look.stop_elsewhere();
+    look.end_drains();
+    look.finish(outside)
+}
+
+struct Look<'p, 'a> {
+    pass: &'p Pass<'a>,
+    reach: &'p Reach<'a>,
+    commands: Vec<Command>,
+    /// By the reason that they are given.
+    stops: BTreeMap<String, Vec<TaskId>>,
+    problem: Option<String>,
+    rest: Rest,
+    /// Whether its rollout is not over, although all its instances may be as they shall be.
+    waits: bool,
+}
+
+impl Look<'_, '_> {
+    fn start(&mut self, scratch: &mut Scratch<'_>, outside: &mut impl Outside) {
+        let Pass {
+            state,
+            service,
+            now,
+            ..
+        } = *self.pass;
+        let (deployment, retry_at) = match (self.has_failed(), self.pass.incumbent) {
+            (false, _) => (service.primary(), service.retry_at),
+            (true, Some(incumbent)) => (incumbent, service.older_starts.retry_at),
+            (true, None) => return,
+        };
+        let latest = deployment.failed_at.map(|at| at.after(LONGEST_PAUSE));
+        if self.sleeps_until(retry_at.min(latest)) {
+            return;
+        }
+        let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
+            return;
+        };
+        let (kind, needed) = (
+            Kind::Deployment(&service.id, deployment.id),
+            definition.reservation(),
+        );
+        let occupied = kind.occupied(state, &service.id.cluster);
+        // An older revision may ask for more than the newest one, which has chosen the instances.
+        let required = definition.requirements();
+        let can_run =
+            |instance: &ContainerInstance| required.iter().all(|one| one.met_by(instance));
+        let mut tasks = Vec::new();
+        for instance in self
+            .reach
+            .instances()
+            .filter(|one| !occupied.contains(&one.id) && can_run(one))
+        {
+            if service.spec.settings.scheduling == Scheduling::Daemon
+                && scratch.awaits_daemon(instance)
+            {
+                self.lacks_room(&instance.id, Unfit::AwaitsDaemon);
+                continue;
+            }
+            match scratch.take_on(&instance.id, kind, &needed) {
+                Ok(()) => tasks.push(new_task(
+                    outside.task_id(),
+                    service,
+                    deployment,
+                    definition,
+                    instance.id.clone(),
+                )),
+                Err(unfit) => self.lacks_room(&instance.id, unfit),
+            }
+        }
+        if !tasks.is_empty() {
+            self.commands.push(Command::StartTasks { tasks, at: now });
+        }
+    }
+
+    fn replace_old(&mut self, scratch: &Scratch<'_>) {
+        let pass = self.pass;
+        let primary = pass.service.primary();
+        let definition = pass.state.task_definitions.get(&primary.task_definition);
+        let Some(definition) = definition.filter(|_| !self.has_failed()) else {
+            return;
+        };
+        if self.sleeps_until(self.baked_at()) {
+            self.waits = true;
+            return;
+        }
+        let needed = definition.reservation();
+        // An old task that is not checked yet may be doing its work; a new one has to prove that it does.
+        let serves = |one: &Member<'_>| {
+            one.healthy() || (!one.newest && one.runs() && one.fitness == Fitness::Pending)
+        };
+        let serving = pass.members.iter().filter(|one| serves(one)).count();
+        let mut spare = serving.saturating_sub(pass.floor);
+        let mut spare_healthy = pass
+            .members
+            .iter()
+            .filter(|one| one.healthy())
+            .count()
+            .saturating_sub(pass.floor);
+        let is_due = |one: &&Member<'_>| {
+            !one.newest && !one.protected && !matches!(one.fitness, Fitness::Unhealthy(_))
+        };
+        let mut old: Vec<_> = pass.members.iter().filter(is_due).collect();
+        old.sort_by_key(|one| (one.healthy(), one.task.created_at, &one.task.id));
+        for member in old {
+            if (serves(member) && spare == 0) || (member.healthy() && spare_healthy == 0) {
+                continue;
+            }
+            let instance = &pass.state.container_instances[&member.task.container_instance];
+            // The old task stays where the new one would not fit.
+            if let Err(unfit) = scratch.fits_in_place(instance, &member.task.reserved, &needed) {
+                self.lacks_room(&instance.id, unfit);
+                continue;
+            }
+            spare -= usize::from(serves(member));
+            spare_healthy -= usize::from(member.healthy());
+            self.stop(
+                member.task,
+                &format!("Scaling activity initiated by (deployment {})", primary.id),
+            );
+        }
+    }
+
+    /// Returns when the newest tasks of a rollout have run for their bake time. A first deployment and a rollback have none.
+    fn baked_at(&self) -> Option<Timestamp> {
+        let service = self.pass.service;
+        let minutes = service.spec.settings.managed_daemon()?.bake_minutes;
+        if minutes == 0 || service.deployments.len() == 1 || service.primary().rolls_back {
+            return None;
+        }
+        let newest = self.pass.members.iter().filter(|one| one.newest);
+        let since = newest.filter_map(|one| one.task.running_since).max()?;
+        Some(since.after(Duration::from_secs(60) * minutes))
+    }
+
+    fn stop_unhealthy(&mut self) {
+        if self.has_failed() && self.pass.incumbent.is_none() {
+            // Nothing would take their place.
+            return;
+        }
+        for member in &self.pass.members {
+            if let Fitness::Unhealthy(reason) = &member.fitness {
+                self.stop(member.task, reason);
+            }
+        }
+    }
+
+    /// Looks at the tasks on instances that are not counted.
+    fn stop_elsewhere(&mut self) {
+        let Pass { state, service, .. } = *self.pass;
+        let settled = self.pass.settled();
+        for task in state.live_tasks_of(&service.id) {
+            if self.reach.counts(task) {
+                continue;
+            }
+            let instance = &state.container_instances[&task.container_instance];
+            let is_old = task
+                .service
+                .as_ref()
+                .is_some_and(|of| of.deployment != service.primary().id);
+            self.waits |= is_old && state.will_tell(task);
+            if task.desired_status == DesiredStatus::Stopped {
+                continue;
+            }
+            if !self.reach.matches(instance) {
+                self.stop(
+                    task,
+                    "The daemon is no longer wanted on this container instance",
+                );
+            } else if !instance.agent_connected {
+                if is_old && settled {
+                    self.stop(task, "The daemon was updated while the agent of this container instance was silent");
+                }
+            } else if self.is_last(instance) {
+                self.stop(task, "The container instance has been drained");
+            } else {
+                // The end of other services' tasks does not wake this one.
+                self.rest = Rest::No;
+                if is_old && settled {
+                    let id = &instance.id;
+                    self.problem.get_or_insert_with(|| format!("keeps an old task on the draining (container-instance {id}) until the other tasks there have stopped."));
+                }
+            }
+        }
+    }
+
+    /// Returns whether all tasks have stopped that go before this daemon. Only a managed one waits for standalone tasks.
+    fn is_last(&self, instance: &ContainerInstance) -> bool {
+        let Pass { state, service, .. } = *self.pass;
+        let own = &service.spec.settings.scheduling;
+        state
+            .live_tasks_on(&instance.id)
+            .all(|task| match state.service_of(task) {
+                Some(other) => other.spec.settings.scheduling.turn() <= own.turn(),
+                None => *own == Scheduling::Daemon,
+            })
+    }
+
+    /// Gives back the instances that it has drained, where it is healthy again or no longer needed.
+    fn end_drains(&mut self) {
+        let Pass {
+            state,
+            service,
+            now,
+            ..
+        } = *self.pass;
+        let healthy = self.pass.members.iter().filter(|one| one.healthy());
+        let recovered: BTreeSet<_> = healthy.map(|one| &one.task.container_instance).collect();
+        for instance in state.container_instances.values() {
+            let drained = instance.cluster == service.id.cluster
+                && instance.drained_by.contains(&service.id.service);
+            if drained
+                && (recovered.contains(&instance.id)
+                    || !service.is_critical()
+                    || !self.reach.matches(instance))
+            {
+                self.commands.push(Command::EndDaemonDrain {
+                    service: service.id.clone(),
+                    container_instance: instance.id.clone(),
+                    at: now,
+                });
+            }
+        }
+    }
+
+    fn has_failed(&self) -> bool {
+        self.pass.service.primary().rollout_state == RolloutState::Failed
+    }
+
+    /// Returns whether that time is still to come, and has the service looked at then.
+    fn sleeps_until(&mut self, time: Option<Timestamp>) -> bool {
+        let time = time.filter(|time| self.pass.now < *time);
+        self.rest = self.rest.at_most_until(time);
+        time.is_some()
+    }
+
+    fn stop(&mut self, task: &Task, reason: &str) {
+        self.stops
+            .entry(reason.to_owned())
+            .or_default()
+            .push(task.id.clone());
+    }
+
+    fn lacks_room(&mut self, instance: &ContainerInstanceId, unfit: Unfit) {
+        // Others may make room.
+        self.rest = Rest::No;
+        self.problem.get_or_insert_with(|| {
+            format!("was unable to place a task because (container-instance {instance}) {unfit}.")
+        });
+    }
+
+    fn finish(self, outside: &mut impl Outside) -> Step {
+        let (service, at) = (self.pass.service, self.pass.now);
+        let mut commands = self.commands;
+        let code = StopCode::ServiceSchedulerInitiated;
+        commands.extend(
+            self.stops
+                .into_iter()
+                .map(|(reason, tasks)| Command::StopTasks {
+                    tasks,
+                    code,
+                    reason,
+                    at,
+                }),
+        );
+        let untold = self
+            .problem
+            .filter(|one| service.problem.as_ref() != Some(one));
+        commands.extend(untold.map(|message| Command::ReportProblem {
+            service: service.id.clone(),
+            message,
+            at,
+        }));
+        if commands.is_empty() && !self.waits {
+            commands.extend(conclude(self.pass.state, self.pass, outside));
+        }
+        let rest = if commands.is_empty() {
+            self.rest
+        } else {
+            Rest::No
+        };
+        Step { commands, rest }
+    }
+}

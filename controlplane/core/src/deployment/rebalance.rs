@@ -1,0 +1,159 @@
+//! Moves the tasks of a steady service until they are spread as its strategies say, as after a host has joined.
+//!
+//! A move starts a task that names the one it replaces. The old one stops when the new one is healthy, and stays if the new
+//! one fails. So a move needs room under the ceiling, and never touches the floor.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::pass::{Member, Pass};
+use super::resting::next_sweep;
+use super::{Fitness, Outside, Rest, Step, new_task};
+use crate::Command;
+use crate::id::ContainerInstanceId;
+use crate::scheduler::{Demand, Scratch, SpreadField, Strategy};
+use crate::state::service::RolloutState;
+use crate::state::task_definition::TaskDefinition;
+
+/// An instance gets moved tasks once its agent has been connected for so long: one that comes and goes gets none.
+const SETTLING: Duration = Duration::from_secs(10);
+/// Nothing moves for so long after a task has failed: the instance that looks empty may be the one where tasks fail.
+const AFTER_FAILURE: Duration = Duration::from_secs(5 * 60);
+/// A quarter of a service's tasks moves at once, but no more than this.
+const MOST_AT_ONCE: usize = 20;
+
+/// Decides for each move that is under way which of its two tasks has to go.
+pub(super) fn mark_moves(members: &mut [Member<'_>]) {
+    for new in 0..members.len() {
+        let replaced = members[new].task.settings.replaces.as_ref();
+        // Members are in the order of their ids.
+        let old = replaced.and_then(|id| members.binary_search_by(|one| one.task.id.cmp(id)).ok());
+        let Some(old) = old.filter(|old| members[new].at_home && members[*old].at_home) else {
+            continue;
+        };
+        match members[new].fitness {
+            Fitness::Healthy => members[old].at_home = false,
+            Fitness::Pending => (members[old].at_home, members[old].protected) = (false, true),
+            Fitness::Unhealthy(_) | Fitness::Lost(_) => members[new].at_home = false,
+        }
+    }
+}
+
+/// Returns the moves to begin for a service that has nothing else to do, and would have this `rest` without them.
+pub(super) fn advance(
+    scratch: &mut Scratch<'_>,
+    pass: &Pass<'_>,
+    rest: Rest,
+    outside: &mut impl Outside,
+) -> Step {
+    let Pass {
+        state,
+        service,
+        now,
+        ..
+    } = *pass;
+    let idle = |until| Step {
+        commands: Vec::new(),
+        rest: rest.at_most_until(until),
+    };
+    let Some(definition) = uneven(scratch, pass) else {
+        return idle(None);
+    };
+    let primary = service.primary();
+    let calm_at = primary.failed_at.map(|at| at.after(AFTER_FAILURE));
+    if calm_at.is_some_and(|at| now < at) {
+        return idle(calm_at);
+    }
+    let mut movable: BTreeMap<&ContainerInstanceId, Vec<_>> = BTreeMap::new();
+    for member in pass.members.iter().filter(|one| !one.protected) {
+        movable
+            .entry(&member.task.container_instance)
+            .or_default()
+            .push(&member.task.id);
+    }
+    let demand = Demand::of_service(state, service, primary.id, definition);
+    let mut places = scratch.places(&demand);
+    let mut settling = Vec::new();
+    places.retain(|instance| {
+        let settled_at = instance.connection_changed_at.after(SETTLING);
+        settling.extend((now < settled_at).then_some(settled_at));
+        settled_at <= now
+    });
+    let next = || {
+        let (from, to) =
+            places.take_better(|id| movable.get(id).is_some_and(|tasks| !tasks.is_empty()))?;
+        let mut task = new_task(outside.task_id(), service, primary, definition, to.clone());
+        task.settings.replaces = movable.get_mut(from)?.pop().cloned();
+        Some(task)
+    };
+    let most = pass.room().min(pass.desired.div_ceil(4)).min(MOST_AT_ONCE);
+    let tasks: Vec<_> = std::iter::from_fn(next).take(most).collect();
+    if tasks.is_empty() {
+        // Each at its own moment, or all services would wake in the pass in which an instance has settled.
+        let first = settling.into_iter().min();
+        return idle(first.map(|at| next_sweep(&service.id, at)));
+    }
+    let message = format!(
+        "is not balanced over its zones and instances. Rebalancing in progress: moving {} tasks.",
+        tasks.len()
+    );
+    let tell = Command::ReportProblem {
+        service: service.id.clone(),
+        message,
+        at: now,
+    };
+    Step {
+        commands: vec![tell, Command::StartTasks { tasks, at: now }],
+        rest: Rest::No,
+    }
+}
+
+/// Returns the definition of a service whose tasks may move, if a move might help. This looks at its own tasks alone, so that
+/// most services never need a look at every instance.
+fn uneven<'a>(scratch: &mut Scratch<'_>, pass: &Pass<'a>) -> Option<&'a TaskDefinition> {
+    let (spec, primary) = (&pass.service.spec, pass.service.primary());
+    let may_move = spec.settings.availability_zone_rebalancing == Some(true)
+        && primary.rollout_state == RolloutState::Completed
+        && pass.settled()
+        && pass.room() > 0;
+    let mut fields = spec
+        .placement_strategy
+        .iter()
+        .map_while(|strategy| match strategy {
+            Strategy::Spread(field) => Some(field),
+            Strategy::Binpack(_) | Strategy::Random => None,
+        });
+    let definition = pass.state.task_definitions.get(&primary.task_definition)?;
+    let stays = !may_move
+        || definition.content.keeps_files_on_host()
+        || fields.all(|field| is_even(scratch, pass, definition, field));
+    (!stays).then_some(definition)
+}
+
+fn is_even(
+    scratch: &mut Scratch<'_>,
+    pass: &Pass<'_>,
+    definition: &TaskDefinition,
+    field: &SpreadField,
+) -> bool {
+    let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+    for member in &pass.members {
+        let instance = pass
+            .state
+            .container_instances
+            .get(&member.task.container_instance);
+        *counts
+            .entry(instance.and_then(|one| field.of(one)))
+            .or_default() += 1;
+    }
+    let (Some(fewest), Some(most @ 2..)) = (
+        counts.values().copied().min(),
+        counts.values().copied().max(),
+    ) else {
+        return true;
+    };
+    let constraints =
+        definition.constraints_with(&pass.service.spec.settings.placement_constraints);
+    most <= fewest + 1
+        && counts.len() >= scratch.breadth(&pass.service.id.cluster, field, &constraints)
+}

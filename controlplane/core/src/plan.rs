@@ -1,0 +1,293 @@
+//! Says what a change would do, by making it on a copy of the state and running the leader's own passes on that.
+//!
+//! Agents and load balancers are played by `plan/hosts.rs`: every task starts, passes its checks and stops at once. When
+//! nothing is left to do now, the clock jumps to the end of the next rest.
+
+mod hosts;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::deployment::{self, Outside, Rest, Resting};
+use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, TaskId};
+use crate::scheduler::Scratch;
+use crate::state::container_instance::InstanceStatus;
+use crate::state::service::{Counts, RolloutState, Service, ServiceStatus, ServiceUpdate};
+use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::{ClusterState, Command, Event, Rejection, Timestamp};
+
+/// What is asked about; all of it happens at once.
+#[derive(Debug, Clone, Default)]
+pub struct Change {
+    pub update: Option<(ServiceId, ServiceUpdate)>,
+    pub drained: Vec<ContainerInstanceId>,
+    pub lost: Vec<ContainerInstanceId>,
+}
+
+/// What would follow.
+#[derive(Debug)]
+pub struct Plan {
+    pub moves: Vec<Move>,
+    /// The services that the change touches, and those that start or stop tasks meanwhile.
+    pub services: BTreeMap<ServiceId, Outcome>,
+    /// The state at the end; it has every task that the moves name.
+    pub state: ClusterState,
+    /// Whether the caller has ended it early.
+    pub cut_short: bool,
+}
+
+/// The start or the stop of a task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Move {
+    /// Moves of one step do not wait for each other.
+    pub step: usize,
+    /// The sum of the waits that rules ask for, such as a bake time.
+    pub after: Duration,
+    pub task: TaskId,
+    pub to: DesiredStatus,
+}
+
+/// How a service fares, in tasks that run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outcome {
+    pub before: usize,
+    pub fewest: usize,
+    pub most: usize,
+    pub after: usize,
+    /// Why it does not get to its steady state, as the rest of a sentence about it.
+    pub unfinished: Option<String>,
+}
+
+/// Plays a change in a cluster to its end, or until `go_on` says no.
+///
+/// # Errors
+/// Returns the refusal that the change itself would get.
+pub fn foresee(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    change: Change,
+    now: Timestamp,
+    mut go_on: impl FnMut() -> bool,
+) -> Result<Plan, Rejection> {
+    let mut play = Play {
+        original: state,
+        cluster,
+        began: now,
+        now,
+        ids: Ids {
+            version: state.version,
+            next: 0,
+        },
+        resting: Resting::default(),
+        plan: Plan {
+            moves: Vec::new(),
+            services: BTreeMap::new(),
+            state: state.clone(),
+            cut_short: true,
+        },
+    };
+    play.begin(change)?;
+    let mut answered = ClusterState::default();
+    while play.plan.cut_short && go_on() {
+        let version = play.plan.state.version;
+        let reports = hosts::reports(&answered, &play.plan.state, play.now);
+        answered = play.plan.state.clone();
+        play.carry_out(reports);
+        if play.plan.state.version != version {
+            continue;
+        }
+        let wakes_at = play.pass();
+        if play.plan.state.version == version {
+            play.plan.cut_short = wakes_at.is_some();
+            play.now = wakes_at.unwrap_or(play.now);
+        }
+    }
+    let mut plan = play.plan;
+    for (id, outcome) in &mut plan.services {
+        outcome.unfinished = plan
+            .state
+            .services
+            .get(id)
+            .and_then(|one| unfinished(&plan.state, one));
+    }
+    Ok(plan)
+}
+
+struct Play<'a> {
+    original: &'a ClusterState,
+    cluster: &'a ClusterName,
+    began: Timestamp,
+    now: Timestamp,
+    ids: Ids,
+    resting: Resting,
+    plan: Plan,
+}
+
+impl Play<'_> {
+    fn begin(&mut self, change: Change) -> Result<(), Rejection> {
+        let (state, at) = (&mut self.plan.state, self.now);
+        let hosts = change.drained.iter().chain(&change.lost);
+        let mut touched: Vec<_> = hosts
+            .flat_map(|id| state.live_tasks_on(id))
+            .filter_map(|task| task.service_id())
+            .collect();
+        if let Some((id, update)) = change.update {
+            touched.push(id.clone());
+            let deployment = self.ids.deployment_id();
+            state.apply(Command::UpdateService {
+                id,
+                update,
+                deployment,
+                at,
+            })?;
+        }
+        for id in change.drained {
+            state.apply(Command::SetContainerInstanceStatus {
+                id,
+                status: InstanceStatus::Draining,
+            })?;
+        }
+        for id in change.lost {
+            for command in hosts::loss(state, &id, at) {
+                state.apply(command)?;
+            }
+        }
+        for id in &touched {
+            self.count(id);
+        }
+        Ok(())
+    }
+
+    /// Does what the leader does in a pass; returns when time alone would give it more to do.
+    fn pass(&mut self) -> Option<Timestamp> {
+        let state = self.plan.state.clone();
+        self.resting.wake(&state, self.now);
+        let mut scratch = Scratch::new(&state);
+        let (mut commands, mut times) = (Vec::new(), Vec::new());
+        let awake = self.resting.awake(&state).into_iter();
+        for service in awake.filter(|one| one.id.cluster == *self.cluster) {
+            let step = deployment::advance(&state, &mut scratch, service, self.now, &mut self.ids);
+            if step.rest == Rest::No {
+                times.extend(deployment::next_change(&state, service, self.now));
+            }
+            commands.extend(step.commands);
+            self.resting.note(&service.id, step.rest);
+        }
+        self.carry_out(commands);
+        times.into_iter().chain(self.resting.next_end()).min()
+    }
+
+    fn carry_out(&mut self, commands: Vec<Command>) {
+        let step = self.plan.moves.last().map_or(1, |last| last.step + 1);
+        let after = self.now.since(self.began);
+        let mut touched = Vec::new();
+        for command in commands {
+            // As on the leader, a command that an earlier one has overtaken is dropped, and the next pass decides afresh.
+            for event in self.plan.state.apply(command).unwrap_or_default() {
+                let (Event::TaskStarted(id, _)
+                | Event::TaskStopRequested(id)
+                | Event::TaskStatusChanged(id, _)) = &event
+                else {
+                    continue;
+                };
+                let task = &self.plan.state.tasks[id];
+                if matches!(event, Event::TaskStatusChanged(..)) {
+                    touched.extend(
+                        task.service_id()
+                            .filter(|id| self.plan.services.contains_key(id)),
+                    );
+                } else {
+                    touched.extend(task.service_id());
+                    self.plan.moves.push(Move {
+                        step,
+                        after,
+                        task: id.clone(),
+                        to: task.desired_status,
+                    });
+                }
+            }
+        }
+        touched.sort();
+        touched.dedup();
+        for id in &touched {
+            self.count(id);
+        }
+    }
+
+    fn count(&mut self, id: &ServiceId) {
+        let outcome = self.plan.services.entry(id.clone()).or_insert_with(|| {
+            let before = running(self.original, id);
+            Outcome {
+                before,
+                fewest: before,
+                most: before,
+                after: before,
+                unfinished: None,
+            }
+        });
+        outcome.after = running(&self.plan.state, id);
+        outcome.fewest = outcome.fewest.min(outcome.after);
+        outcome.most = outcome.most.max(outcome.after);
+    }
+}
+
+fn running(state: &ClusterState, id: &ServiceId) -> usize {
+    let runs = |task: &Task| {
+        task.desired_status == DesiredStatus::Running
+            && task.last_status == LastStatus::Running
+            && hosts::is_reached(state, task)
+    };
+    state.live_tasks_of(id).filter(|task| runs(task)).count()
+}
+
+fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
+    let (runs, desired) = (
+        running(state, &service.id),
+        service.spec.desired_count as usize,
+    );
+    let has_to_leave = |task: &Task| {
+        let instance = state.container_instances.get(&task.container_instance);
+        task.desired_status == DesiredStatus::Running
+            && instance.is_some_and(|one| !one.is_in_service())
+    };
+    let left = state
+        .live_tasks_of(&service.id)
+        .filter(|task| has_to_leave(task))
+        .count();
+    let what = match service.primary().rollout_state {
+        _ if service.status != ServiceStatus::Active => return None,
+        RolloutState::Failed => "has a deployment that has failed".to_owned(),
+        _ if runs < desired => format!("runs {runs} of {desired} tasks"),
+        RolloutState::InProgress => "does not complete its deployment".to_owned(),
+        RolloutState::Completed if left > 0 => {
+            format!("keeps {left} of its tasks on a draining instance")
+        }
+        RolloutState::Completed => return None,
+    };
+    Some(match &service.problem {
+        Some(problem) => format!("{what}: it {problem}"),
+        None => format!("{what}."),
+    })
+}
+
+/// Ids that no real task has, and no earlier plan of which this state may have come.
+struct Ids {
+    version: u64,
+    next: u64,
+}
+
+impl Outside for Ids {
+    fn task_id(&mut self) -> TaskId {
+        self.next += 1;
+        TaskId::new(format!("planned-{}-{}", self.version, self.next))
+    }
+
+    fn deployment_id(&mut self) -> DeploymentId {
+        self.next += 1;
+        DeploymentId(self.version + self.next)
+    }
+
+    fn counts(&self, _: DeploymentId) -> Counts {
+        Counts::default()
+    }
+}

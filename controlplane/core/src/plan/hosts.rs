@@ -1,0 +1,108 @@
+//! The agents and load balancers of a plan. What they are told succeeds at once; what is unhealthy already stays so.
+
+use imbl::ordmap::DiffItem;
+
+use crate::id::ContainerInstanceId;
+use crate::state::task::{
+    DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task, TaskStateChange,
+};
+use crate::{ClusterState, Command, Timestamp};
+
+/// Returns the next report on each task that has changed since the state that was `answered` last.
+pub(super) fn reports(
+    answered: &ClusterState,
+    state: &ClusterState,
+    at: Timestamp,
+) -> Vec<Command> {
+    let changed = answered
+        .tasks
+        .diff(&state.tasks)
+        .filter_map(|item| match item {
+            DiffItem::Add(_, task) | DiffItem::Update { new: (_, task), .. } => {
+                report(state, task, at)
+            }
+            DiffItem::Remove(..) => None,
+        });
+    changed.collect()
+}
+
+fn report(state: &ClusterState, task: &Task, at: Timestamp) -> Option<Command> {
+    if task.draining_until.is_some() {
+        return Some(Command::FinishDrain {
+            task: task.id.clone(),
+        });
+    }
+    if task.stopped() || !is_reached(state, task) {
+        return None;
+    }
+    if task.desired_status == DesiredStatus::Stopped || task.last_status > LastStatus::Running {
+        return Some(observed(task, LastStatus::Stopped, at));
+    }
+    let definition = state.task_definitions.get(&task.task_definition)?;
+    if task.last_status == LastStatus::Pending
+        || (task.health == HealthStatus::Unknown && definition.is_checked())
+    {
+        return Some(observed(task, LastStatus::Running, at));
+    }
+    let mut groups = state.target_groups_of(task);
+    let unchecked = groups.find(|group| {
+        matches!(
+            task.target_health.get(*group),
+            None | Some(TargetHealth::Initial { .. })
+        )
+    })?;
+    Some(Command::SetTargetHealth {
+        task: task.id.clone(),
+        target_group: unchecked.clone(),
+        health: TargetHealth::Healthy,
+        at,
+    })
+}
+
+fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
+    let change = TaskStateChange {
+        task: task.id.clone(),
+        container_instance: task.container_instance.clone(),
+        last_status,
+        containers: task.containers.clone(),
+        health: HealthStatus::Healthy,
+        times: task.times,
+        stop_code: None,
+        stopped_reason: None,
+        address: None,
+    };
+    Command::SubmitTaskStateChanges {
+        changes: vec![change],
+        at,
+    }
+}
+
+/// Returns what the leader learns when a host is gone: its agent is silent, and its targets do not answer.
+pub(super) fn loss(state: &ClusterState, id: &ContainerInstanceId, at: Timestamp) -> Vec<Command> {
+    let mut commands = vec![Command::SetAgentConnected {
+        id: id.clone(),
+        connected: false,
+        at,
+    }];
+    for task in state.live_tasks_on(id) {
+        commands.extend(
+            state
+                .target_groups_of(task)
+                .map(|group| Command::SetTargetHealth {
+                    task: task.id.clone(),
+                    target_group: group.clone(),
+                    health: TargetHealth::Unhealthy {
+                        reason: "Target.Timeout".to_owned(),
+                        description: "Request timed out".to_owned(),
+                    },
+                    at,
+                }),
+        );
+    }
+    commands
+}
+
+pub(super) fn is_reached(state: &ClusterState, task: &Task) -> bool {
+    let instance = state.container_instances.get(&task.container_instance);
+    instance.is_some_and(|one| one.agent_connected)
+}

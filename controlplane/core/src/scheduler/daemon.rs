@@ -1,0 +1,117 @@
+//! The instances that a daemon belongs on, and those that take no other task before it runs there.
+
+use std::collections::BTreeSet;
+
+use super::query::groups_on;
+use super::{Constraint, capacity};
+use crate::id::{ContainerInstanceId, ServiceId};
+use crate::state::ClusterState;
+use crate::state::container_instance::ContainerInstance;
+use crate::state::service::{Service, ServiceSpec, ServiceStatus};
+use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
+use crate::state::task_definition::Requirement;
+
+/// Where a daemon belongs.
+#[derive(Debug)]
+pub(crate) struct Reach<'a> {
+    state: &'a ClusterState,
+    id: &'a ServiceId,
+    spec: &'a ServiceSpec,
+    required: Vec<Requirement>,
+    constraints: Vec<&'a Constraint>,
+    deleted: bool,
+}
+
+impl<'a> Reach<'a> {
+    /// Returns `None` for a service of replicas.
+    pub(crate) fn of(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
+        Some(Self {
+            deleted: service.status != ServiceStatus::Active,
+            ..Self::of_spec(state, &service.id, &service.spec)?
+        })
+    }
+
+    /// Does the same for a service that is about to be created.
+    pub(crate) fn of_spec(
+        state: &'a ClusterState,
+        id: &'a ServiceId,
+        spec: &'a ServiceSpec,
+    ) -> Option<Self> {
+        if !spec.settings.is_daemon() {
+            return None;
+        }
+        let definition = state.task_definitions.get(&spec.task_definition)?;
+        Some(Self {
+            state,
+            id,
+            spec,
+            required: definition.requirements(),
+            constraints: definition.constraints_with(&spec.settings.placement_constraints),
+            deleted: false,
+        })
+    }
+
+    /// Returns whether the daemon is meant for an instance, whatever the instance's status.
+    pub(crate) fn matches(&self, instance: &ContainerInstance) -> bool {
+        // Without the daemon's own task, or a query about tasks would start and stop it by turns.
+        let groups = || {
+            let mut groups = groups_on(self.state, instance);
+            groups.retain(|group| group.strip_prefix("service:") != Some(self.id.service.as_str()));
+            groups
+        };
+        let holds = |constraint: &&Constraint| match constraint {
+            Constraint::DistinctInstance => true,
+            Constraint::MemberOf(query) => query.matches_with(instance, &groups),
+        };
+        let managed = self.spec.settings.managed_daemon();
+        !self.deleted
+            && instance.cluster == self.id.cluster
+            && managed.is_none_or(|one| one.covers(instance.attribute(capacity::ATTRIBUTE)))
+            && self.required.iter().all(|one| one.met_by(instance))
+            && self.constraints.iter().all(holds)
+    }
+
+    /// Returns the instances that shall have a task now; their number is the desired count.
+    pub(crate) fn instances(&self) -> impl Iterator<Item = &'a ContainerInstance> {
+        let all = self.state.container_instances.values().map(AsRef::as_ref);
+        all.filter(|one| self.includes(one))
+    }
+
+    pub(crate) fn count(&self) -> u32 {
+        u32::try_from(self.instances().count()).unwrap_or(u32::MAX)
+    }
+
+    /// Returns whether a task is on one of these instances. Only those count towards floor and ceiling.
+    pub(crate) fn counts(&self, task: &Task) -> bool {
+        let instance = self.state.container_instances.get(&task.container_instance);
+        instance.is_some_and(|one| self.includes(one))
+    }
+
+    fn includes(&self, instance: &ContainerInstance) -> bool {
+        instance.takes_daemons() && self.matches(instance)
+    }
+}
+
+/// Returns the instances on which a critical daemon is not up.
+pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
+    let mut awaiting = BTreeSet::new();
+    let critical = state.services.values().filter(|one| one.is_critical());
+    for reach in critical.filter_map(|one| Reach::of(state, one)) {
+        let tasks = state
+            .live_tasks_of(reach.id)
+            .filter(|task| is_up(state, task));
+        let served: BTreeSet<_> = tasks.map(|task| &task.container_instance).collect();
+        let all = reach.instances().map(|one| &one.id);
+        awaiting.extend(all.filter(|id| !served.contains(id)));
+    }
+    awaiting
+}
+
+/// Returns whether a task runs and passes its health checks, if it has any.
+fn is_up(state: &ClusterState, task: &Task) -> bool {
+    let definition = state.task_definitions.get(&task.task_definition);
+    let checked = definition.is_some_and(|one| one.is_checked());
+    task.desired_status == DesiredStatus::Running
+        && task.last_status == LastStatus::Running
+        && (!checked || task.health == HealthStatus::Healthy)
+}

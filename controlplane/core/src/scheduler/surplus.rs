@@ -1,0 +1,103 @@
+//! Which tasks go when a service shrinks: placement in reverse, so that those that stay are where its strategies want them.
+
+use std::collections::{BTreeMap, BinaryHeap};
+
+use super::zone::{Tally, Zone};
+use super::{Demand, SpreadField, Strategy, capacity};
+use crate::Timestamp;
+use crate::id::{ContainerInstanceId, TaskId};
+use crate::state::ClusterState;
+use crate::state::container_instance::ContainerInstance;
+use crate::state::service::Service;
+use crate::state::task::Task;
+
+/// A task that may go, and whether it is healthy.
+pub(crate) type Candidate<'a> = (&'a Task, bool);
+
+/// The next task of an instance; the greatest goes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Next<'a> {
+    unproven: bool,
+    /// Of the strategies that look at the instance alone.
+    keys: Vec<usize>,
+    /// How many tasks the instance has, then how new this one is.
+    tie: (usize, Timestamp, &'a TaskId),
+    instance: &'a ContainerInstanceId,
+}
+
+/// Chooses `count` tasks: first those that do not serve yet, then by capacity providers and strategies, then from the instance
+/// with most, the newest first.
+pub(crate) fn choose<'a>(
+    state: &'a ClusterState,
+    service: &Service,
+    candidates: impl Iterator<Item = Candidate<'a>>,
+    count: usize,
+) -> Vec<&'a Task> {
+    let primary = service.primary();
+    // A revision is kept while a deployment has it, and an instance while it has tasks.
+    let (definition, instances) = (
+        &state.task_definitions[&primary.task_definition],
+        &state.container_instances,
+    );
+    let demand = Demand::of_service(state, service, primary.id, definition);
+    let mut left: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (task, healthy) in candidates {
+        left.entry(&task.container_instance)
+            .or_default()
+            .push((task, healthy));
+    }
+    let mut tally = Tally::default();
+    let mut zones: BTreeMap<_, BinaryHeap<_>> = BTreeMap::new();
+    for (id, tasks) in &mut left {
+        tasks.sort_by_key(|&(task, healthy)| (!healthy, task.created_at, &task.id));
+        let instance = &instances[*id];
+        let zone = Zone::of(&demand, instance);
+        tally.change(&zone, |count| *count += tasks.len());
+        zones
+            .entry(zone)
+            .or_default()
+            .extend(next(&demand, instance, tasks));
+    }
+    let take = || {
+        let (zone, heap) = zones.iter_mut().max_by_key(|(zone, heap)| {
+            let head = heap.peek()?;
+            let provider = zone.provider.map(|at| demand.capacity[at]);
+            let turn = provider.map_or(usize::MAX, |one| {
+                capacity::turn(one, tally.of_provider(zone) - 1)
+            });
+            Some((
+                head.unproven,
+                turn,
+                tally.keys(demand.strategy, zone, &head.keys),
+                head.tie,
+            ))
+        })?;
+        let id = heap.pop()?.instance;
+        let tasks = left.get_mut(id)?;
+        let (task, _) = tasks.pop()?;
+        tally.change(zone, |count| *count -= 1);
+        heap.extend(next(&demand, &instances[id], tasks));
+        Some(task)
+    };
+    std::iter::from_fn(take).take(count).collect()
+}
+
+fn next<'a>(
+    demand: &Demand<'_>,
+    instance: &'a ContainerInstance,
+    tasks: &[Candidate<'a>],
+) -> Option<Next<'a>> {
+    let &(task, healthy) = tasks.last()?;
+    let key = |strategy: &Strategy| match strategy {
+        Strategy::Spread(SpreadField::Attribute(_)) => None,
+        Strategy::Spread(SpreadField::Instance) | Strategy::Random => Some(tasks.len()),
+        // The emptiest instance is emptied.
+        Strategy::Binpack(field) => Some(field.left(instance, &instance.reserved)),
+    };
+    Some(Next {
+        unproven: !healthy,
+        keys: demand.strategy.iter().filter_map(key).collect(),
+        tie: (tasks.len(), task.created_at, &task.id),
+        instance: &instance.id,
+    })
+}

@@ -1,0 +1,219 @@
+//! Services with one task on each instance, and what the failure of a critical one does to its instance.
+//!
+//! ```text
+//!           the task ends or is unhealthy
+//! ACTIVE ─────────────────────────────────► DRAINING, by the daemon ──► DRAINING, by a user: stays so
+//!    ▲    its next task there is healthy            │
+//!    └──────────────────────────────────────────────┘
+//! ```
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{LaunchType, RolloutState, Service, ServiceSpec, ServiceStatus};
+use crate::id::{ContainerInstanceId, ServiceId};
+use crate::scheduler::check_constraints;
+use crate::scheduler::daemon::Reach;
+use crate::state::ClusterState;
+use crate::state::container_instance::InstanceStatus;
+use crate::state::task::{HealthStatus, StopCode, Task};
+use crate::{Event, Rejection, Timestamp};
+
+/// How many tasks a service has, and where. It keeps its kind for life.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Scheduling {
+    /// As many as its desired count says.
+    #[default]
+    Replica,
+    /// One on each instance that meets its constraints.
+    Daemon,
+    /// One on each instance of its capacity providers: what `CreateDaemon` makes.
+    Managed(ManagedDaemon),
+}
+
+impl Scheduling {
+    /// Returns its turn on an instance: tasks of a lower one start sooner and stop later.
+    pub(crate) fn turn(&self) -> u8 {
+        match self {
+            Self::Managed(_) => 0,
+            Self::Daemon => 1,
+            Self::Replica => 2,
+        }
+    }
+}
+
+/// What only a managed daemon has.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ManagedDaemon {
+    /// Whether an instance takes no other task without it, and drains when it fails.
+    pub critical: bool,
+    /// None means every instance of the cluster.
+    pub capacity_providers: Vec<String>,
+    /// Whether one of them had no instance when it was named, and so stands for those that are in none. This is decided once:
+    /// a daemon must not spread over the cluster because the last instance of its provider has left.
+    pub covers_ungrouped: bool,
+    /// How long the new tasks of one step of a rollout run before the next step.
+    pub bake_minutes: u32,
+}
+
+impl ManagedDaemon {
+    /// Returns whether it is meant for the instances of this capacity provider, or for those without one.
+    pub(crate) fn covers(&self, provider: Option<&str>) -> bool {
+        let named = |name| self.capacity_providers.iter().any(|one| one == name);
+        self.capacity_providers.is_empty() || provider.map_or(self.covers_ungrouped, named)
+    }
+}
+
+impl Service {
+    /// Returns whether instances depend on this daemon. One that was given up before it ever worked holds up nothing.
+    pub(crate) fn is_critical(&self) -> bool {
+        self.spec
+            .settings
+            .managed_daemon()
+            .is_some_and(|one| one.critical)
+            && self.status == ServiceStatus::Active
+            && !(self.completed.is_empty() && self.primary().rollout_state == RolloutState::Failed)
+    }
+}
+
+impl ClusterState {
+    /// Gives a new daemon the number of its instances as its desired count.
+    pub(super) fn with_daemon_count(&self, id: &ServiceId, mut spec: ServiceSpec) -> ServiceSpec {
+        if let Some(count) = Reach::of_spec(self, id, &spec).map(|reach| reach.count()) {
+            spec.desired_count = count;
+        }
+        spec
+    }
+
+    /// Checks what a service says of where its tasks go.
+    pub(super) fn check_placement(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
+        let settings = &spec.settings;
+        let definition = self
+            .task_definitions
+            .get(&spec.task_definition)
+            .map(|one| &one.content);
+        let of_definition = definition.map_or(&[][..], |one| &one.placement_constraints);
+        check_constraints(&settings.placement_constraints, of_definition)?;
+        if !settings.is_daemon() {
+            return Ok(());
+        }
+        let mistakes = [
+            (
+                definition.is_some_and(|one| one.shared_volumes().next().is_some()),
+                "a shared volume, which is on one instance only; give the volume a host sourcePath",
+            ),
+            (
+                spec.deployment_configuration.maximum_percent != 100,
+                "a maximumPercent other than 100; an instance never has two of its tasks",
+            ),
+            (
+                settings.names_placement_strategy,
+                "a placementStrategy; placementConstraints choose its instances",
+            ),
+            (
+                !settings.capacity_providers.is_empty(),
+                "a capacityProviderStrategy; use a placement constraint on attribute:capacity-provider",
+            ),
+            (
+                settings.launch_type == Some(LaunchType::Fargate),
+                "launchType FARGATE; use EC2",
+            ),
+        ];
+        match mistakes.iter().find(|(made, _)| *made) {
+            None => Ok(()),
+            Some((_, what)) => Err(Rejection::invalid(format!(
+                "The daemon scheduling strategy does not support {what}."
+            ))),
+        }
+    }
+
+    pub(in crate::state) fn set_daemon_count(
+        &mut self,
+        id: &ServiceId,
+        count: u32,
+    ) -> Result<Vec<Event>, Rejection> {
+        let service = self.services.get_mut(id).filter(|one| {
+            one.status == ServiceStatus::Active
+                && one.spec.settings.is_daemon()
+                && one.spec.desired_count != count
+        });
+        let Some(service) = service.map(Arc::make_mut) else {
+            return Err(Rejection::stale(format!("service {id} needs no new count")));
+        };
+        service.spec.desired_count = count;
+        service.steady = false;
+        Ok(vec![Event::ServiceUpdated(id.clone())])
+    }
+
+    /// Drains the instance of a task that has just been reported, if that was the failure of a critical daemon.
+    pub(in crate::state) fn drain_if_critical(&mut self, task: &Task, at: Timestamp) {
+        let failed = task.stopped() || task.health == HealthStatus::Unhealthy;
+        if !failed || task.stop_code == Some(StopCode::ServiceSchedulerInitiated) {
+            return;
+        }
+        // A new daemon starts on all instances at once: a mistake in it must not drain the whole cluster.
+        let has_worked = |service: &Service| task.was_healthy || !service.completed.is_empty();
+        let service = self
+            .service_of(task)
+            .filter(|one| one.is_critical() && has_worked(one));
+        let Some(id) = service.map(|one| one.id.clone()) else {
+            return;
+        };
+        let on = &task.container_instance;
+        let instance = self.container_instances.get_mut(on);
+        if let Some(instance) = instance
+            .filter(|one| one.is_in_service())
+            .map(Arc::make_mut)
+            && instance.drained_by.insert(id.service.clone())
+        {
+            instance.status = InstanceStatus::Draining;
+            let message = format!(
+                "is draining (container-instance {on}) because its critical (task {}) has failed.",
+                task.id
+            );
+            self.tell(&id, &message, at);
+        }
+    }
+
+    pub(in crate::state) fn end_daemon_drain(
+        &mut self,
+        id: &ServiceId,
+        on: ContainerInstanceId,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let instance = self.container_instances.get_mut(&on);
+        let Some(instance) = instance
+            .filter(|one| one.drained_by.contains(&id.service))
+            .map(Arc::make_mut)
+        else {
+            return Err(Rejection::stale(format!(
+                "daemon {id} does not drain container instance {on}"
+            )));
+        };
+        instance.drained_by.remove(&id.service);
+        if instance.drained_by.is_empty() {
+            instance.status = InstanceStatus::Active;
+        }
+        self.tell(
+            id,
+            &format!("no longer drains (container-instance {on})."),
+            at,
+        );
+        Ok(vec![Event::ContainerInstanceChanged(on)])
+    }
+}
+
+/// Checks the desired count of a request for a service of this kind.
+///
+/// # Errors
+/// Refuses one for a daemon.
+pub fn check_desired_count(scheduling: &Scheduling, count: Option<u32>) -> Result<(), Rejection> {
+    if *scheduling == Scheduling::Replica || count.is_none() {
+        return Ok(());
+    }
+    Err(Rejection::invalid(
+        "The daemon scheduling strategy does not support a desired count for services. Remove desiredCount, or use schedulingStrategy REPLICA.",
+    ))
+}

@@ -1,0 +1,63 @@
+//! A plan ends, and says where.
+
+use roadstead_core::plan::{Change, foresee};
+use roadstead_core::scheduler::Constraint;
+
+use crate::fleet::{Fleet, cluster, service};
+use crate::stories::steps;
+
+#[test]
+fn the_clock_jumps_also_while_a_service_waits_for_room() {
+    let mut fleet = Fleet::new(&["a1", "a2", "a3"]);
+    fleet.create("web", 2, |spec| {
+        spec.settings.placement_constraints = vec![Constraint::DistinctInstance];
+    });
+    fleet.settle();
+    let unchecked = fleet.register("web", |one| one.containers[0].health_check = None);
+    let plan = fleet.update("web", |update| update.task_definition = Some(unchecked));
+    assert_eq!(steps(&plan), ["+web@a3", "-web@a1", "+web@a1", "-web@a2"]);
+    assert_eq!(plan.moves[3].after.as_secs(), 80);
+    assert_eq!(plan.services[&service("web")].unfinished, None);
+}
+
+#[test]
+fn a_loss_and_a_drain_without_room_say_what_is_left_undone() {
+    let crowded = || {
+        let mut fleet = Fleet::new(&["a1", "a2"]);
+        fleet.create("web", 120, |_| {});
+        fleet.settle();
+        fleet
+    };
+    for (plan, fewest, said) in [
+        (crowded().lose("a1"), 60, "runs 100 of 120 tasks"),
+        (
+            crowded().drain("a1"),
+            120,
+            "keeps 20 of its tasks on a draining instance",
+        ),
+    ] {
+        let outcome = &plan.services[&service("web")];
+        let why = outcome.unfinished.as_ref().unwrap();
+        assert!(
+            why.starts_with(said) && why.contains("insufficient memory"),
+            "{why}"
+        );
+        assert_eq!(outcome.fewest, fewest);
+    }
+}
+
+#[test]
+fn a_plan_that_is_ended_early_says_so() {
+    let fleet = Fleet::new(&["a1"]);
+    assert!(
+        foresee(
+            &fleet.state,
+            &cluster(),
+            Change::default(),
+            fleet.now,
+            || false
+        )
+        .unwrap()
+        .cut_short
+    );
+}

@@ -1,0 +1,97 @@
+//! What the stories do to a fleet, and ask of it.
+
+use std::time::Duration;
+
+use roadstead_core::id::{ContainerInstanceId, TaskId};
+use roadstead_core::plan::{Change, Move, Plan};
+use roadstead_core::state::service::ServiceUpdate;
+use roadstead_core::state::task::DesiredStatus;
+
+use crate::fleet::{Fleet, service};
+
+impl Fleet {
+    pub(crate) fn settle(&mut self) -> Plan {
+        self.play(Change::default())
+    }
+
+    /// Lets time go by and makes one pass, which no agent answers.
+    pub(crate) fn pass_after(&mut self, seconds: u64) {
+        self.now = self.now.after(Duration::from_secs(seconds));
+        for command in self.decide() {
+            self.apply(command);
+        }
+    }
+
+    pub(crate) fn update(&mut self, name: &str, change: impl FnOnce(&mut ServiceUpdate)) -> Plan {
+        let mut update = ServiceUpdate::default();
+        change(&mut update);
+        self.play(Change {
+            update: Some((service(name), update)),
+            ..Change::default()
+        })
+    }
+
+    pub(crate) fn drain(&mut self, host: &str) -> Plan {
+        self.play(Change {
+            drained: vec![ContainerInstanceId::new(host)],
+            ..Change::default()
+        })
+    }
+
+    pub(crate) fn lose(&mut self, host: &str) -> Plan {
+        self.play(Change {
+            lost: vec![ContainerInstanceId::new(host)],
+            ..Change::default()
+        })
+    }
+
+    /// Returns the host of each task of a service that shall run.
+    pub(crate) fn hosts(&self, name: &str) -> String {
+        let id = service(name);
+        let wanted = self
+            .state
+            .live_tasks_of(&id)
+            .filter(|task| task.desired_status == DesiredStatus::Running);
+        let mut hosts: Vec<_> = wanted
+            .map(|task| task.container_instance.as_str())
+            .collect();
+        hosts.sort_unstable();
+        hosts.join(" ")
+    }
+
+    pub(crate) fn task_on(&self, name: &str, host: &str) -> TaskId {
+        let id = service(name);
+        let found = self
+            .state
+            .live_tasks_of(&id)
+            .find(|task| task.container_instance.as_str() == host);
+        found.expect("it has a task there").id.clone()
+    }
+
+    pub(crate) fn problem(&self, name: &str) -> &str {
+        self.state.services[&service(name)]
+            .problem
+            .as_deref()
+            .unwrap_or_default()
+    }
+}
+
+/// Returns the steps of a plan, with `+web@a1` for a start and `-web@a1` for a stop.
+pub(crate) fn steps(plan: &Plan) -> Vec<String> {
+    let written = |one: &Move| {
+        let task = &plan.state.tasks[&one.task];
+        let sign = if one.to == DesiredStatus::Running {
+            '+'
+        } else {
+            '-'
+        };
+        format!(
+            "{sign}{}@{}",
+            task.task_definition.family, task.container_instance
+        )
+    };
+    let steps = plan.moves.chunk_by(|one, next| one.step == next.step);
+    steps
+        .map(|moves| moves.iter().map(written).collect::<Vec<_>>().join(" "))
+        .collect()
+}

@@ -1,0 +1,181 @@
+//! On two hosts, by `ctl` alone: daemons follow the hosts, tasks move to one that joins, constraints bind, a plan comes true, and a
+//! critical daemon takes its host with it.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use roadstead_tests::{Client, Hosts, eventually};
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+const PROJECT: &str = r"
+taskDefinitions:
+  - family: app
+    containerDefinitions:
+      - {name: app, image: 'sample:v1', memory: 32, healthCheck: {command: [HTTP, ':8080/health'], interval: 5}}
+services:
+  - {serviceName: web, taskDefinition: app, desiredCount: 2, placementStrategy: [{type: spread, field: host}]}
+  - serviceName: disks
+    taskDefinition: app
+    schedulingStrategy: DAEMON
+    placementConstraints: [{type: memberOf, expression: 'attribute:disk == ssd'}]
+";
+
+struct Story {
+    hosts: Hosts,
+    client: Client,
+    ids: Vec<String>,
+}
+
+#[tokio::test]
+async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(2)?;
+    hosts.start_control_plane(&[0]).await?;
+    let mut story = Story {
+        client: hosts.client()?,
+        hosts,
+        ids: Vec::new(),
+    };
+    let first = story.join().await?;
+    story.ctl("apply -f -", "disks")?;
+    story.ctl("daemon create guard --task-definition app", "guard")?;
+    story.refused(
+        &format!("plan loss {first}"),
+        "service web runs 0 of 2 tasks",
+    )?;
+
+    let second = story.join().await?;
+    story.ctl(
+        &format!("instance set {second} disk=ssd capacity-provider=fast"),
+        "ssd",
+    )?;
+    story.runs("guard", [1, 1]).await?;
+    story.runs("disks", [0, 1]).await?;
+    let listed = story.ctl("instance list --filter attribute:disk==ssd", &second)?;
+    ensure!(!listed.contains(&first), "{listed}");
+    story.refused("task run app --constraint attribute:disk==tape", "MemberOf")?;
+    story.refused("task run app --constraint disk", "expected attribute:NAME")?;
+    story.refused(
+        "service update disks --desired-count 3",
+        "Remove desiredCount",
+    )?;
+    let again = story.ctl("apply -f -", "")?;
+    ensure!(!again.contains("placement"), "{again}");
+    story.ctl("plan update web --image sample:v2", "app:2")?;
+    story.refused("task-definition describe app:2", "not registered")?;
+    story.runs("web", [1, 1]).await?;
+
+    let plan = story.ctl(&format!("plan drain {second}"), "This would finish")?;
+    let stops = plan
+        .lines()
+        .filter_map(|line| line.split_once(" stop ")?.1.split_whitespace().next());
+    let stops: Vec<_> = stops.collect();
+    assert_eq!(stops, ["web", "disks", "guard"]);
+    story.ctl(&format!("instance drain {second}"), "DRAINING")?;
+    story.runs("guard", [1, 0]).await?;
+    story.runs("web", [2, 0]).await?;
+    let mut asked_to_stop = Vec::new();
+    for service in stops {
+        let stopped = story.client.tasks(service, "STOPPED").await?;
+        let there = stopped
+            .iter()
+            .find(|task| task.container_instance_arn().ends_with(&second));
+        asked_to_stop.push(
+            there
+                .context("the plan has stopped a task there")?
+                .stopping_at(),
+        );
+    }
+    ensure!(asked_to_stop.is_sorted(), "{asked_to_stop:?}");
+
+    let guard = story.client.tasks("guard", "RUNNING").await?;
+    story.ctl(&format!("task stop {}", guard[0].task_arn()), "")?;
+    eventually(DEADLINE, "the end of the drain", async || {
+        let service = story
+            .client
+            .service_view("guard")
+            .await?
+            .service
+            .unwrap_or_default();
+        Ok(service
+            .events
+            .into_iter()
+            .find(|one| one.message().contains("no longer drains")))
+    })
+    .await?;
+    story.ctl(
+        "daemon describe guard",
+        &format!("is draining (container-instance {first})"),
+    )?;
+    story.ctl("instance list --status ACTIVE", &first)?;
+    story.ctl(
+        "cluster update --capacity-provider fast:2",
+        "fast (weight 2",
+    )?;
+    story.refused("task run app", "none of the capacity providers")?;
+    story.ctl("daemon delete guard", "being deleted")?;
+    story.runs("guard", [0, 0]).await?;
+    story.hosts.finish().await
+}
+
+impl Story {
+    /// Starts the agent of the next host, and returns its container instance.
+    async fn join(&mut self) -> anyhow::Result<String> {
+        let number = self.ids.len();
+        self.hosts.start_agent(number).await?;
+        self.ids
+            .push(self.hosts.host(number).container_instance_id()?);
+        Ok(self.ids[number].clone())
+    }
+
+    fn ctl(&mut self, line: &str, expected: &str) -> anyhow::Result<String> {
+        let input = if line.starts_with("apply") {
+            PROJECT
+        } else {
+            ""
+        };
+        let said = self
+            .hosts
+            .host(0)
+            .ctl(&line.split(' ').collect::<Vec<_>>(), input)?;
+        println!("$ ctl {line}\n{said}");
+        ensure!(
+            said.contains(expected),
+            "ctl {line} does not say `{expected}`"
+        );
+        Ok(said)
+    }
+
+    fn refused(&mut self, line: &str, expected: &str) -> anyhow::Result<()> {
+        let error = self
+            .ctl(line, "")
+            .err()
+            .with_context(|| format!("ctl {line} has succeeded"))?;
+        println!("{error}");
+        ensure!(
+            error.to_string().contains(expected),
+            "ctl {line} does not say `{expected}`"
+        );
+        Ok(())
+    }
+
+    /// Waits until a service has so many tasks on each host, all healthy.
+    async fn runs(&self, service: &str, expected: [usize; 2]) -> anyhow::Result<()> {
+        eventually(
+            DEADLINE,
+            &format!("{expected:?} tasks of {service}"),
+            async || {
+                let tasks = self.client.tasks(service, "RUNNING").await?;
+                let on = |id: &String| {
+                    tasks
+                        .iter()
+                        .filter(|task| task.container_instance_arn().ends_with(id))
+                        .count()
+                };
+                let healthy = tasks.iter().all(|task| task.health_status() == "HEALTHY");
+                Ok((healthy && self.ids.iter().map(on).eq(expected)).then_some(()))
+            },
+        )
+        .await
+    }
+}
