@@ -12,6 +12,7 @@ use crate::id::{
     TargetGroupName, TaskDefinitionId, TaskId, VolumeId,
 };
 use crate::state::Identity;
+use crate::state::alarm::AlarmChange;
 use crate::state::certificate::Certificate;
 use crate::state::container_instance::{InstanceRegistration, InstanceStatus};
 use crate::state::document::DocumentId;
@@ -21,8 +22,10 @@ use crate::state::load_balancer::{
 };
 use crate::state::parameter::NewParameter;
 use crate::state::role::{Role, RoleChange};
+use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
+use crate::state::service::scaling::ScalingChange;
 use crate::state::service::{CapacityProvider, Counts, ServiceSpec, ServiceUpdate};
 use crate::state::tagged::Tagged;
 use crate::state::target_group::TargetGroupSpec;
@@ -226,6 +229,46 @@ pub enum Command {
     /// Every load balancer has let go of the task, or the deregistration delay has passed.
     FinishDrain {
         task: TaskId,
+    },
+
+    // Alarms, scaling and schedules
+    SetAlarmState {
+        name: String,
+        change: AlarmChange,
+    },
+    /// The leader has called a URL for an alarm, or given up.
+    FinishAlarmCall {
+        name: String,
+        call: String,
+        outcome: String,
+        at: Timestamp,
+    },
+    /// Drops the state of an alarm that went with its scaling policy.
+    ForgetAlarm {
+        name: String,
+    },
+    /// Changes the desired count and, unlike an update, forgives no failure.
+    ScaleService {
+        service: ServiceId,
+        change: ScalingChange,
+    },
+    EndScalingActivity {
+        service: ServiceId,
+        at: Timestamp,
+    },
+    PutSchedule {
+        id: ScheduleId,
+        schedule: Schedule,
+        /// The version of the schedule that it replaces.
+        before: Option<u64>,
+    },
+    DeleteSchedule {
+        id: ScheduleId,
+    },
+    /// Starts the tasks of a schedule and moves it on: both or neither.
+    RunSchedule {
+        id: ScheduleId,
+        run: ScheduledRun,
     },
 
     // Volumes

@@ -7,6 +7,7 @@ use crate::id::{
     TaskId, VolumeId,
 };
 use crate::state::document::DocumentId;
+use crate::state::schedule::ScheduleId;
 use crate::state::tagged::Tagged;
 use crate::state::task::LastStatus;
 use crate::state::volume::VolumeFiles;
@@ -58,5 +59,9 @@ pub enum Event {
     TagsChanged(Tagged),
     TaskProtectionChanged(TaskId),
     DocumentChanged(DocumentId),
+    AlarmChanged(String),
+    ServiceScaled(ServiceId),
+    ScalingActivityEnded(ServiceId),
+    ScheduleChanged(ScheduleId),
     LoadBalancerChanged(LoadBalancerName),
 }

@@ -7,7 +7,9 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 pub mod action;
+pub mod alarm;
 pub mod arn;
+pub mod calendar;
 pub mod command;
 pub mod cost;
 pub mod deployment;
@@ -17,6 +19,7 @@ pub mod plan;
 pub mod policy;
 pub mod rejection;
 pub mod resources;
+pub mod scaling;
 pub mod scheduler;
 pub mod state;
 pub mod targets;

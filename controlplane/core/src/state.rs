@@ -4,6 +4,7 @@
 //! are kept by the same functions that change what they are made of, and are rebuilt after loading.
 
 pub mod access_key;
+pub mod alarm;
 pub mod certificate;
 pub mod cluster;
 pub mod container_instance;
@@ -16,6 +17,7 @@ pub mod log_group;
 pub mod node;
 pub mod parameter;
 pub mod role;
+pub mod schedule;
 pub mod sealed;
 pub mod secret;
 pub mod service;
@@ -39,6 +41,7 @@ use crate::id::{
 };
 use crate::{Command, Event, Rejection, Timestamp};
 use access_key::AccessKey;
+use alarm::AlarmStatus;
 use certificate::Certificate;
 use cluster::Cluster;
 use container_instance::ContainerInstance;
@@ -50,8 +53,10 @@ use log_group::LogGroup;
 use node::LoadBalancerNode;
 use parameter::Parameter;
 use role::Role;
+use schedule::{Schedule, ScheduleId};
 use secret::Secret;
 use service::Service;
+use service::scaling::ScalingActivities;
 use target_group::TargetGroup;
 use task::Task;
 use task_definition::TaskDefinition;
@@ -106,6 +111,13 @@ pub struct ClusterState {
     pub access_keys: OrdMap<AccessKeyId, Arc<AccessKey>>,
     #[serde(default)]
     pub roles: OrdMap<RoleName, Arc<Role>>,
+    /// By name; only those that have been evaluated.
+    #[serde(default)]
+    pub alarms: OrdMap<String, Arc<AlarmStatus>>,
+    #[serde(default)]
+    pub scaling_activities: OrdMap<ServiceId, Arc<ScalingActivities>>,
+    #[serde(default)]
+    pub schedules: OrdMap<ScheduleId, Arc<Schedule>>,
     #[serde(default)]
     pub documents: OrdMap<DocumentId, Arc<str>>,
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
@@ -265,6 +277,24 @@ impl ClusterState {
                 at,
             } => self.set_target_health(&task, &target_group, &health, at),
             Command::FinishDrain { task } => self.finish_drain(&task),
+
+            Command::SetAlarmState { name, change } => self.set_alarm_state(name, change),
+            Command::FinishAlarmCall {
+                name,
+                call,
+                outcome,
+                at,
+            } => self.finish_alarm_call(name, &call, outcome, at),
+            Command::ForgetAlarm { name } => Ok(self.forget_alarm(name)),
+            Command::ScaleService { service, change } => self.scale_service(service, change),
+            Command::EndScalingActivity { service, at } => self.end_scaling_activity(service, at),
+            Command::PutSchedule {
+                id,
+                schedule,
+                before,
+            } => self.put_schedule(id, schedule, before),
+            Command::DeleteSchedule { id } => self.delete_schedule(id),
+            Command::RunSchedule { id, run } => self.run_schedule(id, run),
 
             Command::RestoreVolume {
                 id,

@@ -229,6 +229,7 @@ impl ClusterState {
         }
         self.clusters
             .insert(name.clone(), Arc::new(Cluster::new(name.clone(), false)));
+        self.delete_schedules_of(name);
         Ok(vec![Event::ClusterDeleted(name.clone())])
     }
 }

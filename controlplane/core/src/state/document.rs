@@ -1,4 +1,4 @@
-//! Objects of AWS's API on which no rule here depends: security groups, repositories, scaling policies, users. Each is kept as the
+//! Objects of AWS's API that `apply` does not look into: security groups, repositories, scaling policies, users. Each is kept as the
 //! text that its service has made of it.
 
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
 
 /// Of each kind.
@@ -44,6 +45,17 @@ impl ClusterState {
             .map(|(id, text)| (id.name.as_str(), text.as_ref()))
     }
 
+    /// An alarm or a scalable target that is made again under the same name begins afresh.
+    fn forget_history_of(&mut self, id: &DocumentId) {
+        if id.kind == DocumentKind::MetricAlarm {
+            self.alarms.remove(&id.name);
+        } else if id.kind == DocumentKind::ScalableTarget
+            && let Some(service) = service_of(&id.name)
+        {
+            self.scaling_activities.remove(&service);
+        }
+    }
+
     /// Puts `after` in the place of `before`; `None` is a document that is not there.
     pub(super) fn change_document(
         &mut self,
@@ -63,6 +75,7 @@ impl ClusterState {
         }
         let Some(after) = after else {
             self.documents.remove(&id);
+            self.forget_history_of(&id);
             return Ok(vec![Event::DocumentChanged(id)]);
         };
         let is_full = now.is_none() && self.documents_of(id.kind).count() >= MOST;

@@ -16,7 +16,8 @@ impl ClusterState {
     ) -> Vec<Event> {
         let mut events = Vec::new();
         for id in tasks {
-            if self.tasks.get(id).is_some_and(|task| task.stopped()) {
+            if let Some(task) = self.tasks.get(id).filter(|task| task.stopped()).cloned() {
+                self.keep_scheduled_end(&task);
                 self.tasks.remove(id);
                 events.push(Event::TaskForgotten(id.clone()));
             }

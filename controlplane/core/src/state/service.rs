@@ -7,6 +7,7 @@ mod image;
 mod lifecycle;
 mod pause;
 mod retry;
+pub mod scaling;
 mod settings;
 mod validate;
 

@@ -11,6 +11,8 @@ mod pauses;
 mod ports;
 mod properties;
 mod retries;
+mod scaling;
+mod schedules;
 mod settings;
 mod stuck_rollouts;
 mod traffic;

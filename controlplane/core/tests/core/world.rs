@@ -2,6 +2,7 @@
 
 mod agents;
 mod aws;
+mod scaling;
 mod setup;
 mod steps;
 mod stuck;

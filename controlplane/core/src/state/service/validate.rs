@@ -7,7 +7,7 @@ use crate::Rejection;
 use crate::state::ClusterState;
 
 /// 5000 tasks per service is ECS's quota.
-const MOST_TASKS: u32 = 5000;
+pub const MOST_TASKS: u32 = 5000;
 const MOST_TARGET_GROUPS: usize = 5;
 /// The longest grace period that the ECS API takes, in seconds.
 const LONGEST_GRACE: u32 = i32::MAX.unsigned_abs();

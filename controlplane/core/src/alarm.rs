@@ -1,0 +1,285 @@
+//! What an alarm makes of its datapoints: it is in ALARM when M of the last N periods breach its threshold.
+//!
+//! The periods slide: they end at the last multiple of ten seconds, where samples are taken.
+
+mod expression;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use crate::id::ServiceId;
+use crate::state::alarm::{AlarmChange, AlarmState, Transition};
+use crate::{Command, Timestamp};
+pub use expression::Expression;
+
+/// A statistic of a metric, by CloudWatch's names.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Metric {
+    pub namespace: String,
+    pub name: String,
+    pub dimensions: BTreeMap<String, String>,
+    pub statistic: String,
+}
+
+/// So many periods in a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Window {
+    pub period_seconds: u32,
+    pub periods: u32,
+    pub end: Timestamp,
+}
+
+/// One place for each period of a window, oldest first.
+pub type Series = Vec<Option<f64>>;
+
+/// Reads a metric, or says why it cannot.
+pub type Read<'a> = &'a dyn Fn(&Metric, Window) -> Result<Series, String>;
+
+/// On which side of the threshold a datapoint breaches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Comparison {
+    Greater,
+    GreaterOrEqual,
+    Less,
+    LessOrEqual,
+}
+
+impl Comparison {
+    pub(crate) fn is_upward(self) -> bool {
+        matches!(self, Self::Greater | Self::GreaterOrEqual)
+    }
+
+    fn holds(self, value: f64, threshold: f64) -> bool {
+        match self {
+            Self::Greater => value > threshold,
+            Self::GreaterOrEqual => value >= threshold,
+            Self::Less => value < threshold,
+            Self::LessOrEqual => value <= threshold,
+        }
+    }
+}
+
+impl fmt::Display for Comparison {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Greater => "greater than",
+            Self::GreaterOrEqual => "at least",
+            Self::Less => "less than",
+            Self::LessOrEqual => "at most",
+        })
+    }
+}
+
+/// What a period without a datapoint counts as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MissingData {
+    /// It does not breach; without any datapoint the data is insufficient.
+    Missing,
+    /// The state stays if the missing datapoints could decide it.
+    Ignore,
+    Breaching,
+    NotBreaching,
+}
+
+/// What an alarm watches.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Condition {
+    pub watched: Expression,
+    pub period_seconds: u32,
+    pub periods: u32,
+    pub datapoints_to_alarm: u32,
+    pub comparison: Comparison,
+    pub threshold: f64,
+    pub missing: MissingData,
+}
+
+/// What one look at a metric has found.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Evaluation {
+    pub state: AlarmState,
+    pub reason: String,
+    /// The datapoint of the newest period.
+    pub value: Option<f64>,
+    /// When that period began.
+    pub since: Timestamp,
+}
+
+/// What an alarm does in a state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// For as long as the state lasts.
+    Scale {
+        service: ServiceId,
+        policy: String,
+    },
+    RollBack(ServiceId),
+    /// Once, when the state begins.
+    Call(String),
+}
+
+/// An alarm as it is evaluated.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Alarm {
+    pub name: String,
+    /// Or why it cannot be evaluated.
+    pub condition: Result<Condition, String>,
+    /// Empty while they are disabled.
+    pub actions: Vec<(AlarmState, Action)>,
+}
+
+impl Alarm {
+    /// Returns the time between two evaluations: a minute, or ten seconds for an alarm that looks back five minutes at most.
+    pub(crate) fn interval(&self) -> Duration {
+        let is_short = |one: &Condition| one.period_seconds.saturating_mul(one.periods) <= 300;
+        Duration::from_secs(if self.condition.as_ref().is_ok_and(is_short) {
+            10
+        } else {
+            60
+        })
+    }
+
+    /// Looks at the periods up to `end`; `before` is the state so far.
+    pub(crate) fn evaluate(
+        &self,
+        before: AlarmState,
+        end: Timestamp,
+        read: Read<'_>,
+    ) -> Evaluation {
+        let condition = self.condition.as_ref().map_err(String::clone);
+        let evaluation = condition.and_then(|condition| condition.evaluate(before, end, read));
+        evaluation.unwrap_or_else(|why| Evaluation {
+            state: AlarmState::InsufficientData,
+            reason: format!("The alarm cannot be evaluated: {why}"),
+            value: None,
+            since: end,
+        })
+    }
+
+    /// Returns a transition together with the actions of its new state.
+    pub(crate) fn change(&self, transition: Transition) -> AlarmChange {
+        let (mut rolls_back, mut urls) = (Vec::new(), Vec::new());
+        for (_, action) in self
+            .actions
+            .iter()
+            .filter(|(state, _)| *state == transition.to)
+        {
+            match action {
+                Action::RollBack(service) => rolls_back.push(service.clone()),
+                Action::Call(url) => urls.push(url.clone()),
+                Action::Scale { .. } => {}
+            }
+        }
+        AlarmChange {
+            transition,
+            rolls_back,
+            urls,
+        }
+    }
+
+    /// Returns the command that makes a transition.
+    #[must_use]
+    pub fn command(&self, transition: Transition) -> Command {
+        Command::SetAlarmState {
+            name: self.name.clone(),
+            change: self.change(transition),
+        }
+    }
+}
+
+impl Condition {
+    fn evaluate(
+        &self,
+        before: AlarmState,
+        end: Timestamp,
+        read: Read<'_>,
+    ) -> Result<Evaluation, String> {
+        let Self {
+            period_seconds,
+            periods,
+            comparison,
+            threshold,
+            ..
+        } = *self;
+        let series = self.watched.series(
+            Window {
+                period_seconds,
+                periods,
+                end,
+            },
+            read,
+        )?;
+        let present = series.iter().flatten();
+        let breaching = present
+            .clone()
+            .filter(|value| comparison.holds(**value, threshold))
+            .count();
+        let missing = series.len() - present.count();
+        let needed = self.datapoints_to_alarm as usize;
+        let state = match self.missing {
+            _ if breaching >= needed => AlarmState::Alarm,
+            _ if breaching + missing < needed => AlarmState::Ok,
+            MissingData::Breaching => AlarmState::Alarm,
+            MissingData::Ignore => before,
+            MissingData::Missing if missing == series.len() => AlarmState::InsufficientData,
+            MissingData::Missing | MissingData::NotBreaching => AlarmState::Ok,
+        };
+        let value = series.last().copied().flatten();
+        let mut reason = format!(
+            "{breaching} of {periods} periods of {period_seconds} s were {comparison} {threshold}"
+        );
+        if missing > 0 {
+            reason += &format!(", {missing} had no data");
+        }
+        if let Some(value) = value {
+            reason += &format!(", the newest was {}", (value * 1000.0).round() / 1000.0);
+        }
+        let since = Timestamp(end.0 - i64::from(period_seconds) * 1000);
+        Ok(Evaluation {
+            state,
+            reason,
+            value,
+            since,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_of_three_periods_decide_and_missing_ones_count_as_the_alarm_says() {
+        use AlarmState::{Alarm, InsufficientData, Ok};
+        use MissingData::{Breaching, Ignore, Missing, NotBreaching};
+        for (digits, missing, before, expected) in [
+            ("919", Missing, Ok, Alarm),
+            ("955", Missing, Alarm, Ok),
+            ("--9", Missing, InsufficientData, Ok),
+            ("---", Missing, Alarm, InsufficientData),
+            ("---", NotBreaching, Alarm, Ok),
+            ("1-9", Breaching, Ok, Alarm),
+            ("1-1", Breaching, Alarm, Ok),
+            ("9--", Ignore, Alarm, Alarm),
+            ("9--", Ignore, Ok, Ok),
+            ("-11", Ignore, Alarm, Ok),
+        ] {
+            let condition = Condition {
+                watched: Expression::Metric(Metric::default()),
+                period_seconds: 60,
+                periods: 3,
+                datapoints_to_alarm: 2,
+                comparison: Comparison::Greater,
+                threshold: 5.0,
+                missing,
+            };
+            let series: Series = digits
+                .chars()
+                .map(|one| one.to_digit(10).map(f64::from))
+                .collect();
+            let found =
+                condition.evaluate(before, Timestamp(0), &|_, _| Result::Ok(series.clone()));
+            assert_eq!(found.unwrap().state, expected, "{digits} {missing:?}");
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! One pass over alarms and scalable targets: which alarms change their state, and which services their desired count.
+//!
+//!     metrics ──► alarm::Evaluation ──► SetAlarmState
+//!                        └──► policy::Signal ──► target::Target ──► ScaleService
+//!
+//! Only the last evaluations are in memory. A new leader makes them again, and finds all else in the state.
+
+mod policy;
+mod scheduled;
+mod target;
+
+use std::collections::BTreeMap;
+
+use crate::alarm::{Action, Alarm, Evaluation, Read};
+use crate::id::ServiceId;
+use crate::state::alarm::{AlarmState, Transition};
+use crate::{ClusterState, Command, Timestamp};
+use policy::Signal;
+pub use policy::{Adjustment, Policy, Step, Steps, Tracking};
+pub use scheduled::ScheduledAction;
+pub use target::{Bounds, Target};
+
+/// Samples are taken at multiples of this.
+const SAMPLE_MILLISECONDS: i64 = 10_000;
+/// A pass stays short: further alarms are left to the next one.
+const MOST_EVALUATIONS: usize = 200;
+
+/// What users have asked for.
+#[derive(Debug, Clone, Default)]
+pub struct Rules {
+    pub alarms: BTreeMap<String, Alarm>,
+    pub targets: BTreeMap<ServiceId, Target>,
+}
+
+/// Evaluates alarms and scales services, from pass to pass.
+#[derive(Debug, Default)]
+pub struct Autoscaler {
+    rules: Rules,
+    /// By alarm, each with the time at which the next one is due.
+    evaluations: BTreeMap<String, (Timestamp, Evaluation)>,
+}
+
+impl Autoscaler {
+    /// Takes new rules; alarms that have changed are evaluated afresh.
+    pub fn follow(&mut self, rules: Rules) {
+        self.evaluations
+            .retain(|name, _| self.rules.alarms.get(name) == rules.alarms.get(name));
+        self.rules = rules;
+    }
+
+    /// Returns what is to be written now.
+    pub fn pass(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) -> Vec<Command> {
+        self.evaluate(state, now, read);
+        let gone = state
+            .alarms
+            .keys()
+            .filter(|name| !self.rules.alarms.contains_key(*name));
+        let mut commands: Vec<_> = gone
+            .cloned()
+            .map(|name| Command::ForgetAlarm { name })
+            .collect();
+        for (name, (_, evaluation)) in &self.evaluations {
+            commands.extend(update(state, &self.rules.alarms[name], evaluation, now));
+        }
+        let signals = self.signals();
+        for (id, target) in &self.rules.targets {
+            if state.scaling_end(id).is_some() {
+                commands.push(Command::EndScalingActivity {
+                    service: id.clone(),
+                    at: now,
+                });
+            } else if let Some(Some(signals)) = signals.get(id)
+                && let Some(change) = target.decide(state, id, signals, now)
+            {
+                commands.push(Command::ScaleService {
+                    service: id.clone(),
+                    change,
+                });
+            }
+        }
+        commands
+    }
+
+    /// Evaluates the alarms that have waited longest. A state that a user has set stands for one evaluation.
+    fn evaluate(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) {
+        let mut due = Vec::new();
+        for (name, alarm) in &self.rules.alarms {
+            let next = self.evaluations.get(name).map(|(next, _)| *next);
+            if let Some(set) = set_by_hand(state, alarm, now) {
+                let evaluation = Evaluation {
+                    state: set.to,
+                    reason: set.reason.clone(),
+                    value: set.value,
+                    since: set.at,
+                };
+                self.evaluations.insert(name.clone(), (now, evaluation));
+            } else if next <= Some(now) {
+                due.push((next, alarm));
+            }
+        }
+        due.sort_by_key(|(next, _)| *next);
+        let end = Timestamp(now.0 - now.0 % SAMPLE_MILLISECONDS);
+        for (_, alarm) in due.into_iter().take(MOST_EVALUATIONS) {
+            let evaluation = alarm.evaluate(state.alarm_state(&alarm.name), end, read);
+            self.evaluations.insert(
+                alarm.name.clone(),
+                (end.after(alarm.interval()), evaluation),
+            );
+        }
+    }
+
+    /// Returns what the alarms of each service say; `None` while one of them has not been evaluated.
+    fn signals(&self) -> BTreeMap<&ServiceId, Option<Vec<Signal<'_>>>> {
+        let mut all = BTreeMap::new();
+        for (name, alarm) in &self.rules.alarms {
+            for (acts_in, action) in &alarm.actions {
+                let (Action::Scale { service, policy }, Ok(condition)) = (action, &alarm.condition)
+                else {
+                    continue;
+                };
+                match (
+                    all.entry(service).or_insert(Some(Vec::new())),
+                    self.evaluations.get(name),
+                ) {
+                    (Some(signals), Some((_, evaluation))) => {
+                        signals.push(Signal {
+                            alarm: name,
+                            policy,
+                            acts_in: *acts_in,
+                            condition,
+                            evaluation,
+                        });
+                    }
+                    (signals, _) => *signals = None,
+                }
+            }
+        }
+        all
+    }
+}
+
+fn set_by_hand<'a>(
+    state: &'a ClusterState,
+    alarm: &Alarm,
+    now: Timestamp,
+) -> Option<&'a Transition> {
+    let last = &state.alarms.get(&alarm.name)?.last;
+    (last.by_hand && now < last.at.after(alarm.interval())).then_some(last)
+}
+
+/// Returns the command that stores an evaluation, unless the stored one says the same.
+fn update(
+    state: &ClusterState,
+    alarm: &Alarm,
+    evaluation: &Evaluation,
+    now: Timestamp,
+) -> Option<Command> {
+    let set = set_by_hand(state, alarm, now);
+    let change = alarm.change(Transition {
+        from: state.alarm_state(&alarm.name),
+        to: evaluation.state,
+        reason: evaluation.reason.clone(),
+        value: evaluation.value,
+        by_hand: set.is_some(),
+        at: set.map_or(now, |set| set.at),
+    });
+    let is_stored = state.alarms.get(&alarm.name).is_some_and(|status| {
+        // The other reasons change with each datapoint, which is not worth a write.
+        let has_reason = evaluation.state != AlarmState::InsufficientData
+            || status.last.reason == evaluation.reason;
+        status.last.to == evaluation.state && has_reason && status.rolls_back == change.rolls_back
+    });
+    (!is_stored).then(|| Command::SetAlarmState {
+        name: alarm.name.clone(),
+        change,
+    })
+}

@@ -1,0 +1,79 @@
+//! Scheduled scaling: new bounds for a service at certain times.
+
+use super::Bounds;
+use crate::Timestamp;
+use crate::calendar::{Calendar, LATEST};
+
+/// A minimum, a maximum or both, and when they are set.
+#[derive(Debug, Clone)]
+pub struct ScheduledAction {
+    pub name: String,
+    pub calendar: Calendar,
+    /// Times up to this one are done, or lie before its start.
+    pub after: Timestamp,
+    pub end: Timestamp,
+    pub least: Option<u32>,
+    pub most: Option<u32>,
+}
+
+impl ScheduledAction {
+    /// Returns the first of its times that is neither done nor too long ago.
+    #[must_use]
+    pub fn next(&self, now: Timestamp) -> Option<Timestamp> {
+        let oldest = Timestamp(now.0 - Timestamp(0).after(LATEST).0);
+        self.calendar
+            .next_after(self.after.max(oldest))
+            .filter(|next| *next <= self.end)
+    }
+}
+
+impl Bounds {
+    /// Returns the bounds after all actions that are due, in the order of their times, and the name of the last one.
+    /// A bound that an action does not name gives way to the one that it names.
+    #[must_use]
+    pub fn after_actions(
+        mut self,
+        actions: &[ScheduledAction],
+        now: Timestamp,
+    ) -> Option<(Self, &str)> {
+        let is_due = |one: &&ScheduledAction| one.next(now).is_some_and(|next| next <= now);
+        let mut due: Vec<_> = actions.iter().filter(is_due).collect();
+        due.sort_by_cached_key(|one| one.calendar.last_until(now.min(one.end)));
+        for action in &due {
+            let most = action.most.unwrap_or(self.most);
+            self.least = action.least.unwrap_or(self.least.min(most));
+            self.most = most.max(self.least);
+        }
+        Some((self, &due.last()?.name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missed_actions_are_made_up_for_in_their_order_within_an_hour() {
+        let minute = |minute: i64| Timestamp(minute * 60_000);
+        let action = |name: &str, at, least, most| ScheduledAction {
+            name: name.to_owned(),
+            calendar: Calendar::At(minute(at)),
+            after: minute(5),
+            end: minute(25),
+            least,
+            most,
+        };
+        let actions = [
+            action("down", 20, None, Some(3)),
+            action("up", 10, Some(8), None),
+            action("done", 5, Some(0), None),
+            action("ended", 30, Some(0), None),
+        ];
+        let bounds = |least, most| Bounds { least, most };
+        let at = |now| bounds(1, 5).after_actions(&actions, minute(now));
+        assert_eq!(at(9), None);
+        assert_eq!(at(10), Some((bounds(8, 8), "up")));
+        assert_eq!(at(40), Some((bounds(3, 3), "down")));
+        assert_eq!(at(81), None);
+    }
+}

@@ -1,0 +1,218 @@
+//! The desired count of one service, from all of its policies: out if any wants it, in only if none objects.
+//!
+//! Two rules keep a steady load from swinging the count, also without cooldowns. A datapoint counts only if its period began
+//! after the last change. And a service does not shrink so far that the same load would make it grow again.
+
+use std::collections::BTreeMap;
+
+use super::policy::{Policy, Signal};
+use crate::id::ServiceId;
+use crate::state::service::RolloutState;
+use crate::state::service::scaling::{MOST_TASKS, ScalingActivity, ScalingChange};
+use crate::{ClusterState, Command, Timestamp};
+
+/// The minimum and the maximum of a desired count.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Bounds {
+    pub least: u32,
+    pub most: u32,
+}
+
+impl Bounds {
+    fn nearest(self, count: u32) -> u32 {
+        count.max(self.least).min(self.most).min(MOST_TASKS)
+    }
+
+    /// Returns the command that brings a service within them, if it is outside. `who` has set them.
+    #[must_use]
+    pub fn enforce(
+        self,
+        state: &ClusterState,
+        id: &ServiceId,
+        who: &str,
+        at: Timestamp,
+    ) -> Option<Command> {
+        let from = state
+            .services
+            .get(id)
+            .filter(|one| one.is_scalable())?
+            .spec
+            .desired_count;
+        let to = self.nearest(from);
+        let bound = if to > from { "minimum" } else { "maximum" };
+        let cause = format!("{bound} capacity was set to {to} by {who}");
+        let change = ScalingChange {
+            from,
+            to,
+            base: None,
+            cause,
+            at,
+        };
+        (from != to).then(|| Command::ScaleService {
+            service: id.clone(),
+            change,
+        })
+    }
+}
+
+/// A service that scales.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Target {
+    pub bounds: Bounds,
+    pub scale_out_suspended: bool,
+    pub scale_in_suspended: bool,
+    pub policies: BTreeMap<String, Policy>,
+}
+
+impl Target {
+    pub(super) fn decide(
+        &self,
+        state: &ClusterState,
+        id: &ServiceId,
+        signals: &[Signal<'_>],
+        now: Timestamp,
+    ) -> Option<ScalingChange> {
+        let service = state.services.get(id).filter(|one| one.is_scalable())?;
+        let from = service.spec.desired_count;
+        let situation = Situation {
+            desired: from,
+            started: state
+                .live_tasks_of(id)
+                .filter_map(|task| task.running_since)
+                .collect(),
+            last: state.last_scaling(id),
+            signals: signals
+                .iter()
+                .filter_map(|one| Some((self.policies.get(one.policy)?, one)))
+                .collect(),
+            now,
+        };
+        let deploys = service.primary().rollout_state == RolloutState::InProgress;
+        // A count that a user has set outside the bounds moves only towards them.
+        let (wish, to) = if let Some(wish) = situation.out().filter(|_| !self.scale_out_suspended) {
+            (wish, self.bounds.nearest(wish.count).max(from))
+        } else {
+            let wish = situation
+                .inward()
+                .filter(|_| !self.scale_in_suspended && !deploys)?;
+            (wish, self.bounds.nearest(wish.count).min(from))
+        };
+        let Signal {
+            alarm,
+            policy,
+            evaluation,
+            ..
+        } = wish.signal;
+        let (name, reason) = (evaluation.state.name(), &evaluation.reason);
+        (from != to).then(|| ScalingChange {
+            from,
+            to,
+            base: Some(wish.base),
+            cause: format!(
+                "monitor alarm {alarm} in state {name} triggered policy {policy} ({reason})"
+            ),
+            at: now,
+        })
+    }
+}
+
+/// The count that one policy asks for.
+#[derive(Clone, Copy)]
+struct Wish<'a> {
+    count: u32,
+    base: u32,
+    signal: &'a Signal<'a>,
+}
+
+struct Situation<'a> {
+    desired: u32,
+    /// When each task started that has not stopped.
+    started: Vec<Timestamp>,
+    last: Option<&'a ScalingActivity>,
+    signals: Vec<(&'a Policy, &'a Signal<'a>)>,
+    now: Timestamp,
+}
+
+impl<'a> Situation<'a> {
+    /// Returns the largest wish to grow. Tasks that are on their way, or came within the cooldown, count as part of it.
+    fn out(&self) -> Option<Wish<'a>> {
+        let last = self.last.map(|one| &one.change);
+        let wishes = self.signals.iter().filter_map(|&(policy, signal)| {
+            let since = signal.evaluation.since;
+            if !signal.fires()
+                || is_lower_alarm(policy, signal)
+                || last.is_some_and(|last| since <= last.at)
+            {
+                return None;
+            }
+            let cooling = last.filter(|last| {
+                last.from < last.to
+                    && last.to == self.desired
+                    && self.now.since(last.at) < policy.scale_out_cooldown()
+            });
+            // A deployment runs more tasks than are desired, and not all of them have load.
+            let base = self
+                .running_at(since)
+                .min(cooling.and_then(|last| last.base).unwrap_or(self.desired));
+            Some(Wish {
+                count: policy.wanted(base, signal)?,
+                base,
+                signal,
+            })
+        });
+        wishes
+            .filter(|wish| wish.count > self.desired)
+            .max_by_key(|wish| wish.count)
+    }
+
+    /// Returns the most cautious wish to shrink.
+    fn inward(&self) -> Option<Wish<'a>> {
+        let running = self.running_at(Timestamp(i64::MAX));
+        let mut lower_alarms = self
+            .signals
+            .iter()
+            .filter(|(policy, signal)| is_lower_alarm(policy, signal));
+        let trackers_agree = lower_alarms.all(|(_, signal)| signal.fires());
+        let mut wishes = Vec::new();
+        for &(policy, signal) in self.signals.iter().filter(|(_, signal)| signal.fires()) {
+            let base = match policy {
+                Policy::Tracking(_) if signal.is_upward() => return None,
+                Policy::Tracking(_) if !trackers_agree => continue,
+                Policy::Tracking(_) => running,
+                Policy::Steps(_) => self.desired,
+            };
+            if !self.has_settled(policy, signal) {
+                return None;
+            }
+            wishes.extend(policy.wanted(base, signal).map(|count| Wish {
+                count,
+                base,
+                signal,
+            }));
+        }
+        let wish = wishes.into_iter().max_by_key(|wish| wish.count)?;
+        let quiet = self
+            .signals
+            .iter()
+            .filter_map(|(_, signal)| signal.quiet_with(running));
+        let count = quiet.fold(wish.count, u32::max);
+        (count < self.desired).then_some(Wish { count, ..wish })
+    }
+
+    /// Returns whether the cooldown of the last change is over, and the datapoint is from after that change.
+    fn has_settled(&self, policy: &Policy, signal: &Signal<'_>) -> bool {
+        self.last.is_none_or(|last| {
+            let settled = last.end.map_or(last.change.at, |(_, at)| at);
+            settled < signal.evaluation.since
+                && self.now.since(last.change.at) >= policy.scale_in_cooldown()
+        })
+    }
+
+    fn running_at(&self, time: Timestamp) -> u32 {
+        self.started.iter().map(|at| u32::from(*at <= time)).sum()
+    }
+}
+
+fn is_lower_alarm(policy: &Policy, signal: &Signal<'_>) -> bool {
+    matches!(policy, Policy::Tracking(_)) && !signal.is_upward()
+}

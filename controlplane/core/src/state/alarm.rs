@@ -1,0 +1,203 @@
+//! The states of alarms, their history, and the calls that they still owe. What an alarm watches is a document.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use crate::id::ServiceId;
+use crate::{Event, Rejection, Timestamp};
+
+const MOST_HISTORY: usize = 30;
+const MOST_CALLS: usize = 20;
+
+/// What an alarm makes of its metric.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AlarmState {
+    Ok,
+    Alarm,
+    #[default]
+    InsufficientData,
+}
+
+impl AlarmState {
+    /// Returns CloudWatch's name for it.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Alarm => "ALARM",
+            Self::InsufficientData => "INSUFFICIENT_DATA",
+        }
+    }
+}
+
+/// How an alarm came into its state.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Transition {
+    pub from: AlarmState,
+    pub to: AlarmState,
+    pub reason: String,
+    /// The newest datapoint.
+    pub value: Option<f64>,
+    /// A user has set the state.
+    pub by_hand: bool,
+    pub at: Timestamp,
+}
+
+/// A state of an alarm, with the actions that belong to it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AlarmChange {
+    pub transition: Transition,
+    pub rolls_back: Vec<ServiceId>,
+    /// They are called only if the state is a new one.
+    pub urls: Vec<String>,
+}
+
+/// A call that is owed. It is stored, so that the next leader makes it if this one cannot.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AlarmCall {
+    pub id: String,
+    pub url: String,
+    pub transition: Transition,
+}
+
+/// What a line of an alarm's history is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HistoryKind {
+    StateUpdate,
+    Action,
+}
+
+/// A line of an alarm's history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoryItem {
+    pub kind: HistoryKind,
+    pub summary: String,
+    pub at: Timestamp,
+}
+
+/// What has become of an alarm.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct AlarmStatus {
+    pub last: Transition,
+    /// Since when it has its state; `last` may have given it a newer reason.
+    pub since: Timestamp,
+    pub rolls_back: Vec<ServiceId>,
+    /// Oldest first.
+    pub calls: VecDeque<AlarmCall>,
+    /// Newest first.
+    pub history: VecDeque<HistoryItem>,
+}
+
+impl AlarmStatus {
+    fn note(&mut self, kind: HistoryKind, summary: String, at: Timestamp) {
+        self.history.push_front(HistoryItem { kind, summary, at });
+        self.history.truncate(MOST_HISTORY);
+    }
+
+    fn owe(&mut self, call: AlarmCall) {
+        if self.calls.len() == MOST_CALLS {
+            self.calls.pop_front();
+            let summary = format!("Dropped the oldest of {MOST_CALLS} calls that were waiting");
+            self.note(HistoryKind::Action, summary, call.transition.at);
+        }
+        self.calls.push_back(call);
+    }
+}
+
+impl ClusterState {
+    /// Returns the state of an alarm; one that was never evaluated has insufficient data.
+    #[must_use]
+    pub fn alarm_state(&self, name: &str) -> AlarmState {
+        self.alarms
+            .get(name)
+            .map(|one| one.last.to)
+            .unwrap_or_default()
+    }
+
+    /// Returns since when an alarm is in ALARM, if it is.
+    #[must_use]
+    pub fn in_alarm_since(&self, name: &str) -> Option<Timestamp> {
+        let status = self.alarms.get(name)?;
+        (status.last.to == AlarmState::Alarm).then_some(status.since)
+    }
+
+    /// Returns the alarms in ALARM whose action is to roll back the deployment of this service that is under way.
+    pub fn alarms_that_roll_back(&self, service: &ServiceId) -> impl Iterator<Item = &str> {
+        self.alarms
+            .iter()
+            .filter(move |(_, one)| {
+                one.last.to == AlarmState::Alarm && one.rolls_back.contains(service)
+            })
+            .map(|(name, _)| name.as_str())
+    }
+
+    pub(super) fn set_alarm_state(
+        &mut self,
+        name: String,
+        change: AlarmChange,
+    ) -> Result<Vec<Event>, Rejection> {
+        let Transition { from, to, at, .. } = change.transition;
+        if self.alarm_state(&name) != from {
+            return Err(Rejection::stale(format!(
+                "alarm {name} has changed its state meanwhile"
+            )));
+        }
+        let new = || {
+            Arc::new(AlarmStatus {
+                since: at,
+                ..AlarmStatus::default()
+            })
+        };
+        let status = Arc::make_mut(self.alarms.entry(name.clone()).or_insert_with(new));
+        if from != to {
+            status.since = at;
+            let reason = &change.transition.reason;
+            let summary = format!(
+                "Alarm updated from {} to {}: {reason}",
+                from.name(),
+                to.name()
+            );
+            status.note(HistoryKind::StateUpdate, summary, at);
+            for (index, url) in change.urls.into_iter().enumerate() {
+                let (id, transition) = (
+                    format!("{}-{index}", self.version),
+                    change.transition.clone(),
+                );
+                status.owe(AlarmCall {
+                    id,
+                    url,
+                    transition,
+                });
+            }
+        }
+        status.last = change.transition;
+        status.rolls_back = change.rolls_back;
+        Ok(vec![Event::AlarmChanged(name)])
+    }
+
+    pub(super) fn finish_alarm_call(
+        &mut self,
+        name: String,
+        call: &str,
+        outcome: String,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let status = self.alarms.get_mut(&name);
+        let status = status.filter(|status| status.calls.iter().any(|one| one.id == call));
+        let Some(status) = status.map(Arc::make_mut) else {
+            return Err(Rejection::stale(format!(
+                "alarm {name} owes no call {call}"
+            )));
+        };
+        status.calls.retain(|one| one.id != call);
+        status.note(HistoryKind::Action, outcome, at);
+        Ok(vec![Event::AlarmChanged(name)])
+    }
+
+    pub(super) fn forget_alarm(&mut self, name: String) -> Vec<Event> {
+        Vec::from_iter(self.alarms.remove(&name).map(|_| Event::AlarmChanged(name)))
+    }
+}

@@ -1,0 +1,257 @@
+//! Tasks that run at certain times.
+//!
+//! One command starts the tasks and moves the schedule on, and it names the version of the schedule that it has seen. So a
+//! time starts its tasks once, however many leaders try.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::task::{NewTask, Task};
+use super::task_definition::validate::is_name;
+use crate::calendar::{Calendar, LATEST};
+use crate::id::{ClusterName, TaskId};
+use crate::{Event, Exception, Rejection, Timestamp};
+
+const MOST_SCHEDULES: usize = 1000;
+const MOST_RUNS: usize = 20;
+const LONGEST_NAME: usize = 64;
+const LARGEST_REQUEST: usize = 32 * 1024;
+
+/// The `startedBy` of a scheduled task is this and the name of its schedule.
+pub const STARTED_BY: &str = "schedule/";
+
+/// A schedule in its cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ScheduleId {
+    pub cluster: ClusterName,
+    pub name: String,
+}
+
+/// What runs when.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    pub expression: String,
+    pub timezone: Option<String>,
+    /// A rate counts from here.
+    pub origin: Timestamp,
+    /// The request of RunTask, in AWS's JSON.
+    pub request: String,
+    pub skip_if_running: bool,
+    pub paused: bool,
+    /// `None` while it is paused, and after its last time.
+    pub next: Option<Timestamp>,
+    /// Newest first.
+    pub runs: VecDeque<Run>,
+    /// The tasks of the last run that started any.
+    pub last_tasks: Vec<TaskId>,
+    /// The version of the state in which it last changed.
+    pub version: u64,
+}
+
+/// What came of one time of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Run {
+    pub due: Timestamp,
+    /// The tasks that started, or why none did.
+    pub tasks: Result<Vec<TaskId>, String>,
+    /// How those of them ended that are forgotten by now.
+    pub ends: BTreeMap<TaskId, String>,
+}
+
+impl Run {
+    /// Returns how one of its tasks has ended, if it has.
+    #[must_use]
+    pub fn end_of(&self, state: &ClusterState, id: &TaskId) -> Option<String> {
+        match state.tasks.get(id) {
+            Some(task) => task.stopped().then(|| task.why_it_ended()),
+            None => self.ends.get(id).cloned(),
+        }
+    }
+}
+
+/// What the leader has decided for a schedule that is due.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ScheduledRun {
+    /// The version of the schedule that the leader has seen.
+    pub version: u64,
+    pub due: Timestamp,
+    pub tasks: Result<Vec<NewTask>, String>,
+    pub next: Option<Timestamp>,
+    pub at: Timestamp,
+}
+
+impl Schedule {
+    /// Returns its times.
+    ///
+    /// # Errors
+    /// Says what is wrong with the expression or the time zone.
+    pub fn calendar(&self) -> Result<Calendar, String> {
+        Calendar::parse(&self.expression, self.timezone.as_deref(), self.origin)
+    }
+
+    /// Decides what to do now. Of several times that have passed only the last one runs. Tasks that `place` finds no room
+    /// for are tried again by each pass, until it is too late.
+    pub fn decide(
+        &self,
+        state: &ClusterState,
+        now: Timestamp,
+        place: impl FnOnce() -> Result<Vec<NewTask>, String>,
+    ) -> Option<ScheduledRun> {
+        let first = self.next.filter(|next| *next <= now)?;
+        let run = |due, tasks, next| {
+            Some(ScheduledRun {
+                version: self.version,
+                due,
+                tasks,
+                next,
+                at: now,
+            })
+        };
+        let calendar = match self.calendar() {
+            Ok(calendar) => calendar,
+            Err(why) => return run(first, Err(why), None),
+        };
+        let due = calendar.last_until(now).unwrap_or(first).max(first);
+        let next = calendar.next_after(now);
+        let tried = self.runs.front().filter(|run| run.due == due);
+        let trouble = tried.and_then(|run| run.tasks.as_ref().err());
+        if now.since(due) > LATEST {
+            let why = trouble.map_or("the control plane had no leader", String::as_str);
+            return run(due, Err(format!("given up after an hour: {why}")), next);
+        }
+        let mut earlier = self.last_tasks.iter().filter_map(|id| state.tasks.get(id));
+        if self.skip_if_running
+            && let Some(task) = earlier.find(|task| !task.stopped())
+        {
+            return run(
+                due,
+                Err(format!(
+                    "task {} of an earlier run has not stopped",
+                    task.id
+                )),
+                next,
+            );
+        }
+        match place() {
+            Ok(tasks) => run(due, Ok(tasks), next),
+            Err(why) if trouble == Some(&why) => None,
+            Err(why) => run(due, Err(why), Some(due)),
+        }
+    }
+}
+
+impl ClusterState {
+    /// Returns the schedule.
+    ///
+    /// # Errors
+    /// `ResourceNotFoundException`.
+    pub fn schedule(&self, id: &ScheduleId) -> Result<&Arc<Schedule>, Rejection> {
+        self.schedules.get(id).ok_or_else(|| {
+            let text = format!("Cluster {} has no schedule {}.", id.cluster, id.name);
+            Rejection::new(Exception::ResourceNotFoundException, text)
+        })
+    }
+
+    pub(super) fn put_schedule(
+        &mut self,
+        id: ScheduleId,
+        mut schedule: Schedule,
+        before: Option<u64>,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.active_cluster(&id.cluster)?;
+        if !is_name(&id.name) || id.name.len() > LONGEST_NAME {
+            return Err(Rejection::invalid(format!(
+                "The name of a schedule must have 1 to {LONGEST_NAME} letters, digits, hyphens or underscores."
+            )));
+        }
+        self.check_schedule_version(&id, before)?;
+        let is_full = before.is_none() && self.schedules.len() >= MOST_SCHEDULES;
+        if is_full || schedule.request.len() > LARGEST_REQUEST {
+            let text = format!(
+                "There may be {MOST_SCHEDULES} schedules, with requests of {LARGEST_REQUEST} bytes each."
+            );
+            return Err(Rejection::new(Exception::LimitExceeded, text));
+        }
+        schedule.version = self.version;
+        self.schedules.insert(id.clone(), Arc::new(schedule));
+        Ok(vec![Event::ScheduleChanged(id)])
+    }
+
+    pub(super) fn delete_schedule(&mut self, id: ScheduleId) -> Result<Vec<Event>, Rejection> {
+        self.schedule(&id)?;
+        self.schedules.remove(&id);
+        Ok(vec![Event::ScheduleChanged(id)])
+    }
+
+    pub(super) fn run_schedule(
+        &mut self,
+        id: ScheduleId,
+        run: ScheduledRun,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.check_schedule_version(&id, Some(run.version))?;
+        let mut schedule = Schedule::clone(self.schedule(&id)?);
+        let mut events = vec![Event::ScheduleChanged(id.clone())];
+        let tasks = match run.tasks {
+            Ok(tasks) => {
+                schedule.last_tasks = tasks.iter().map(|task| task.id.clone()).collect();
+                events.extend(self.start_tasks(tasks, run.at)?);
+                Ok(schedule.last_tasks.clone())
+            }
+            Err(why) => Err(why),
+        };
+        schedule.runs.retain(|one| one.due != run.due);
+        schedule.runs.push_front(Run {
+            due: run.due,
+            tasks,
+            ends: BTreeMap::new(),
+        });
+        schedule.runs.truncate(MOST_RUNS);
+        schedule.next = run.next;
+        schedule.version = self.version;
+        self.schedules.insert(id, Arc::new(schedule));
+        Ok(events)
+    }
+
+    /// Keeps the end of a task that is being forgotten, so that the morning still knows how the night's run went.
+    pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
+        let Some(name) = task
+            .started_by
+            .as_ref()
+            .and_then(|by| by.strip_prefix(STARTED_BY))
+        else {
+            return;
+        };
+        let id = ScheduleId {
+            cluster: task.cluster.clone(),
+            name: name.to_owned(),
+        };
+        let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
+            return;
+        };
+        let has_it = |run: &&mut Run| run.tasks.iter().flatten().any(|one| *one == task.id);
+        if let Some(run) = schedule.runs.iter_mut().find(has_it) {
+            run.ends
+                .insert(task.id.clone(), format!("{:.255}", task.why_it_ended()));
+            schedule.version = self.version;
+        }
+    }
+
+    /// Deletes the schedules of a cluster that is deleted.
+    pub(super) fn delete_schedules_of(&mut self, cluster: &ClusterName) {
+        let all = std::mem::take(&mut self.schedules).into_iter();
+        self.schedules = all.filter(|(id, _)| id.cluster != *cluster).collect();
+    }
+
+    fn check_schedule_version(&self, id: &ScheduleId, seen: Option<u64>) -> Result<(), Rejection> {
+        if self.schedules.get(id).map(|one| one.version) == seen {
+            return Ok(());
+        }
+        Err(Rejection::stale(format!(
+            "schedule {} has changed meanwhile",
+            id.name
+        )))
+    }
+}

@@ -1,0 +1,172 @@
+//! Changes of a desired count that no user has typed, each kept with its cause.
+//!
+//! Such a change says nothing new about whether tasks can start. So the failures of the service stay counted, and its pause
+//! between starts goes on. Cooldowns are read from these activities, and so outlast a leader.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+pub use super::validate::MOST_TASKS;
+use super::{RolloutState, Service, ServiceStatus};
+use crate::id::{ClusterName, ServiceId, ServiceName};
+use crate::state::ClusterState;
+use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::{Event, Rejection, Timestamp};
+
+const MOST_ACTIVITIES: usize = 50;
+
+/// The activities of one service, newest first.
+pub type ScalingActivities = VecDeque<ScalingActivity>;
+
+/// A new desired count.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScalingChange {
+    pub from: u32,
+    pub to: u32,
+    /// The count that a policy has reckoned from; `None` when the minimum or the maximum has moved the count.
+    pub base: Option<u32>,
+    pub cause: String,
+    pub at: Timestamp,
+}
+
+/// How an activity has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ActivityEnd {
+    Successful,
+    /// The desired count changed again before the service had reached this one.
+    Overridden,
+}
+
+/// A change, and what has come of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScalingActivity {
+    pub id: u64,
+    pub change: ScalingChange,
+    pub end: Option<(ActivityEnd, Timestamp)>,
+}
+
+/// Reads `service/CLUSTER/SERVICE`, by which Application Auto Scaling names a service.
+#[must_use]
+pub fn service_of(resource: &str) -> Option<ServiceId> {
+    let (cluster, service) = resource.strip_prefix("service/")?.split_once('/')?;
+    Some(ServiceId {
+        cluster: ClusterName::new(cluster),
+        service: ServiceName::new(service),
+    })
+}
+
+impl Service {
+    /// Returns whether scaling may set its desired count.
+    #[must_use]
+    pub fn is_scalable(&self) -> bool {
+        self.status == ServiceStatus::Active
+    }
+}
+
+impl ClusterState {
+    /// Returns the last scaling activity of a service.
+    #[must_use]
+    pub fn last_scaling(&self, service: &ServiceId) -> Option<&ScalingActivity> {
+        self.scaling_activities.get(service)?.front()
+    }
+
+    /// Returns how the activity under way ends, if it ends now.
+    pub(crate) fn scaling_end(&self, id: &ServiceId) -> Option<ActivityEnd> {
+        let change = &self
+            .last_scaling(id)
+            .filter(|one| one.end.is_none())?
+            .change;
+        if self
+            .services
+            .get(id)
+            .is_none_or(|one| one.spec.desired_count != change.to)
+        {
+            return Some(ActivityEnd::Overridden);
+        }
+        let tasks = self.live_tasks_of(id);
+        let reached = if change.to > change.from {
+            tasks.filter(|task| runs(task)).count() >= change.to as usize
+        } else {
+            tasks.count() <= change.to as usize
+        };
+        reached.then_some(ActivityEnd::Successful)
+    }
+
+    pub(in crate::state) fn scale_service(
+        &mut self,
+        id: ServiceId,
+        change: ScalingChange,
+    ) -> Result<Vec<Event>, Rejection> {
+        let ScalingChange { from, to, at, .. } = change;
+        let target = DocumentId {
+            kind: DocumentKind::ScalableTarget,
+            name: format!("service/{id}"),
+        };
+        let may_scale = |one: &&Arc<Service>| {
+            let deploys = one.primary().rollout_state == RolloutState::InProgress;
+            let must_wait = deploys && to < from && change.base.is_some();
+            one.is_scalable()
+                && one.spec.desired_count == from
+                && !must_wait
+                && self.documents.contains_key(&target)
+        };
+        let Some(service) = self.services.get(&id).filter(may_scale) else {
+            return Err(Rejection::stale(format!(
+                "service {id} cannot scale from {from} to {to} now"
+            )));
+        };
+        let mut service = Service::clone(service);
+        service.spec.desired_count = to;
+        super::validate::check_numbers(&service.spec)?;
+        service.steady = false;
+        if !self
+            .live_tasks_of(&id)
+            .any(|task| service.is_primary(task) && runs(task))
+        {
+            // Only an older revision can serve what the service grows for.
+            let replaces = &mut service.deployments[0].replaces;
+            *replaces = (*replaces).max(Some(to));
+        }
+        self.services.insert(id.clone(), Arc::new(service));
+        self.tell(
+            &id,
+            &format!("is scaled from {from} to {to} tasks: {}.", change.cause),
+            at,
+        );
+        let activities = Arc::make_mut(self.scaling_activities.entry(id.clone()).or_default());
+        if let Some(last) = activities.front_mut() {
+            last.end.get_or_insert((ActivityEnd::Overridden, at));
+        }
+        activities.push_front(ScalingActivity {
+            id: self.version,
+            change,
+            end: None,
+        });
+        activities.truncate(MOST_ACTIVITIES);
+        Ok(vec![Event::ServiceScaled(id)])
+    }
+
+    pub(in crate::state) fn end_scaling_activity(
+        &mut self,
+        id: ServiceId,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let Some((end, activities)) = self
+            .scaling_end(&id)
+            .zip(self.scaling_activities.get_mut(&id))
+        else {
+            return Err(Rejection::stale(format!(
+                "no scaling activity of service {id} ends now"
+            )));
+        };
+        Arc::make_mut(activities)[0].end = Some((end, at));
+        Ok(vec![Event::ScalingActivityEnded(id)])
+    }
+}
+
+fn runs(task: &Task) -> bool {
+    task.desired_status == DesiredStatus::Running && task.last_status == LastStatus::Running
+}
