@@ -14,6 +14,7 @@ const FILES: &[&str] = &[
     "v1/ssm.proto",
     "v1/iam.proto",
     "v1/actions.proto",
+    "v1/scaling.proto",
     "v1/console.proto",
     "v1/agent.proto",
     "v1/lb.proto",

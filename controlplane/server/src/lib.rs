@@ -34,6 +34,7 @@ mod session;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 mod tls;
+mod webhook;
 
 pub use config::{Config, Remote};
 pub use disk::DiskFull;

@@ -1,8 +1,11 @@
 //! The leader's loops. A wake-up carries no data: each pass looks at the newest whole snapshot,
 //! and the next pass is the retry, so restart, failover and missed events are one path.
 
+mod alarm_calls;
 mod liveness;
 mod reaper;
+mod scaling;
+mod schedules;
 mod service;
 mod targets;
 
@@ -58,6 +61,18 @@ pub(crate) fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(move |state, reign| reaper::decide(state, reign, settings.retention)),
     );
+    let mut passes = scaling::Passes::default();
+    start(
+        "scaling",
+        Wakes::Seldom,
+        Box::new(move |state, reign| passes.decide(state, reign)),
+    );
+    start(
+        "schedules",
+        Wakes::Seldom,
+        Box::new(|state, _| schedules::decide(state)),
+    );
+    loops.spawn(alarm_calls::run(Arc::clone(log), Arc::clone(reign)));
 }
 
 /// When a loop looks again.

@@ -16,6 +16,8 @@ use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
 use roadstead_proto::console::metrics_server::MetricsServer;
+use roadstead_proto::console::scaling_server::ScalingServer;
+use roadstead_proto::console::schedules_server::SchedulesServer;
 use roadstead_proto::ecs::daemons_server::DaemonsServer;
 use roadstead_proto::ecs::ecs_server::EcsServer;
 use roadstead_proto::ecs::placement_server::PlacementServer;
@@ -41,7 +43,7 @@ use tracing::info;
 use crate::actions::Authored;
 use crate::api::{
     Acm, Actions, Api, Console, Daemons, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership,
-    MetricsConsole, Placement, SecretsManager, Ssm,
+    MetricsConsole, Placement, Scaling, Schedules, SecretsManager, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -247,6 +249,8 @@ fn routes(
         .add_service(allow(ElbServer::new(Elb::new(&api)), USERS))
         .add_service(allow(AcmServer::new(Acm::new(&api)), USERS))
         .add_service(allow(MetricsServer::new(MetricsConsole::new(&api)), USERS))
+        .add_service(allow(ScalingServer::new(Scaling::new(&api)), USERS))
+        .add_service(allow(SchedulesServer::new(Schedules::new(&api)), USERS))
         .add_service(allow(
             SecretsManagerServer::new(SecretsManager::new(&api)),
             USERS,

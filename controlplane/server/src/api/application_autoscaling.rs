@@ -1,25 +1,30 @@
-//! Application Auto Scaling for services: what may scale, and by which policy. Both are kept, and nothing acts on them yet. Nobody calls
-//! it by gRPC: its messages are here.
+//! Application Auto Scaling for services: what may scale, and by which policy. Each is kept as its client has written it,
+//! and read into the rules of `roadstead_core::scaling` for the leader.
 
+mod activity;
 mod policy;
 mod scheduled_action;
+mod tags;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::arn::{name_id, short_name};
-use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::arn::name_id;
+use roadstead_core::id::ServiceId;
+use roadstead_core::scaling::{Bounds, Target};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::ServiceStatus;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::state::service::scaling::{MOST_TASKS, service_of};
+use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::convert::seconds;
-use crate::api::convert::tag;
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
 use crate::api::{Api, calls};
 use crate::clock;
+pub(super) use policy::rule::{TRACKING_PREFIX, TrackingAlarm, policy_of, tracking_alarms};
+pub(crate) use scheduled_action::timetable::{Timetable, timetables};
 
 calls! {
     /// The operations of Application Auto Scaling.
@@ -33,10 +38,10 @@ calls! {
         PutScheduledAction: scheduled_action::put,
         DescribeScheduledActions: scheduled_action::describe,
         DeleteScheduledAction: scheduled_action::delete,
-        DescribeScalingActivities: describe_activities,
-        ListTagsForResource: list_tags,
-        TagResource: add_tags,
-        UntagResource: remove_tags,
+        DescribeScalingActivities: activity::describe,
+        ListTagsForResource: tags::list_tags,
+        TagResource: tags::add_tags,
+        UntagResource: tags::remove_tags,
     }
 }
 
@@ -62,6 +67,35 @@ struct ScalableTarget {
     suspended: SuspendedState,
     created_at: Timestamp,
     tags: Vec<(String, String)>,
+    /// Its scheduled actions are done up to then.
+    #[serde(default)]
+    scheduled_until: Timestamp,
+}
+
+impl ScalableTarget {
+    fn bounds(&self) -> Bounds {
+        Bounds {
+            least: self.least.unsigned_abs(),
+            most: self.most.unsigned_abs(),
+        }
+    }
+}
+
+/// Returns the services that scale, with their policies.
+pub(crate) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target>, Rejection> {
+    let mut policies = policy::rule::by_resource(state)?;
+    let targets = document::all::<ScalableTarget>(state)?
+        .into_iter()
+        .filter_map(|one| {
+            let target = Target {
+                bounds: one.bounds(),
+                scale_out_suspended: one.suspended.dynamic_scaling_out_suspended,
+                scale_in_suspended: one.suspended.dynamic_scaling_in_suspended,
+                policies: policies.remove(&one.resource).unwrap_or_default(),
+            };
+            Some((service_of(&one.resource)?, target))
+        });
+    Ok(targets.collect())
 }
 
 impl Document for ScalableTarget {
@@ -142,6 +176,7 @@ async fn register(
                 suspended: SuspendedState::default(),
                 created_at: clock::now(),
                 tags: request.tags.clone().into_iter().collect(),
+                scheduled_until: Timestamp::default(),
             },
             (None, _) => {
                 return Err(invalid(
@@ -151,38 +186,71 @@ async fn register(
         };
         target.least = both.0.unwrap_or(target.least);
         target.most = both.1.unwrap_or(target.most);
-        if target.least < 0 || target.most < target.least {
-            let text = "Minimum capacity cannot be greater than maximum capacity, nor less than 0";
-            return Err(invalid(text));
-        }
+        check_bounds(target.least, target.most).map_err(invalid)?;
         target.role = request.role_arn.clone().or(target.role);
         if let Some(suspended) = &request.suspended_state {
+            if target.suspended.scheduled_scaling_suspended {
+                // What was due meanwhile is not made up for.
+                target.scheduled_until = clock::now();
+            }
             target.suspended = suspended.clone();
         }
         Ok(Some(target))
     });
+    let state = state.await?;
+    if request.min_capacity.or(request.max_capacity).is_some() {
+        enforce_bounds(api, &state, &resource).await?;
+    }
     Ok(RegisterScalableTargetResponse {
-        arn: arn(&*state.await?, &resource),
+        arn: arn(&state, &resource),
     })
 }
 
+async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Result<(), Refusal> {
+    let found = document::find::<ScalableTarget>(state, resource)?.zip(service_of(resource));
+    let who = api.caller.arn(state);
+    let Some(command) =
+        found.and_then(|(target, id)| target.bounds().enforce(state, &id, &who, clock::now()))
+    else {
+        return Ok(());
+    };
+    match api.node.write(command).await? {
+        // Somebody has set the count since the bounds were stored, and the later word stands.
+        Err(rejection) if rejection.exception == Exception::Stale => Ok(()),
+        written => Ok(written?),
+    }
+}
+
+fn check_bounds(least: i32, most: i32) -> Result<(), String> {
+    if least < 0 || most < least {
+        return Err(
+            "Minimum capacity cannot be greater than maximum capacity, nor less than 0".to_owned(),
+        );
+    }
+    if least.unsigned_abs() > MOST_TASKS {
+        return Err(format!("Minimum capacity may be at most {MOST_TASKS}"));
+    }
+    Ok(())
+}
+
 fn check_service(state: &ClusterState, resource: &str) -> Result<(), Refusal> {
-    let parts: Vec<&str> = resource.split('/').collect();
-    let ["service", cluster, service] = parts[..] else {
+    let Some(id) = service_of(resource) else {
         return Err(invalid(format!(
             "ResourceId must be service/CLUSTER/SERVICE, not '{resource}'"
         )));
     };
-    let id = ServiceId {
-        cluster: ClusterName::new(short_name(cluster)),
-        service: ServiceName::new(service),
-    };
-    let service = state.services.get(&id);
-    if service.is_some_and(|service| service.status == ServiceStatus::Active) {
-        return Ok(());
+    match state
+        .services
+        .get(&id)
+        .filter(|one| one.status == ServiceStatus::Active)
+    {
+        Some(service) if service.is_scalable() => Ok(()),
+        Some(_) => Err(invalid(format!(
+            "{resource} cannot scale: a DAEMON service has one task on each of its hosts"
+        ))),
+        // Terraform tries again when it reads this: the service may be on its way.
+        None => Err(invalid(format!("ECS service doesn't exist: {resource}"))),
     }
-    // Terraform tries again when it reads this: the service may be on its way.
-    Err(invalid(format!("ECS service doesn't exist: {resource}")))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -276,110 +344,4 @@ async fn deregister(
         Ok(None)
     });
     deleted.await.map(|_| Nothing {})
-}
-
-/// Nothing scales yet, so that there are none.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct DescribeScalingActivitiesRequest {
-    service_namespace: Option<String>,
-    scalable_dimension: Option<String>,
-    #[serde(rename = "ResourceId")]
-    _resource_id: Option<String>,
-    #[serde(rename = "MaxResults")]
-    _max_results: Option<i32>,
-    #[serde(rename = "IncludeNotScaledActivities")]
-    _include_not_scaled_activities: Option<bool>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct DescribeScalingActivitiesResponse {
-    scaling_activities: [(); 0],
-}
-
-async fn describe_activities(
-    _api: &Api,
-    request: DescribeScalingActivitiesRequest,
-) -> Result<DescribeScalingActivitiesResponse, Refusal> {
-    check(
-        request.service_namespace.as_deref(),
-        request.scalable_dimension.as_deref(),
-    )?;
-    Ok(DescribeScalingActivitiesResponse {
-        scaling_activities: [],
-    })
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-    tags: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-    tag_keys: Vec<String>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ListTagsForResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListTagsForResourceResponse {
-    tags: BTreeMap<String, String>,
-}
-
-fn of_arn(state: &ClusterState, wanted: &str) -> Result<ScalableTarget, Refusal> {
-    let mut targets = document::all::<ScalableTarget>(state)?.into_iter();
-    let found = targets.find(|one| arn(state, &one.resource) == wanted);
-    found.ok_or_else(|| {
-        let text = format!("No scalable target has the ARN {wanted}");
-        Fault::new("ResourceNotFoundException", text).into()
-    })
-}
-
-async fn list_tags(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
-    let target = of_arn(&*api.read().await?, &request.resource_arn)?;
-    Ok(ListTagsForResourceResponse {
-        tags: target.tags.into_iter().collect(),
-    })
-}
-
-async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
-    change_tags(api, &request.resource_arn, request.tags, &[]).await
-}
-
-async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
-    let added = BTreeMap::new();
-    change_tags(api, &request.resource_arn, added, &request.tag_keys).await
-}
-
-async fn change_tags(
-    api: &Api,
-    arn: &str,
-    added: BTreeMap<String, String>,
-    removed: &[String],
-) -> Result<Nothing, Refusal> {
-    let resource = of_arn(&*api.read().await?, arn)?.resource;
-    let changed = document::change(api, &resource, |_, known: Option<ScalableTarget>| {
-        let mut target = known.ok_or_else(|| missing(&resource))?;
-        let added = added.clone().into_iter().collect();
-        tag::change(&mut target.tags, added, removed);
-        Ok(Some(target))
-    });
-    changed.await.map(|_| Nothing {})
 }

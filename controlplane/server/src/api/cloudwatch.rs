@@ -1,16 +1,25 @@
-//! Alarms of Amazon CloudWatch. They are kept, and nothing watches their metrics yet. Nobody calls it by gRPC: its messages are here.
+//! Alarms of Amazon CloudWatch, as clients write them. `rule` turns them into what the leader evaluates.
+
+mod rule;
+mod state;
+mod tags;
 
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::{ClusterState, Rejection, Timestamp};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use crate::api::application_autoscaling::{TRACKING_PREFIX, tracking_alarms};
 use crate::api::convert::seconds;
-use crate::api::convert::tag::{self, Tag, pairs};
+use crate::api::convert::tag::{Tag, pairs};
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
-use crate::api::{Api, calls};
+use crate::api::{Api, calls, within};
 use crate::clock;
+pub(crate) use rule::rules;
+
+/// Of one request.
+const MOST_NAMES: usize = 100;
 
 calls! {
     /// The operations of Amazon CloudWatch on alarms.
@@ -18,9 +27,13 @@ calls! {
         PutMetricAlarm: put,
         DescribeAlarms: describe,
         DeleteAlarms: delete,
-        ListTagsForResource: list_tags,
-        TagResource: add_tags,
-        UntagResource: remove_tags,
+        SetAlarmState: state::set,
+        DescribeAlarmHistory: state::history,
+        EnableAlarmActions: state::enable_actions,
+        DisableAlarmActions: state::disable_actions,
+        ListTagsForResource: tags::list_tags,
+        TagResource: tags::add_tags,
+        UntagResource: tags::remove_tags,
     }
 }
 
@@ -133,7 +146,36 @@ impl Document for Alarm {
 #[derive(Debug, Serialize)]
 struct Nothing {}
 
-fn arn(state: &ClusterState, name: &str) -> String {
+/// Returns the alarms of users, and those of target tracking policies.
+fn all(state: &ClusterState) -> Result<Vec<Alarm>, Rejection> {
+    let mut alarms = document::all::<Alarm>(state)?;
+    alarms.extend(tracking_alarms(state)?.into_iter().map(Alarm::from));
+    Ok(alarms)
+}
+
+fn find(state: &ClusterState, name: &str) -> Result<Alarm, Refusal> {
+    if let Some(alarm) = document::find(state, name)? {
+        return Ok(alarm);
+    }
+    let found = tracking_alarms(state)?
+        .into_iter()
+        .find(|one| one.name == name);
+    found.map(Alarm::from).ok_or_else(|| unknown(name))
+}
+
+/// Refuses a change of an alarm that a policy has made.
+fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
+    if name.starts_with(TRACKING_PREFIX)
+        && tracking_alarms(state)?.iter().any(|one| one.name == name)
+    {
+        return Err(Rejection::validation(format!(
+            "Alarm {name} belongs to a scaling policy; change or delete that policy"
+        )));
+    }
+    Ok(())
+}
+
+pub(crate) fn arn(state: &ClusterState, name: &str) -> String {
     state.arns().of("cloudwatch", &format!("alarm:{name}"))
 }
 
@@ -147,8 +189,10 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, R
     if !watches || request.comparison_operator.is_none() {
         return refuse("An alarm needs MetricName or Metrics, and ComparisonOperator");
     }
+    request.check()?;
     let given = pairs(std::mem::take(&mut request.tags));
-    let put = document::change(api, &name, |_, known: Option<Alarm>| {
+    let put = document::change(api, &name, |state, known: Option<Alarm>| {
+        check_owner(state, &name)?;
         // Tags of an alarm that is there stay: TagResource changes them.
         let tags = known.map_or_else(|| given.clone(), |known| known.tags);
         Ok(Some(Alarm {
@@ -180,7 +224,7 @@ struct MetricAlarm {
     alarm_arn: String,
     alarm_configuration_updated_timestamp: f64,
     state_value: &'static str,
-    state_reason: &'static str,
+    state_reason: String,
     state_updated_timestamp: f64,
 }
 
@@ -191,9 +235,6 @@ struct DescribeAlarmsResponse {
     composite_alarms: [(); 0],
 }
 
-/// The state of an alarm that nothing has looked at.
-const STATE: &str = "INSUFFICIENT_DATA";
-
 async fn describe(
     api: &Api,
     request: DescribeAlarmsRequest,
@@ -201,29 +242,35 @@ async fn describe(
     let state = api.read().await?;
     let types = &request.alarm_types;
     let wanted = types.is_empty() || types.iter().any(|one| one == "MetricAlarm");
-    let wanted = wanted && request.state_value.is_none_or(|one| one == STATE);
     let (names, prefix) = (&request.alarm_names, &request.alarm_name_prefix);
-    let alarms = document::all::<Alarm>(&state)?.into_iter();
+    let alarms = all(&state)?.into_iter();
     let alarms = alarms.filter(|one| {
         let name = &one.said.alarm_name;
         let begins = prefix
             .as_ref()
             .is_none_or(|prefix| name.starts_with(prefix));
-        wanted && begins && (names.is_empty() || names.contains(name))
+        let has_state = request
+            .state_value
+            .as_ref()
+            .is_none_or(|one| one == state.alarm_state(name).name());
+        wanted && has_state && begins && (names.is_empty() || names.contains(name))
     });
     let alarms = alarms.map(|one| {
         let at = seconds(one.changed_at);
         let actions_enabled = Some(one.said.actions_enabled.unwrap_or(true));
+        let status = state.alarms.get(&one.said.alarm_name);
         MetricAlarm {
+            state_value: state.alarm_state(&one.said.alarm_name).name(),
             alarm_arn: arn(&state, &one.said.alarm_name),
             said: PutMetricAlarmRequest {
                 actions_enabled,
                 ..one.said
             },
             alarm_configuration_updated_timestamp: at,
-            state_value: STATE,
-            state_reason: "Unchecked: alarms are kept, and not evaluated yet",
-            state_updated_timestamp: at,
+            state_reason: status
+                .map_or("Unchecked: Initial alarm creation", |one| &one.last.reason)
+                .to_owned(),
+            state_updated_timestamp: status.map_or(at, |one| seconds(one.since)),
         }
     });
     Ok(DescribeAlarmsResponse {
@@ -239,9 +286,14 @@ struct DeleteAlarmsRequest {
 }
 
 async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refusal> {
+    within(request.alarm_names.len(), MOST_NAMES, "AlarmNames")?;
     for name in &request.alarm_names {
         // AWS passes over names that no alarm has.
-        document::change(api, name, |_, _: Option<Alarm>| Ok(None)).await?;
+        let deleted = document::change(api, name, |state, _: Option<Alarm>| {
+            check_owner(state, name)?;
+            Ok(None)
+        });
+        deleted.await?;
     }
     Ok(Nothing {})
 }
@@ -249,73 +301,4 @@ async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refu
 fn unknown(name: &str) -> Refusal {
     let text = format!("There is no alarm {name}");
     Fault::new("ResourceNotFound", text).into()
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct ListTagsForResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListTagsForResourceResponse {
-    tags: Vec<Tag>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-    tags: Vec<Tag>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct UntagResourceRequest {
-    #[serde(rename = "ResourceARN")]
-    resource_arn: String,
-    tag_keys: Vec<String>,
-}
-
-fn of_arn(arn: &str) -> &str {
-    arn.split_once(":alarm:").map_or(arn, |(_, name)| name)
-}
-
-async fn list_tags(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
-    let name = of_arn(&request.resource_arn);
-    let alarm = document::find::<Alarm>(&*api.read().await?, name)?;
-    let alarm = alarm.ok_or_else(|| unknown(name))?;
-    Ok(ListTagsForResourceResponse {
-        tags: tag::told(&alarm.tags),
-    })
-}
-
-async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
-    let added = pairs(request.tags);
-    change_tags(api, &request.resource_arn, &added, &[]).await
-}
-
-async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
-    change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
-}
-
-async fn change_tags(
-    api: &Api,
-    arn: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Nothing, Refusal> {
-    let name = of_arn(arn);
-    let changed = document::change(api, name, |_, known: Option<Alarm>| {
-        let mut alarm = known.ok_or_else(|| unknown(name))?;
-        tag::change(&mut alarm.tags, added.to_vec(), removed);
-        Ok(Some(alarm))
-    });
-    changed.await.map(|_| Nothing {})
 }

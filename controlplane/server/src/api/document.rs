@@ -61,6 +61,18 @@ pub(super) async fn change<T: Document>(
     Err(Rejection::new(Exception::Stale, message).into())
 }
 
+/// Returns the command that puts a document in the place of the one that this state has.
+pub(super) fn replacement<T: Document>(
+    state: &ClusterState,
+    name: &str,
+    after: &T,
+) -> Result<Command, Rejection> {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    let after = Some(serde_json::to_string(after).map_err(|error| unfit(name, &error))?);
+    Ok(Command::ChangeDocument { id, before, after })
+}
+
 fn id<T: Document>(name: &str) -> DocumentId {
     DocumentId {
         kind: T::KIND,

@@ -11,7 +11,7 @@ use crate::raft::RaftError;
 use crate::sealing::SealingError;
 
 /// Metadata of a refusal: the name of the exception in AWS's words.
-const EXCEPTION_METADATA: &str = "roadstead-error";
+pub(super) const EXCEPTION_METADATA: &str = "roadstead-error";
 
 /// Why an operation was not carried out; each wire tells it in its own way.
 #[derive(Debug)]

@@ -1,5 +1,8 @@
 //! Scaling policies, as clients write them.
 
+pub(super) mod rule;
+
+use roadstead_core::alarm::Alarm;
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::{ClusterState, Timestamp};
@@ -7,10 +10,10 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
-use crate::api::Api;
 use crate::api::convert::seconds;
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
+use crate::api::{Api, cloudwatch};
 use crate::clock;
 
 /// Writes a member only where there is one.
@@ -86,6 +89,30 @@ impl Document for ScalingPolicy {
     const KIND: DocumentKind = DocumentKind::ScalingPolicy;
 }
 
+#[derive(Debug, Serialize)]
+struct AlarmName {
+    #[serde(rename = "AlarmName")]
+    name: String,
+    #[serde(rename = "AlarmARN")]
+    arn: String,
+}
+
+/// Returns those of the alarms that invoke a policy.
+fn alarms_of(state: &ClusterState, alarms: &[Alarm], policy: &ScalingPolicy) -> Vec<AlarmName> {
+    let own = rule::policy_of(&arn(state, policy));
+    let invokes = |alarm: &&Alarm| {
+        alarm
+            .actions
+            .iter()
+            .any(|(_, action)| Some(action) == own.as_ref())
+    };
+    let named = |alarm: &Alarm| AlarmName {
+        name: alarm.name.clone(),
+        arn: cloudwatch::arn(state, &alarm.name),
+    };
+    alarms.iter().filter(invokes).map(named).collect()
+}
+
 /// A policy belongs to its target; no resource has a space.
 fn key(resource: &str, name: &str) -> String {
     format!("{resource} {name}")
@@ -115,7 +142,7 @@ pub(super) struct PutScalingPolicyRequest {
 pub(super) struct PutScalingPolicyResponse {
     #[serde(rename = "PolicyARN")]
     arn: String,
-    alarms: [(); 0],
+    alarms: Vec<AlarmName>,
 }
 
 pub(super) async fn put(
@@ -151,20 +178,22 @@ pub(super) async fn put(
         if document::find::<ScalableTarget>(state, &resource)?.is_none() {
             return Err(missing(&resource));
         }
-        Ok(Some(ScalingPolicy {
+        let policy = ScalingPolicy {
             name: name.clone(),
             resource: resource.clone(),
             kind: kind.clone(),
             tracking: tracking.clone(),
             steps: steps.clone(),
             created_at: known.map_or_else(clock::now, |known| known.created_at),
-        }))
+        };
+        policy.rule().map_err(invalid)?;
+        Ok(Some(policy))
     });
     let state = state.await?;
     let policy = document::find(&state, &key)?.ok_or_else(|| unknown(&name))?;
     Ok(PutScalingPolicyResponse {
         arn: arn(&state, &policy),
-        alarms: [],
+        alarms: alarms_of(&state, &cloudwatch::rules(&state)?, &policy),
     })
 }
 
@@ -199,7 +228,7 @@ struct Described {
     target_tracking_scaling_policy_configuration: Option<TargetTrackingScalingPolicyConfiguration>,
     #[serde(skip_serializing_if = "Option::is_none")]
     step_scaling_policy_configuration: Option<StepScalingPolicyConfiguration>,
-    alarms: [(); 0],
+    alarms: Vec<AlarmName>,
     creation_time: f64,
 }
 
@@ -224,7 +253,9 @@ pub(super) async fn describe(
         let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
         is_of && (names.is_empty() || names.contains(&one.name))
     });
+    let alarms = cloudwatch::rules(&state)?;
     let policies = policies.map(|one| Described {
+        alarms: alarms_of(&state, &alarms, &one),
         arn: arn(&state, &one),
         policy_name: one.name,
         service_namespace: NAMESPACE,
@@ -233,7 +264,6 @@ pub(super) async fn describe(
         policy_type: one.kind,
         target_tracking_scaling_policy_configuration: one.tracking,
         step_scaling_policy_configuration: one.steps,
-        alarms: [],
         creation_time: seconds(one.created_at),
     });
     Ok(DescribeScalingPoliciesResponse {

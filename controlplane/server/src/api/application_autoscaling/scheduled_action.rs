@@ -1,5 +1,7 @@
 //! Changes of a service's limits at certain times, as clients write them.
 
+pub(super) mod timetable;
+
 use roadstead_core::arn::name_id;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::{ClusterState, Timestamp};
@@ -33,6 +35,8 @@ struct ScheduledAction {
     end: Option<f64>,
     action: ScalableTargetAction,
     created_at: Timestamp,
+    #[serde(default)]
+    changed_at: Option<Timestamp>,
 }
 
 impl Document for ScheduledAction {
@@ -84,7 +88,7 @@ pub(super) async fn put(api: &Api, request: PutScheduledActionRequest) -> Result
         let schedule = request.schedule.clone();
         let schedule = schedule.or_else(|| Some(known.as_ref()?.schedule.clone()));
         let known = known.as_ref();
-        Ok(Some(ScheduledAction {
+        let action = ScheduledAction {
             name: name.clone(),
             resource: resource.clone(),
             schedule: schedule.ok_or_else(|| invalid("Schedule is required"))?,
@@ -97,7 +101,10 @@ pub(super) async fn put(api: &Api, request: PutScheduledActionRequest) -> Result
                 .or_else(|| Some(known?.action.clone()))
                 .unwrap_or_default(),
             created_at: known.map_or_else(clock::now, |known| known.created_at),
-        }))
+            changed_at: Some(clock::now()),
+        };
+        action.rule().map_err(invalid)?;
+        Ok(Some(action))
     });
     put.await.map(|_| Nothing {})
 }

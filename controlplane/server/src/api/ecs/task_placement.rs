@@ -1,6 +1,7 @@
 //! RunTask and StartTask: places and starts standalone tasks.
 
 pub(in crate::api) mod chosen;
+pub(in crate::api) mod scheduled;
 
 use prost::Message;
 use roadstead_core::id::{ClusterName, ContainerInstanceId};

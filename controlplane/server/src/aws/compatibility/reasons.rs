@@ -120,7 +120,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 15] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 16] = [
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
@@ -206,15 +206,21 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 15] = [
     ),
     (
         "application-autoscaling",
-        &["*"],
-        &["everything"],
-        "nothing scales yet",
+        &["PutScalingPolicy"],
+        &["MetricAggregationType"],
+        "the newest datapoint chooses the step",
+    ),
+    (
+        "application-autoscaling",
+        &["DescribeScalingActivities"],
+        &["IncludeNotScaledActivities"],
+        "only changes are kept",
     ),
     (
         "monitoring",
         &["PutMetricAlarm"],
-        &["everything"],
-        "nothing watches metrics yet",
+        &["Unit", "EvaluateLowSampleCountPercentile"],
+        "every datapoint counts",
     ),
     (
         "ssm",

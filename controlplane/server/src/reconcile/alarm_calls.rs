@@ -1,0 +1,100 @@
+//! Makes the calls that alarms owe.
+//!
+//! A call is struck off after it was made, so the next leader may repeat it; its `Id` stays the same. One URL gets the
+//! changes of one alarm in their order.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use roadstead_core::state::alarm::AlarmCall;
+use roadstead_core::{Command, Timestamp};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use tracing::warn;
+
+use super::SELDOM;
+use crate::api::cloudwatch;
+use crate::leader::Reign;
+use crate::log::Log;
+use crate::{clock, webhook};
+
+const MOST_AT_ONCE: usize = 64;
+const SECONDS_BEFORE_RETRIES: [u64; 3] = [1, 10, 60];
+
+pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+    let mut busy = BTreeSet::new();
+    let mut under_way = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            () = reign.ended.cancelled() => return,
+            Some(done) = under_way.next() => { busy.remove(&done); }
+            () = sleep(SELDOM) => {}
+        }
+        for (name, status) in &log.newest().alarms {
+            for call in &status.calls {
+                if busy.len() < MOST_AT_ONCE && busy.insert((name.clone(), call.url.clone())) {
+                    under_way.push(make(&*log, name.clone(), call.clone()));
+                }
+            }
+        }
+    }
+}
+
+/// Makes a call and strikes it off; returns its alarm and its URL.
+async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String) {
+    let transition = &call.transition;
+    let (state, time) = (
+        transition.to.name(),
+        UNIX_EPOCH + transition.at.since(Timestamp(0)),
+    );
+    let body = json!({
+        "Id": call.id,
+        "AlarmName": name,
+        "AlarmArn": cloudwatch::arn(&log.newest(), &name),
+        "OldStateValue": transition.from.name(),
+        "NewStateValue": state,
+        "NewStateReason": transition.reason,
+        "StateChangeTime": humantime::format_rfc3339_millis(time).to_string(),
+        // What the incoming webhooks of chat services show.
+        "text": format!("{state}: {name}: {}", transition.reason),
+    });
+    let outcome = deliver(&call.url, &body).await.unwrap_or_else(|failure| {
+        warn!(alarm = name, failure, "an action of an alarm has failed");
+        failure
+    });
+    let finish = Command::FinishAlarmCall {
+        name: name.clone(),
+        call: call.id,
+        outcome,
+        at: clock::now(),
+    };
+    // A rejection means that the call is struck off already.
+    while let Err(error) = log.write(finish.clone()).await {
+        warn!(alarm = name, %error, "cannot note that a call was made; trying again");
+        sleep(SELDOM).await;
+    }
+    (name, call.url)
+}
+
+/// Returns a line for the alarm's history either way. It names the host alone: the rest of a URL is often a secret.
+async fn deliver(url: &str, body: &Value) -> Result<String, String> {
+    if url.starts_with("arn:") {
+        return Err(format!(
+            "Failed to execute action {url}: an alarm can scale, roll back or call a URL"
+        ));
+    }
+    let checked = webhook::check(url).map_err(|why| format!("Failed to call a URL: {why}"))?;
+    let host = checked.origin().ascii_serialization();
+    let mut pauses = SECONDS_BEFORE_RETRIES.into_iter();
+    while let Err(why) = webhook::post(url, body).await {
+        let pause = pauses
+            .next()
+            .ok_or_else(|| format!("Failed to call {host}: {why}"))?;
+        sleep(Duration::from_secs(pause)).await;
+    }
+    Ok(format!("Successfully called {host}"))
+}

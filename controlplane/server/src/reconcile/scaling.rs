@@ -1,0 +1,153 @@
+//! Keeps alarms true to their metrics, and desired counts to their policies and scheduled actions.
+
+use roadstead_core::alarm::{Metric, Series, Window};
+use roadstead_core::scaling::{Autoscaler, Rules};
+use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
+use tracing::warn;
+
+use crate::api::application_autoscaling::{self, Timetable};
+use crate::api::cloudwatch;
+use crate::clock;
+use crate::leader::Reign;
+use crate::metrics::{MetricQuery, Reader};
+
+/// What lasts from one pass to the next.
+#[derive(Debug, Default)]
+pub(super) struct Passes {
+    /// The documents of this state are those that the rules were read from.
+    seen: ClusterState,
+    autoscaler: Autoscaler,
+    timetables: Vec<Timetable>,
+    trouble: Option<Rejection>,
+}
+
+impl Passes {
+    pub(super) fn decide(&mut self, state: &ClusterState, reign: &Reign) -> Vec<Command> {
+        let decided = self.pass(state, &reign.metrics, clock::now());
+        let trouble = decided.as_ref().err();
+        if let Some(rejection) = trouble
+            && trouble != self.trouble.as_ref()
+        {
+            warn!(%rejection, "no alarm is evaluated, and no service scales");
+        }
+        self.trouble = trouble.cloned();
+        decided.unwrap_or_default()
+    }
+
+    fn pass(
+        &mut self,
+        state: &ClusterState,
+        metrics: &Reader,
+        now: Timestamp,
+    ) -> Result<Vec<Command>, Rejection> {
+        if !self.seen.documents.ptr_eq(&state.documents) {
+            let alarms = cloudwatch::rules(state)?.into_iter();
+            self.autoscaler.follow(Rules {
+                alarms: alarms.map(|one| (one.name.clone(), one)).collect(),
+                targets: application_autoscaling::targets(state)?,
+            });
+            self.timetables = application_autoscaling::timetables(state, now)?;
+            self.seen.documents = state.documents.clone();
+        }
+        let mut commands = Vec::new();
+        for timetable in &self.timetables {
+            commands.extend(timetable.due(state, now)?);
+        }
+        let bounds_change = !commands.is_empty();
+        let decided = self
+            .autoscaler
+            .pass(state, now, &|metric, window| read(metrics, metric, window));
+        // Policies then wait for the next pass, which knows the new bounds.
+        commands.extend(
+            decided
+                .into_iter()
+                .filter(|one| !(bounds_change && matches!(one, Command::ScaleService { .. }))),
+        );
+        Ok(commands)
+    }
+}
+
+fn read(metrics: &Reader, metric: &Metric, window: Window) -> Result<Series, String> {
+    let period = u64::from(window.period_seconds);
+    let end = window.end.since(Timestamp(0)).as_secs();
+    let start = end.saturating_sub(period * u64::from(window.periods));
+    let query = MetricQuery {
+        namespace: metric.namespace.clone(),
+        name: metric.name.clone(),
+        dimensions: metric.dimensions.clone(),
+        statistic: metric.statistic.parse()?,
+        period: window.period_seconds,
+        range: start..end,
+    };
+    let points = metrics
+        .datapoints(&query)
+        .map_err(|error| roadstead_client::with_causes(&error))?;
+    let mut points = points.into_iter().peekable();
+    let ends = (1..=window.periods).map(|number| start + period * u64::from(number));
+    Ok(ends
+        .map(|end| Some(points.next_if(|point| point.at < end)?.value))
+        .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_core::alarm::Action;
+    use roadstead_core::state::document::{DocumentId, DocumentKind};
+
+    use super::*;
+
+    #[test]
+    fn documents_from_before_anything_acted_on_them_are_rules_too() {
+        let mut state = ClusterState::default();
+        for (kind, text) in [
+            (
+                DocumentKind::ScalableTarget,
+                r#"{"resource":"service/default/web","least":2,"most":6,"suspended":{},"created_at":1,"tags":[]}"#,
+            ),
+            (
+                DocumentKind::ScalingPolicy,
+                r#"{"name":"cpu","resource":"service/default/web","kind":"TargetTrackingScaling","created_at":1,
+                "tracking":{"TargetValue":60.0,"PredefinedMetricSpecification":{"PredefinedMetricType":"ECSServiceAverageCPUUtilization"}}}"#,
+            ),
+            (
+                DocumentKind::ScheduledAction,
+                r#"{"name":"night","resource":"service/default/web","schedule":"cron(0 22 * * ? *)","action":{"MaxCapacity":2},"created_at":1}"#,
+            ),
+            (
+                DocumentKind::MetricAlarm,
+                r#"{"said":{"AlarmName":"odd","MetricName":"5xx","ComparisonOperator":"Above"},"changed_at":1,"tags":[]}"#,
+            ),
+        ] {
+            let name = "service/default/web".to_owned();
+            state
+                .documents
+                .insert(DocumentId { kind, name }, text.into());
+        }
+        let ten_at_night = Timestamp(22 * 3_600_000);
+        let pass = |state: &ClusterState| {
+            Passes::default()
+                .pass(state, &Reader::default(), ten_at_night)
+                .unwrap()
+        };
+        for command in pass(&state) {
+            state.apply(command).unwrap();
+        }
+        assert_eq!(pass(&state), [], "another leader has nothing left to do");
+        assert!(
+            state.alarms["odd"]
+                .last
+                .reason
+                .contains("ComparisonOperator must be")
+        );
+        let (service, target) = application_autoscaling::targets(&state)
+            .unwrap()
+            .pop_first()
+            .unwrap();
+        assert_eq!((target.bounds.most, target.policies.len()), (2, 1));
+        let scale = Action::Scale {
+            service,
+            policy: "cpu".to_owned(),
+        };
+        assert_eq!(cloudwatch::rules(&state).unwrap()[1].actions[0].1, scale);
+    }
+}

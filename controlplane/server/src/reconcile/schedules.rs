@@ -1,0 +1,34 @@
+//! Starts the tasks of schedules that are due.
+
+use roadstead_core::{ClusterState, Command};
+use tracing::warn;
+
+use crate::{api, clock};
+
+pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
+    let now = clock::now();
+    // Many are due at the full hour: each is placed in the room that those before it leave.
+    let mut scratch = state.clone();
+    let mut commands = Vec::new();
+    for (id, schedule) in &state.schedules {
+        let place =
+            || api::place_scheduled(&scratch, &schedule.request).map_err(|refusal| refusal.message);
+        let Some(run) = schedule.decide(state, now, place) else {
+            continue;
+        };
+        if let Err(why) = &run.tasks {
+            warn!(cluster = %id.cluster, schedule = id.name, why, "a schedule is due and starts no task");
+        }
+        let command = Command::RunSchedule {
+            id: id.clone(),
+            run,
+        };
+        match scratch.apply(command.clone()) {
+            Ok(_) => commands.push(command),
+            Err(rejection) => {
+                warn!(schedule = id.name, %rejection, "the tasks of a schedule are refused");
+            }
+        }
+    }
+    commands
+}

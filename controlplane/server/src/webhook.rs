@@ -1,0 +1,145 @@
+//! Calls a URL that a user has named, for an alarm or for a hook of a deployment.
+//!
+//! The call comes from a server, so it must not reach the metadata service of that server's cloud. Addresses are checked
+//! after the name is resolved, the connection goes to exactly those, and neither redirects nor proxies are followed.
+
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use reqwest::Url;
+use roadstead_client::with_causes;
+
+const DEADLINE: Duration = Duration::from_secs(10);
+const LARGEST_ANSWER: usize = 64 * 1024;
+const LONGEST_URL: usize = 1024;
+/// EC2's metadata service in IPv6, which is not link-local.
+const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
+
+/// Reads a URL, and refuses what can be refused without resolving its name.
+pub(crate) fn check(url: &str) -> Result<Url, String> {
+    if url.len() > LONGEST_URL {
+        return Err(format!("a URL may have at most {LONGEST_URL} characters"));
+    }
+    let url = Url::parse(url).map_err(|error| format!("the URL cannot be read: {error}"))?;
+    if !["http", "https"].contains(&url.scheme()) {
+        return Err("a URL must begin with http:// or https://".to_owned());
+    }
+    if let Ok(address) = host(&url).parse() {
+        check_address(address)?;
+    }
+    Ok(url)
+}
+
+/// Posts JSON and returns the body of a 2xx answer. Errors leave the URL out, because its path is often a secret.
+pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>, String> {
+    let answer = tokio::time::timeout(DEADLINE, exchange(check(url)?, body)).await;
+    answer.map_err(|_| format!("no answer within {} s", DEADLINE.as_secs()))?
+}
+
+async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
+    let failed = |error: reqwest::Error| with_causes(&error.without_url());
+    let addresses = resolve(&url).await?;
+    // It may be there already: one provider serves the whole process.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let mut client = reqwest::Client::builder()
+        .no_proxy()
+        .redirect(reqwest::redirect::Policy::none())
+        .resolve_to_addrs(host(&url), &addresses);
+    if url.scheme() == "http" {
+        // A host without certificate authorities can still make this call.
+        client = client.tls_certs_only([]);
+    }
+    let request = client.build().map_err(failed)?.post(url);
+    let request = request.header(http::header::CONTENT_TYPE, "application/json");
+    let mut response = request
+        .body(body.to_string())
+        .send()
+        .await
+        .map_err(failed)?;
+    if !response.status().is_success() {
+        return Err(format!("the answer is {}", response.status()));
+    }
+    let mut answer = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        answer.extend_from_slice(&chunk);
+        if answer.len() > LARGEST_ANSWER {
+            return Err(format!("the answer has more than {LARGEST_ANSWER} bytes"));
+        }
+    }
+    Ok(answer)
+}
+
+async fn resolve(url: &Url) -> Result<Vec<SocketAddr>, String> {
+    let (host, port) = (host(url), url.port_or_known_default().unwrap_or_default());
+    let found = tokio::net::lookup_host((host, port)).await;
+    let found = found.map_err(|error| format!("cannot resolve {host}: {error}"))?;
+    found
+        .map(|one| check_address(one.ip()).map(|()| one))
+        .collect()
+}
+
+fn host(url: &Url) -> &str {
+    url.host_str().unwrap_or_default().trim_matches(['[', ']'])
+}
+
+fn check_address(address: IpAddr) -> Result<(), String> {
+    let refused = match address.to_canonical() {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local() || address == EC2_METADATA,
+    };
+    if refused {
+        return Err(format!(
+            "{address} is a link-local or metadata address, and those are never called"
+        ));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// `check` opens no connection.
+    #[test]
+    fn link_local_addresses_are_refused_however_they_are_written() {
+        for host in [
+            "169.254.0.1",
+            "0xa9fe0001",
+            "[::ffff:169.254.0.1]",
+            "[fe80::1]",
+        ] {
+            let refusal = check(&format!("http://{host}/")).unwrap_err();
+            assert!(refusal.contains("link-local"), "{host}: {refusal}");
+        }
+        assert!(check_address(EC2_METADATA.into()).is_err());
+        assert!(check("ftp://hooks.example/").is_err());
+        assert!(check("https://hooks.example/a?b").is_ok());
+    }
+
+    async fn answered_with(status: &str, body: &str) -> Result<Vec<u8>, String> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let length = body.len();
+        let answer = format!(
+            "HTTP/1.1 {status}\r\nlocation: /other\r\ncontent-length: {length}\r\n\r\n{body}"
+        );
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            while stream.read_u8().await.unwrap() != b'}' {}
+            stream.write_all(answer.as_bytes()).await
+        });
+        post(&url, &serde_json::json!({})).await
+    }
+
+    #[tokio::test]
+    async fn only_a_short_answer_of_success_counts() {
+        assert_eq!(answered_with("200 OK", "yes").await.unwrap(), b"yes");
+        let redirected = answered_with("302 Found", "").await;
+        assert_eq!(redirected.unwrap_err(), "the answer is 302 Found");
+        let long = answered_with("200 OK", &"x".repeat(LARGEST_ANSWER + 1)).await;
+        assert!(long.unwrap_err().contains("more than"));
+    }
+}
