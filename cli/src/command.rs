@@ -5,6 +5,7 @@
 
 mod access_key;
 mod action;
+mod alarm;
 pub(crate) mod apply;
 mod aws;
 pub(crate) mod certificate;
@@ -31,6 +32,8 @@ mod plan;
 mod port_forward;
 mod protocol;
 pub(crate) mod rule;
+mod scaling;
+mod schedule;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod service;
@@ -79,6 +82,15 @@ pub(crate) enum Command {
     /// Run, stop and describe tasks, and read their logs.
     #[command(subcommand)]
     Task(task::Command),
+    /// Have services grow and shrink with their load, or at certain times.
+    #[command(subcommand)]
+    Scaling(scaling::Command),
+    /// Watch a metric, and call a URL or roll a deployment back when it passes a threshold.
+    #[command(subcommand)]
+    Alarm(alarm::Command),
+    /// Run tasks at certain times.
+    #[command(subcommand)]
+    Schedule(schedule::Command),
     /// Print what all containers of a service, a log group or a family have written, by time.
     Logs(logs::Logs),
     /// Tell how a task, a service or a container instance came to be as it is.
@@ -175,6 +187,9 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         }
         Command::Service(command) => Box::pin(service::run(command, connection)).await,
         Command::Task(command) => Box::pin(task::run(command, connection)).await,
+        Command::Scaling(command) => Box::pin(scaling::run(command, connection)).await,
+        Command::Alarm(command) => Box::pin(alarm::run(command, connection)).await,
+        Command::Schedule(command) => Box::pin(schedule::run(command, connection)).await,
         Command::Logs(logs) => Box::pin(logs::run(connection, logs)).await,
         Command::Why(why) => Box::pin(why::why(connection, why)).await,
         Command::Events(events) => Box::pin(why::events(connection, events)).await,

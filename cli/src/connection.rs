@@ -5,6 +5,7 @@
 
 #[cfg(test)]
 pub(crate) mod fake;
+mod scaling;
 
 use std::time::Duration;
 

@@ -5,6 +5,7 @@
 
 pub(crate) mod access_key;
 pub(crate) mod action;
+pub(crate) mod alarm;
 pub(crate) mod arn;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
@@ -15,6 +16,8 @@ pub(crate) mod instance;
 pub(crate) mod log_group;
 pub(crate) mod placement;
 pub(crate) mod progress;
+pub(crate) mod scaling;
+pub(crate) mod schedule;
 pub(crate) mod secret;
 pub(crate) mod service;
 pub(crate) mod task;

@@ -1,7 +1,7 @@
 //! `ctl task`
 
 mod logs;
-mod run;
+pub(super) mod run;
 mod wait;
 
 use clap::Subcommand;

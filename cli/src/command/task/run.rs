@@ -119,13 +119,16 @@ fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTas
     }
 }
 
-fn command(line: Option<String>, given: Vec<String>) -> Result<Vec<String>, Error> {
+pub(crate) fn command(line: Option<String>, given: Vec<String>) -> Result<Vec<String>, Error> {
     let Some(line) = line else { return Ok(given) };
     words::split(&line)
         .ok_or_else(|| Error::Unfit(format!("--command: a quote has no end in `{line}`")))
 }
 
-fn variable(text: &str, own: impl Fn(&str) -> Option<String>) -> Result<KeyValuePair, Error> {
+pub(crate) fn variable(
+    text: &str,
+    own: impl Fn(&str) -> Option<String>,
+) -> Result<KeyValuePair, Error> {
     let (name, value) = match text.split_once('=') {
         Some((name, value)) => (name, Some(value.to_owned())),
         None => (text, own(text)),
@@ -142,7 +145,7 @@ fn variable(text: &str, own: impl Fn(&str) -> Option<String>) -> Result<KeyValue
 }
 
 /// Returns the container that is named, or the only essential one.
-fn only_essential<'a>(
+pub(crate) fn only_essential<'a>(
     containers: &'a [ContainerDefinition],
     named: Option<&str>,
 ) -> Result<&'a str, Error> {
@@ -166,7 +169,7 @@ fn only_essential<'a>(
 }
 
 /// Lays the flags over what the file says of that container.
-fn set(request: &mut RunTaskRequest, name: &str, flags: ContainerOverride) {
+pub(crate) fn set(request: &mut RunTaskRequest, name: &str, flags: ContainerOverride) {
     if flags.command.is_empty() && flags.environment.is_empty() {
         return;
     }

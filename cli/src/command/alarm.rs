@@ -1,0 +1,159 @@
+//! `ctl alarm`
+
+pub(super) mod threshold;
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output;
+use threshold::{Reading, Threshold};
+
+const STATES: [&str; 3] = ["OK", "ALARM", "INSUFFICIENT_DATA"];
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Create or replace an alarm.
+    Set(Box<Set>),
+    /// List the alarms with their states.
+    List {
+        /// Only those in this state.
+        #[arg(long, value_parser = STATES)]
+        state: Option<String>,
+    },
+    /// Show an alarm with its history.
+    Describe(Name),
+    /// Put an alarm into a state until its next evaluation, to try its actions.
+    SetState {
+        #[command(flatten)]
+        alarm: Name,
+        /// The state.
+        #[arg(value_parser = STATES)]
+        state: String,
+        /// Kept in the history, and sent to URLs.
+        #[arg(long, default_value = "set by hand")]
+        reason: String,
+    },
+    /// Keep an alarm from acting; it is still evaluated.
+    Disable(Name),
+    /// Let an alarm act again.
+    Enable(Name),
+    /// Delete an alarm.
+    Delete(Name),
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Name {
+    /// Name of the alarm.
+    name: String,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Set {
+    /// Name of the alarm.
+    name: String,
+    /// Such as 'errors>10 for 2m'. The metric is cpu, memory, requests, errors, latency, or NAMESPACE/NAME.
+    #[arg(long, value_name = "THRESHOLD")]
+    when: Threshold,
+    /// The service whose metric it watches.
+    #[arg(long)]
+    service: Option<String>,
+    /// Post JSON there when the alarm enters ALARM or OK. Can be repeated.
+    #[arg(long, value_name = "URL")]
+    call: Vec<String>,
+    /// Roll back a deployment of the service during which the alarm enters ALARM.
+    #[arg(long, requires = "service")]
+    roll_back: bool,
+    /// What a period without data counts as.
+    #[arg(long, default_value = "missing", value_parser = ["missing", "ignore", "breaching", "notBreaching"])]
+    treat_missing_data: String,
+    #[command(flatten)]
+    reading: Reading,
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::Set(flags) => set(connection, *flags).await,
+        Command::List { state } => {
+            let alarms = connection
+                .alarms("DescribeAlarms", json!({"StateValue": state}))
+                .await?;
+            connection.show(&alarms, output::alarm::alarms)
+        }
+        Command::Describe(Name { name }) => describe(connection, &name).await,
+        Command::SetState {
+            alarm: Name { name },
+            state,
+            reason,
+        } => {
+            let request = json!({"AlarmName": name, "StateValue": state, "StateReason": reason});
+            let response = connection.alarms("SetAlarmState", request).await?;
+            connection.show(&response, |_| {
+                format!("alarm {name} is in {state} until its next evaluation")
+            })
+        }
+        Command::Disable(Name { name }) => {
+            change(connection, "DisableAlarmActions", &name, "no longer acts").await
+        }
+        Command::Enable(Name { name }) => {
+            change(connection, "EnableAlarmActions", &name, "acts again").await
+        }
+        Command::Delete(Name { name }) => {
+            change(connection, "DeleteAlarms", &name, "is deleted").await
+        }
+    }
+}
+
+async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
+    let service = match &set.service {
+        Some(name) => Some(threshold::service(connection, name).await?),
+        None => None,
+    };
+    let mut request = set.when.alarm(&set.name, &set.reading, service.as_ref())?;
+    let mut actions = set.call.clone();
+    if let Some(service) = service.filter(|_| set.roll_back) {
+        let resource = threshold::resource(service.service_arn());
+        actions.push(format!("arn:aws:roadstead:::rollback/{resource}"));
+    }
+    request["AlarmActions"] = actions.into();
+    request["OKActions"] = set.call.into();
+    request["TreatMissingData"] = set.treat_missing_data.into();
+    connection.alarms("PutMetricAlarm", request).await?;
+    connection.show(&find(connection, &set.name).await?, output::alarm::alarms)
+}
+
+async fn describe(connection: &Connection, name: &str) -> Result<(), Error> {
+    let mut response = find(connection, name).await?;
+    let mut history = connection
+        .alarms("DescribeAlarmHistory", json!({"AlarmName": name}))
+        .await?;
+    response["AlarmHistoryItems"] = history["AlarmHistoryItems"].take();
+    connection.show(&response, output::alarm::alarm)
+}
+
+async fn change(
+    connection: &Connection,
+    operation: &str,
+    name: &str,
+    done: &str,
+) -> Result<(), Error> {
+    // CloudWatch passes over a name that is mistyped.
+    find(connection, name).await?;
+    let response = connection
+        .alarms(operation, json!({"AlarmNames": [name]}))
+        .await?;
+    connection.show(&response, |_| format!("alarm {name} {done}"))
+}
+
+async fn find(connection: &Connection, name: &str) -> Result<Value, Error> {
+    let response = connection
+        .alarms("DescribeAlarms", json!({"AlarmNames": [name]}))
+        .await?;
+    if response["MetricAlarms"][0]["AlarmName"] != name {
+        return Err(Error::Unfit(format!(
+            "there is no alarm {name}; see `ctl alarm list`"
+        )));
+    }
+    Ok(response)
+}
