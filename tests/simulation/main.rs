@@ -16,6 +16,7 @@ mod plan;
 mod planted;
 mod random;
 mod run;
+mod scaling;
 mod server;
 mod trace;
 mod user;

@@ -365,7 +365,38 @@ def alarms():
     )
     alarm = cloudwatch.describe_alarms(AlarmNames=["errors"])["MetricAlarms"][0]
     assert (alarm["Threshold"], alarm["StateValue"], alarm["AlarmConfigurationUpdatedTimestamp"].year >= 2026) == (1.5, "INSUFFICIENT_DATA", True), alarm
+    cloudwatch.set_alarm_state(AlarmName="errors", StateValue="ALARM", StateReason="a <test>")
+    cloudwatch.disable_alarm_actions(AlarmNames=["errors"])
+    [alarm] = cloudwatch.describe_alarms(StateValue="ALARM")["MetricAlarms"]
+    assert (alarm["StateReason"], alarm["ActionsEnabled"]) == ("a <test>", False), alarm
+    cloudwatch.set_alarm_state(AlarmName="errors", StateValue="OK", StateReason="over")
+    pages = cloudwatch.get_paginator("describe_alarm_history").paginate(AlarmName="errors", PaginationConfig={"PageSize": 1})
+    assert [one.split(": ")[1] for one in pages.search("AlarmHistoryItems[].HistorySummary")] == ["over", "a <test>"]
     cloudwatch.delete_alarms(AlarmNames=["errors"])
+    refused("ResourceNotFound", cloudwatch.set_alarm_state, AlarmName="errors", StateValue="OK", StateReason="gone")
+
+
+def scaling():
+    ecs, cloudwatch, scaler = client("ecs"), client("cloudwatch"), client("application-autoscaling")
+    ecs.create_cluster(clusterName="scaled")
+    ecs.register_task_definition(family="scaled", containerDefinitions=[{"name": "main", "image": "box:1", "memory": 64}])
+    ecs.create_service(cluster="scaled", serviceName="web", taskDefinition="scaled", desiredCount=0)
+    web = {"ServiceNamespace": "ecs", "ResourceId": "service/scaled/web", "ScalableDimension": "ecs:service:DesiredCount"}
+    for least in [1, 2]:
+        scaler.register_scalable_target(**web, MinCapacity=least, MaxCapacity=5)
+    pages = scaler.get_paginator("describe_scaling_activities").paginate(**web, PaginationConfig={"PageSize": 1})
+    assert list(pages.search("ScalingActivities[].StatusCode")) == ["InProgress", "Overridden"]
+    tracking = {"TargetValue": 60, "PredefinedMetricSpecification": {"PredefinedMetricType": "ECSServiceAverageMemoryUtilization"}}
+    policy = scaler.put_scaling_policy(**web, PolicyName="memory", PolicyType="TargetTrackingScaling", TargetTrackingScalingPolicyConfiguration=tracking)
+    names = [one["AlarmName"] for one in policy["Alarms"]]
+    found = cloudwatch.describe_alarms(AlarmNames=names)["MetricAlarms"]
+    assert [(one["Threshold"], one["EvaluationPeriods"]) for one in found] == [(60, 3), (54, 15)], found
+    refused("ValidationError", cloudwatch.delete_alarms, AlarmNames=names)
+    overlapping = {"StepAdjustments": [{"MetricIntervalLowerBound": bound, "ScalingAdjustment": 1} for bound in [0, 10]]}
+    refused("ValidationException", scaler.put_scaling_policy, **web, PolicyName="out", StepScalingPolicyConfiguration=overlapping)
+    refused("ValidationException", scaler.put_scheduled_action, **web, ScheduledActionName="night", Schedule="daily", ScalableTargetAction={"MinCapacity": 1})
+    scaler.deregister_scalable_target(**web)
+    assert not cloudwatch.describe_alarms(AlarmNames=names)["MetricAlarms"]
 
 
 def registries():
@@ -421,6 +452,6 @@ def audit():
     assert any("AKIANOBODY" in line for line in lines)
 
 
-for check in [identities, access_keys, services, roles, log_groups, secrets, users, sessions, web_identities, balancers, deletions, alarms, registries, other_hosts, audit]:
+for check in [identities, access_keys, services, roles, log_groups, secrets, users, sessions, web_identities, balancers, deletions, alarms, scaling, registries, other_hosts, audit]:
     check()
     print(check.__name__, "as AWS has them", flush=True)

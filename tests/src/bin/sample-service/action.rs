@@ -12,6 +12,8 @@ pub(crate) enum Action {
     /// Begin a session.
     LogIn,
     Wait(Duration),
+    /// Keep a core busy.
+    Work(Duration),
     TakeMemory {
         mib: usize,
     },
@@ -30,6 +32,9 @@ pub(crate) fn action(path: &str, query: &str) -> Action {
         "/login" => Action::LogIn,
         "/slow" => number(query, "ms").map_or(Action::Unknown, |ms| {
             Action::Wait(Duration::from_millis(u64::from(ms)))
+        }),
+        "/work" => number(query, "us").map_or(Action::Unknown, |us| {
+            Action::Work(Duration::from_micros(u64::from(us)))
         }),
         "/memory" => number(query, "mib")
             .and_then(|mib| usize::try_from(mib).ok())
@@ -56,6 +61,12 @@ fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 pub(crate) async fn carry_out(action: Action) {
     match action {
         Action::Wait(time) => tokio::time::sleep(time).await,
+        Action::Work(time) => {
+            let begin = std::time::Instant::now();
+            while begin.elapsed() < time {
+                std::hint::spin_loop();
+            }
+        }
         // Written to, so that the pages are really there, and leaked, so that they stay.
         Action::TakeMemory { mib } => {
             let _kept = vec![1_u8; mib << 20].leak();
