@@ -8,6 +8,8 @@ const FILES: &[&str] = &[
     "v1/ecs.proto",
     "v1/daemon.proto",
     "v1/placement.proto",
+    "v1/deployment_configuration.proto",
+    "v1/service_deployment.proto",
     "v1/elb.proto",
     "v1/acm.proto",
     "v1/secretsmanager.proto",
@@ -27,7 +29,9 @@ const FILES: &[&str] = &[
 
 /// Lists that ECS sends even when they are empty, by their name or by that of their message too; every other
 /// empty list is left out.
-const ALWAYS_SENT: [&str; 27] = [
+const ALWAYS_SENT: &[&str] = &[
+    "DeploymentAlarms.alarm_names",
+    "source_service_revisions",
     "failures",
     "tasks",
     "services",
@@ -66,6 +70,9 @@ const RENAMED: [(&str, &str); 3] = [
 
 /// Names that only the younger services of AWS write so.
 const RENAMED_IN_PASCAL_CASE: [(&str, &str); 1] = [("arn", "ARN")];
+
+/// A text that is any value in JSON.
+const DOCUMENT: &str = "hook_details";
 
 /// A message that is nothing but its list in JSON.
 const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
@@ -124,7 +131,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
                 ),
             );
             let (always_sent, renamed) = if case == "camelCase" {
-                (ALWAYS_SENT.as_slice(), RENAMED.to_vec())
+                (ALWAYS_SENT, RENAMED.to_vec())
             } else {
                 let renamed = [RENAMED.as_slice(), &RENAMED_IN_PASCAL_CASE];
                 (&[][..], renamed.concat())
@@ -151,6 +158,10 @@ fn field_attributes(
         }
         if field.r#type() == Type::Bytes {
             let attribute = "#[serde(with = \"crate::blob\")]".to_owned();
+            attributes.push((field.name().to_owned(), attribute));
+        }
+        if field.name() == DOCUMENT {
+            let attribute = "#[serde(with = \"crate::document\")]".to_owned();
             attributes.push((field.name().to_owned(), attribute));
         }
         if let Some((_, to)) = renamed.iter().find(|(from, _)| *from == field.name()) {

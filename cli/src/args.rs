@@ -23,6 +23,7 @@ Exit codes:
     2  the command line is wrong
     3  the control plane cannot be reached
     4  the rollout failed
+    5  the rollout failed, and is rolled back
    64  a configuration value is wrong
   130  interrupted";
 

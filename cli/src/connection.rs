@@ -16,6 +16,7 @@ use roadstead_client::proto::console::environment_files_client::EnvironmentFiles
 use roadstead_client::proto::console::membership_client::MembershipClient;
 use roadstead_client::proto::console::metrics_client::MetricsClient;
 use roadstead_client::proto::ecs::ecs_client::EcsClient;
+use roadstead_client::proto::ecs::service_deployments_client::ServiceDeploymentsClient;
 use roadstead_client::proto::elb::elb_client::ElbClient;
 use roadstead_client::proto::iam::iam_client::IamClient;
 use roadstead_client::proto::secretsmanager::secrets_manager_client::SecretsManagerClient;
@@ -77,6 +78,15 @@ impl Connection {
             operation(ecs.max_decoding_message_size(MOST_BYTES)).await
         })
         .await
+    }
+
+    /// Calls one operation of ECS on the deployments of services.
+    pub(crate) async fn deployments<T>(
+        &self,
+        operation: impl AsyncFn(ServiceDeploymentsClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        self.call(async |channel| operation(ServiceDeploymentsClient::new(channel)).await)
+            .await
     }
 
     /// Calls one operation of Certificate Manager.

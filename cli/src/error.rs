@@ -46,6 +46,8 @@ pub(crate) enum Error {
     Config(#[from] ConfigError),
     #[error("rollout of service {service} failed: {reason}")]
     Rollout { service: String, reason: String },
+    #[error("rollout of service {service} is rolled back: {reason}")]
+    RolledBack { service: String, reason: String },
     /// A command in a container, whose exit code becomes that of `ctl`.
     #[error("{container} in task {task} ended with exit code {code}")]
     Exit {
@@ -92,6 +94,7 @@ impl Error {
             | Self::Daemon(_) => 1,
             Self::Exit { code, .. } => *code,
             Self::Rollout { .. } => 4,
+            Self::RolledBack { .. } => 5,
             Self::Config(_) => 64,
             Self::Interrupted(_) => 130,
             Self::Ended { code, .. } => *code,
@@ -151,6 +154,7 @@ impl Error {
             Self::Rollout { service, .. } => Some(format!(
                 "see `ctl service events {service}` and `ctl task list --service {service} --desired-status STOPPED`"
             )),
+            Self::RolledBack { service, .. } => Some(format!("see `ctl service deployments {service}` and `ctl logs {service}`")),
             Self::LogBrokeOff { task, .. } => Some(format!(
                 "the task itself is not affected; go on with `ctl task logs -f --tail 20 {task}` when the control plane is up again"
             )),

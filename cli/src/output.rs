@@ -10,6 +10,7 @@ pub(crate) mod arn;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod control_plane;
+pub(crate) mod deployment;
 pub(crate) mod elb;
 pub(crate) mod grid;
 pub(crate) mod instance;

@@ -97,7 +97,19 @@ pub(crate) async fn follow(
     if rollout.deployment == primary(before).deployment {
         return show_nothing_started(connection.format, after, &rollout);
     }
-    let (receipt, outcome) = watched(connection, &rollout, patience).await;
+    follow_primary(connection, after, patience).await
+}
+
+/// Follows the newest deployment of a service, and prints its receipt.
+///
+/// # Errors
+/// As [`follow`].
+pub(crate) async fn follow_primary(
+    connection: &Connection,
+    service: &Service,
+    patience: Duration,
+) -> Result<(), Error> {
+    let (receipt, outcome) = watched(connection, &primary(service), patience).await;
     if connection.format == Format::Json {
         // One object, whatever comes of it: what was counted so far, and the state that was seen last.
         output::write_line(&output::json(&receipt)?)?;

@@ -14,6 +14,7 @@
 
 mod blob;
 pub mod container_log;
+mod document;
 mod secret;
 
 /// Amazon ECS, operation by operation.

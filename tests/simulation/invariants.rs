@@ -9,6 +9,7 @@ pub(crate) mod no_overcommit;
 pub(crate) mod nothing_lost;
 pub(crate) mod replicas_agree;
 pub(crate) mod statuses_only_grow;
+pub(crate) mod weights_follow_health;
 
 use roadstead_core::{ClusterState, Command, Rejection};
 
@@ -23,6 +24,7 @@ pub(crate) enum Name {
     NothingLost,
     DrainedMeansNoNewRequest,
     StatusesOnlyGrow,
+    WeightsFollowHealth,
     ReplicasAgree,
     EverythingConverges,
 }
@@ -46,6 +48,7 @@ pub(crate) fn committed(
     replicas_agree::a_rejection_changes_nothing(world, before, command, result, after);
     statuses_only_grow::check(world, before, after);
     daemons_keep_their_hosts::check(world, before, after);
+    weights_follow_health::check(world, before, after);
     no_overcommit::books(world, after);
     floor_and_ceiling::check(world, before, command, after);
     nothing_lost::tasks_stop_where_they_run(world, before, after);

@@ -272,6 +272,9 @@ fn commit(world: &Arc<World>, inner: &mut Inner, server: usize, commands: Vec<Co
         if world.plan.plant == Plant::StatusMovesBackwards {
             crate::planted::move_back(Arc::make_mut(&mut inner.canonical));
         }
+        if world.plan.plant == Plant::ShiftsTooEarly {
+            crate::planted::hurry(Arc::make_mut(&mut inner.canonical));
+        }
         let result = applied.map(drop);
         invariants::committed(world, &before, &command, &result, &inner.canonical);
         results.push(result);

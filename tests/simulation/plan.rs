@@ -5,6 +5,9 @@ use std::time::Duration;
 use crate::invariants::Name;
 use crate::planted::Plant;
 
+/// The share of the requests that a canary gets first.
+pub(crate) const CANARY_PERCENT: u32 = 20;
+
 /// How much goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
@@ -21,6 +24,8 @@ pub(crate) enum Trouble {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan {
     pub(crate) trouble: Trouble,
+    /// Whether `web` is deployed as a canary.
+    pub(crate) canary: bool,
     /// For so long there are faults.
     pub(crate) faults: Duration,
     /// Afterwards everything has to be at rest within this.
@@ -39,6 +44,7 @@ impl Plan {
                 1 => Trouble::Balancers,
                 _ => Trouble::Everything,
             },
+            canary: seed.is_multiple_of(3),
             faults: Duration::from_secs(30),
             rest: Duration::from_secs(90),
             plant: Plant::Nothing,

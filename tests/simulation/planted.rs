@@ -23,6 +23,8 @@ pub(crate) enum Plant {
     DaemonsShareAHost,
     /// The service's loop stops one more task than the floor allows, past the check.
     StopsTooMany,
+    /// A canary takes its steps without waiting for its tasks.
+    ShiftsTooEarly,
     /// An update of a service is acknowledged, and does nothing.
     WriteIsLost,
     /// A follower leaves out an entry of the log.
@@ -77,6 +79,16 @@ impl Plant {
                 Command::CreateCluster { cluster }
             }
             (_, command) => command,
+        }
+    }
+}
+
+/// Lets every canary take its next step.
+pub(crate) fn hurry(state: &mut ClusterState) {
+    for (id, mut service) in state.services.clone() {
+        if service.primary().progress.keeps_old_tasks() {
+            Arc::make_mut(&mut service).deployments[0].progress.step += 1;
+            state.services.insert(id, service);
         }
     }
 }

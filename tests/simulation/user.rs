@@ -177,6 +177,7 @@ impl User {
         let spec = setup::spec(
             name,
             definition.expect("it was registered at the beginning"),
+            world.plan,
         );
         let id = service_id(name);
         let command = Command::CreateService {

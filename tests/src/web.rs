@@ -58,6 +58,7 @@ impl Web {
                 target_group_arn: Some(target_group),
                 container_name: Some(WEB.to_owned()),
                 container_port: Some(8080),
+                advanced_configuration: None,
             }],
             // Half as many again while it rolls out, or one: the rest of the machine is for the load.
             deployment_configuration: Some(DeploymentConfiguration {

@@ -1,6 +1,8 @@
 //! `ctl service`
 
+mod configuration;
 mod create;
+mod deployment;
 pub(super) mod revision;
 pub(super) mod update;
 
@@ -28,6 +30,14 @@ pub(crate) enum Command {
     Update(Box<update::Update>),
     /// Go back to the task definition whose rollout completed last before the current one, and follow.
     Rollback(update::Rollback),
+    /// List the deployments of the last 90 days with their receipts, newest first.
+    Deployments {
+        /// Name or ARN of the service.
+        service: String,
+    },
+    /// Pause or continue the deployment that is under way.
+    #[command(subcommand)]
+    Deployment(deployment::Command),
     /// List the services.
     List,
     /// Describe services with their deployments and newest events.
@@ -69,6 +79,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Create(create) => create::run(connection, *create).await,
         Command::Update(update) => update::run(connection, *update).await,
         Command::Rollback(rollback) => update::roll_back(connection, rollback).await,
+        Command::Deployments { service } => deployment::list(connection, &service).await,
+        Command::Deployment(command) => deployment::run(command, connection).await,
         Command::List => list(connection).await,
         Command::Describe { services } => {
             let response = describe(connection, &services).await?;

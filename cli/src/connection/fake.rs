@@ -8,10 +8,10 @@ use roadstead_client::proto::console::{
     DescribeControlPlaneRequest, DescribeControlPlaneResponse, DescribeTrafficRequest,
     DescribeTrafficResponse, DescribeUsageRequest, DescribeUsageResponse, ListLogGroupsRequest,
     ListLogGroupsResponse, ListLogStreamsRequest, ListLogStreamsResponse, ListVolumesRequest,
-    ListVolumesResponse, LogChunk, PauseServiceRequest, PauseServiceResponse,
-    PutRetentionPolicyRequest, PutRetentionPolicyResponse, RemoveVolumeRequest,
-    RemoveVolumeResponse, ResumeServiceRequest, ResumeServiceResponse, ServiceView,
-    TaskLogsRequest, WatchServiceRequest,
+    ListVolumesResponse, LogChunk, PauseDeploymentRequest, PauseDeploymentResponse,
+    PauseServiceRequest, PauseServiceResponse, PutRetentionPolicyRequest,
+    PutRetentionPolicyResponse, RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest,
+    ResumeServiceResponse, ServiceView, TaskLogsRequest, WatchServiceRequest,
 };
 use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
 use roadstead_client::proto::stream::{ToAgent, ToClient};
@@ -177,6 +177,13 @@ impl Console for Script {
         _request: Request<PauseServiceRequest>,
     ) -> Result<Response<PauseServiceResponse>, Status> {
         Ok(Response::new(PauseServiceResponse::default()))
+    }
+
+    async fn pause_deployment(
+        &self,
+        _request: Request<PauseDeploymentRequest>,
+    ) -> Result<Response<PauseDeploymentResponse>, Status> {
+        Ok(Response::new(PauseDeploymentResponse {}))
     }
 
     async fn resume_service(

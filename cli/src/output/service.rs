@@ -38,7 +38,7 @@ pub(crate) fn services(services: &[Service]) -> String {
 
 /// Returns one service with its deployments and its newest events.
 pub(crate) fn service(service: &Service) -> String {
-    let configuration = service.deployment_configuration.unwrap_or_default();
+    let configuration = service.deployment_configuration.clone().unwrap_or_default();
     let head = fields(
         [
             ("Service", text(service.service_name.as_ref())),
@@ -63,6 +63,11 @@ pub(crate) fn service(service: &Service) -> String {
             ("Created", time(service.created_at)),
         ]
         .into_iter()
+        .chain(
+            configuration
+                .strategy
+                .map(|name| ("Deployment strategy", name)),
+        )
         .chain(super::placement::of_service(service)),
     );
     let deployments = deployments(service);
@@ -72,7 +77,10 @@ pub(crate) fn service(service: &Service) -> String {
 }
 
 fn circuit_breaker(configuration: &DeploymentConfiguration) -> &'static str {
-    let breaker = configuration.deployment_circuit_breaker.unwrap_or_default();
+    let breaker = configuration
+        .deployment_circuit_breaker
+        .clone()
+        .unwrap_or_default();
     match (breaker.enable, breaker.rollback) {
         (Some(true), Some(true)) => "rollback",
         (Some(true), _) => "fail",

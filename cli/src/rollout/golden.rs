@@ -61,6 +61,7 @@ fn view(
     tasks: Vec<TaskView>,
 ) -> ServiceView {
     ServiceView {
+        service_deployments: Vec::new(),
         service: Some(Service {
             service_name: Some("web".into()),
             status: Some("ACTIVE".into()),

@@ -7,6 +7,7 @@ use roadstead_client::proto::console::ServiceView;
 use roadstead_client::proto::ecs::Deployment;
 
 use super::progress;
+use crate::output::deployment::verdict;
 
 /// What has been said already.
 #[derive(Debug, Default)]
@@ -65,6 +66,11 @@ fn summary(view: &ServiceView, deployment: &str) -> String {
     }
     let waits = ours.and_then(|ours| progress::waits_for_health(ours, view));
     parts.extend(waits.map(str::to_owned));
+    let standing = progress::standing(view, deployment).into_iter();
+    parts.extend(standing.map(|(label, text)| format!("{label} {text}")));
+    parts.extend(
+        progress::comparison(view, deployment).map(|one| format!("verdict: {}", verdict(one))),
+    );
     format!("{}  {}", state.unwrap_or("-"), parts.join(" | "))
 }
 

@@ -9,6 +9,7 @@ use roadstead_client::proto::console::ServiceView;
 use roadstead_client::proto::ecs::{Deployment, Service};
 
 use super::{Rollout, progress};
+use crate::output;
 
 const BAR: usize = 24;
 const NEWEST_EVENTS: usize = 5;
@@ -73,6 +74,15 @@ pub(crate) fn frame(rollout: &Rollout, view: &ServiceView, elapsed: Duration) ->
         frame.push_str(&bar(deployment, &service, widest.unwrap_or(0)));
     }
     frame.push_str(&tallies(view));
+    for (label, text) in progress::standing(view, &rollout.deployment) {
+        frame.push_str(&format!("  {label:<7}  {text}\n"));
+    }
+    if let Some(comparison) = progress::comparison(view, &rollout.deployment) {
+        frame.push_str(&format!(
+            "\n{}\n",
+            output::deployment::comparison(comparison)
+        ));
+    }
     let ours = progress::find(&service, &rollout.deployment);
     if let Some(failure) = ours.and_then(progress::newest_failure) {
         frame.push_str(&format!("\n  {}\n", progress::told(failure, &service)));

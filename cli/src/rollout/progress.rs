@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use roadstead_client::proto::console::ServiceView;
-use roadstead_client::proto::ecs::{Deployment, Service, ServiceEvent};
+use roadstead_client::proto::ecs::{
+    Deployment, DeploymentLifecycleHookDetail, DeploymentReport, Service, ServiceDeployment,
+    ServiceEvent, TrafficComparison,
+};
 
 use crate::output::arn::last_part;
 
@@ -67,6 +70,65 @@ pub(crate) fn find<'a>(service: &'a Service, deployment: &str) -> Option<&'a Dep
         .find(|candidate| candidate.id.as_deref() == Some(deployment))
 }
 
+/// Returns a deployment with its report. A view has it also when its service does not list it any more.
+pub(crate) fn reported<'a>(
+    view: &'a ServiceView,
+    deployment: &str,
+) -> Option<(&'a ServiceDeployment, &'a DeploymentReport)> {
+    let mut all = view
+        .service_deployments
+        .iter()
+        .filter_map(|one| Some((one, one.report.as_ref()?)));
+    all.find(|(_, report)| report.deployment() == deployment)
+}
+
+/// Returns how a deployment's answers compare with the old revision's.
+pub(crate) fn comparison<'a>(
+    view: &'a ServiceView,
+    deployment: &str,
+) -> Option<&'a TrafficComparison> {
+    reported(view, deployment)?.1.comparison.as_ref()
+}
+
+/// Returns the pause or the hook that waits for a person; a pause is ended first.
+pub(crate) fn awaited_hook(
+    deployment: &ServiceDeployment,
+) -> Option<&DeploymentLifecycleHookDetail> {
+    let mut hooks = deployment.lifecycle_hook_details.iter();
+    hooks.rfind(|hook| hook.status() == "AWAITING_ACTION")
+}
+
+/// Returns the step of a deployment, its weights, and what it needs from a person, each with a label.
+pub(crate) fn standing(view: &ServiceView, deployment: &str) -> Vec<(&'static str, String)> {
+    let Some((ours, report)) = reported(view, deployment) else {
+        return Vec::new();
+    };
+    let step = report.step.map(|step| {
+        (
+            "step",
+            format!("{step} of {}: {}", report.steps(), report.activity()),
+        )
+    });
+    let weight = ours
+        .target_service_revision
+        .as_ref()
+        .and_then(|one| one.requested_production_traffic_weight);
+    let weights = weight.map(|new| {
+        (
+            "weights",
+            format!("new {new:.1} %, old {:.1} %", 100.0 - new),
+        )
+    });
+    let service = short(ours.service_arn.as_deref());
+    let waits = awaited_hook(ours).map(|_| ("waits", format!("for `ctl service deployment continue {service}` or `ctl service rollback {service}`")));
+    [step, weights, waits].into_iter().flatten().collect()
+}
+
+/// Returns why a deployment was rolled back, if it was.
+pub(crate) fn rolled_back<'a>(view: &'a ServiceView, deployment: &str) -> Option<&'a str> {
+    Some(reported(view, deployment)?.0.rollback.as_ref()?.reason())
+}
+
 /// Returns the newest deployment if it is another one.
 pub(crate) fn successor<'a>(service: &'a Service, deployment: &str) -> Option<&'a Deployment> {
     let newest = service.deployments.first();
@@ -90,7 +152,8 @@ pub(crate) fn waits_for_health(
     let runs = wanted > 0 && deployment.running_count == Some(wanted);
     let going = deployment.rollout_state.as_deref() == Some("IN_PROGRESS");
     let stops = task_states(view).contains_key("STOPPING");
-    (runs && going && !stops && target_health(view).is_empty())
+    let bakes = reported(view, deployment.id()).is_some_and(|(_, report)| report.waits());
+    (runs && going && !stops && !bakes && target_health(view).is_empty())
         .then_some("waits for the health check; tasks without one have to run for 40 s")
 }
 

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use roadstead_client::proto::console::ServiceView;
+use roadstead_client::proto::ecs::TrafficComparison;
 use serde::Serialize;
 
 use super::{Rollout, progress};
+use crate::output;
 
 /// The receipt, in the form that `-o json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -29,6 +31,9 @@ pub(crate) struct Receipt {
     /// The deployment that has taken its place, such as a rollback.
     #[serde(skip_serializing_if = "Option::is_none")]
     replaced_by: Option<String>,
+    /// How the new and the old revision answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    comparison: Option<TrafficComparison>,
 }
 
 impl Receipt {
@@ -51,8 +56,11 @@ impl Receipt {
             deployment: rollout.deployment.clone(),
             rollout_state: deployment.and_then(|deployment| deployment.rollout_state.clone()),
             rollout_state_reason: deployment
-                .filter(|deployment| progress::newest_failure(deployment).is_some())
+                .filter(|one| {
+                    one.rollout_state() == "FAILED" || progress::newest_failure(one).is_some()
+                })
                 .and_then(|deployment| deployment.rollout_state_reason.clone()),
+            comparison: progress::comparison(view, &rollout.deployment).cloned(),
             replaced_by: service
                 .and_then(|service| progress::successor(service, &rollout.deployment))
                 .and_then(|next| next.id.clone()),
@@ -69,6 +77,11 @@ impl Receipt {
         let service = view.service.as_ref();
         if service.is_some_and(|s| progress::find(s, &rollout.deployment).is_some()) {
             *self = Self::of(rollout, view);
+        } else if let Some(reason) = progress::rolled_back(view, &rollout.deployment) {
+            // The rollback was over between two views.
+            self.rollout_state = Some("FAILED".to_owned());
+            self.rollout_state_reason = Some(reason.to_owned());
+            self.comparison = progress::comparison(view, &rollout.deployment).cloned();
         }
     }
 
@@ -97,8 +110,13 @@ impl Receipt {
         if [self.served, self.retried, self.failed, self.cut] == [0; 4] {
             return end;
         }
+        let compared = self
+            .comparison
+            .as_ref()
+            .map(|one| format!("\n{}", output::deployment::comparison(one)))
+            .unwrap_or_default();
         format!(
-            "{end}\n  served {}   retried {}   failed {}   cut at the deadline {}",
+            "{end}\n  served {}   retried {}   failed {}   cut at the deadline {}{compared}",
             self.served, self.retried, self.failed, self.cut,
         )
     }

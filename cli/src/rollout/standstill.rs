@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use roadstead_client::proto::console::{ServiceView, TaskView};
 
+use super::progress;
+
 /// The farthest that a rollout has come, and when it was there first.
 #[derive(Debug, Default)]
 pub(crate) struct Standstill {
@@ -12,6 +14,8 @@ pub(crate) struct Standstill {
     /// Fewest tasks of older deployments.
     older: Option<usize>,
     since: Duration,
+    /// For a bake time, a hook or a pause: that is no standstill.
+    waits: bool,
 }
 
 impl Standstill {
@@ -24,16 +28,21 @@ impl Standstill {
         let left = older().count();
         // An old task may finish its requests for as long as its target group lets it.
         let drains = older().any(|task| task.target_health.as_deref() == Some("draining"));
-        if healthy > self.healthy || self.older.is_none_or(|older| left < older) || drains {
+        if healthy > self.healthy
+            || self.older.is_none_or(|older| left < older)
+            || drains
+            || self.waits
+        {
             self.since = elapsed;
         }
         self.healthy = self.healthy.max(healthy);
+        self.waits = progress::reported(view, deployment).is_some_and(|(_, report)| report.waits());
         self.older = Some(self.older.map_or(left, |older| older.min(left)));
     }
 
     /// Returns whether it has stood still for so long.
     pub(crate) fn lasts(&self, limit: Duration, elapsed: Duration) -> bool {
-        elapsed.saturating_sub(self.since) >= limit
+        !self.waits && elapsed.saturating_sub(self.since) >= limit
     }
 }
 

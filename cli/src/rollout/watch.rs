@@ -178,9 +178,17 @@ impl Watched<'_> {
                 RolloutState::InProgress => {}
                 RolloutState::Completed => return Ok(End::Completed),
                 RolloutState::Failed(reason) => {
-                    return Err(Error::Rollout {
-                        service: rollout.service.clone(),
-                        reason,
+                    let next = progress::short(service.task_definition.as_deref());
+                    let service = rollout.service.clone();
+                    return Err(match progress::rolled_back(&view, &rollout.deployment) {
+                        Some(reason) => Error::RolledBack {
+                            service,
+                            reason: format!(
+                                "{}; the service goes on with {next}",
+                                reason.trim_end_matches('.')
+                            ),
+                        },
+                        None => Error::Rollout { service, reason },
                     });
                 }
             }

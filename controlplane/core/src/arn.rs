@@ -3,8 +3,9 @@
 //! Rules: "Amazon Resource Names (ARNs)" in the ECS and Elastic Load Balancing references.
 
 use crate::id::{
-    CertificateId, ClusterName, ContainerInstanceId, ListenerRef, LoadBalancerName, ParameterName,
-    RoleName, RuleId, SecretName, ServiceId, TargetGroupName, TaskDefinitionId, TaskId,
+    CertificateId, ClusterName, ContainerInstanceId, DeploymentId, ListenerRef, LoadBalancerName,
+    ParameterName, RoleName, RuleId, SecretName, ServiceId, TargetGroupName, TaskDefinitionId,
+    TaskId,
 };
 
 /// The partition in which this control plane's resources live.
@@ -47,6 +48,16 @@ impl Arns {
     #[must_use]
     pub fn service(&self, service: &ServiceId) -> String {
         format!("{}service/{service}", self.ecs)
+    }
+
+    #[must_use]
+    pub fn service_deployment(&self, service: &ServiceId, id: DeploymentId) -> String {
+        self.of("ecs", &format!("service-deployment/{service}/{}", id.0))
+    }
+
+    #[must_use]
+    pub fn service_revision(&self, service: &ServiceId, id: DeploymentId) -> String {
+        self.of("ecs", &format!("service-revision/{service}/{}", id.0))
     }
 
     #[must_use]

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
+use crate::deployment::analysis::Comparison;
 use crate::id::{
     AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, DeploymentId, JoinTokenId,
     ListenerRef, LoadBalancerName, NodeId, ParameterName, RoleName, RuleId, SecretName, ServiceId,
@@ -26,7 +27,9 @@ use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
 use crate::state::service::scaling::ScalingChange;
-use crate::state::service::{CapacityProvider, Counts, ServiceSpec, ServiceUpdate};
+use crate::state::service::{
+    CapacityProvider, Counts, DeploymentChange, ServiceSpec, ServiceUpdate,
+};
 use crate::state::tagged::Tagged;
 use crate::state::target_group::TargetGroupSpec;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
@@ -186,6 +189,19 @@ pub enum Command {
         /// The deployment that brings the last completed revision back, where the service asks for that.
         rollback: DeploymentId,
         at: Timestamp,
+    },
+    ChangeDeployment {
+        service: ServiceId,
+        deployment: DeploymentId,
+        change: DeploymentChange,
+        at: Timestamp,
+    },
+    /// Keeps what the load balancers have counted for a deployment that has ended.
+    RecordReceipt {
+        service: ServiceId,
+        deployment: DeploymentId,
+        counts: Counts,
+        comparison: Option<Comparison>,
     },
     DeleteService {
         id: ServiceId,

@@ -11,23 +11,26 @@
 //! that still answers. The ceiling is `maximumPercent` of the desired count, rounded down.
 //!
 //! Restart, failover, scaling, draining and rollout are this one path. Rules: "Deploy Amazon ECS services by replacing tasks".
+//! The other strategies keep two `sides` by that path, and move requests in `steps`; `monitor` gives up what goes badly.
 
-pub(crate) mod circuit_breaker;
+pub mod analysis;
+pub mod circuit_breaker;
 mod daemon;
 mod health;
 mod incumbent;
+mod monitor;
 mod pass;
 mod rebalance;
 mod resting;
+mod sides;
+pub(crate) mod steps;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::{Demand, Scratch};
-use crate::state::service::{
-    Counts, Deployment, DeploymentConfiguration, RolloutState, Service, ServiceStatus,
-};
+use crate::state::service::{Counts, Deployment, DeploymentConfiguration, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
@@ -35,7 +38,8 @@ use crate::{ClusterState, Command, Rejection, Timestamp};
 pub(crate) use health::healthy_by_time;
 pub use health::{Fitness, fitness};
 use incumbent::Start;
-pub(crate) use incumbent::incumbent;
+pub(crate) use incumbent::{incumbent, incumbent_of_next};
+pub use monitor::{Reported, monitor};
 use pass::Pass;
 pub use resting::Resting;
 
@@ -57,7 +61,7 @@ pub struct Step {
 }
 
 /// How long a service needs no other look: while it, its tasks and the status of their instances are the same.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rest {
     /// There is something to do, or something else may make room for it.
     No,
@@ -91,17 +95,36 @@ pub fn advance(
             rest: Rest::No,
         };
     }
+    let old_side = sides::old_side(state, service);
+    let old = old_side.as_ref().map(|side| Pass::new(state, side, now));
     let pass = Pass::new(state, service, now);
     if let Some(reach) = &pass.reach {
         return daemon::advance(scratch, &pass, reach, outside);
     }
-    let (mut commands, unplaced) = start(state, scratch, &pass, outside);
-    commands.extend(stop(&pass, unplaced));
+    let (mut commands, mut problem) = (Vec::new(), None);
+    let abandoned = sides::abandoned(state, service, now);
+    if !abandoned.is_empty() {
+        commands.push(stop(pass.scaling_reason(), abandoned, now));
+    }
+    // What serves now gets room first.
+    for side in old.iter().chain([&pass]) {
+        let (moves, trouble) = start_and_stop(state, scratch, service, side, outside);
+        commands.extend(moves);
+        problem = problem.or(trouble);
+    }
+    if let Some(message) = problem.filter(|message| service.problem.as_ref() != Some(message)) {
+        commands.push(Command::ReportProblem {
+            service: service.id.clone(),
+            message,
+            at: now,
+        });
+    }
+    commands.extend(steps::next(state, service, now, outside));
     if commands.is_empty() {
         commands.extend(conclude(state, &pass, outside));
     }
     let rest = if commands.is_empty() {
-        pass.rest()
+        old.iter().map(Pass::rest).fold(pass.rest(), Rest::min)
     } else {
         Rest::No
     };
@@ -120,18 +143,18 @@ pub(crate) fn next_change(
     Pass::new(state, service, now).until
 }
 
-/// Returns what to start, and how many tasks of the newest deployment found no room.
-fn start(
+/// Returns what to start and to stop on one side of a service, and what stands in the way.
+fn start_and_stop(
     state: &ClusterState,
     scratch: &mut Scratch<'_>,
+    service: &Service,
     pass: &Pass<'_>,
     outside: &mut impl Outside,
-) -> (Vec<Command>, usize) {
-    let service = pass.service;
+) -> (Vec<Command>, Option<String>) {
     let (mut commands, mut unplaced, mut problem) = (Vec::new(), 0, None);
     for start in pass.may_start() {
         let (tasks, trouble) = place(state, scratch, service, start, outside);
-        if trouble.is_some() && start.deployment.id == service.primary().id {
+        if trouble.is_some() && start.deployment.id == pass.service.primary().id {
             unplaced += start.count - tasks.len();
         }
         problem = problem.or(trouble);
@@ -142,18 +165,9 @@ fn start(
             });
         }
     }
-    let told = service.problem.as_ref();
-    let problem = problem.or_else(|| pass.stuck());
-    commands.extend(
-        problem
-            .filter(|message| told != Some(message))
-            .map(|message| Command::ReportProblem {
-                service: service.id.clone(),
-                message,
-                at: pass.now,
-            }),
-    );
-    (commands, unplaced)
+    let stops = pass.may_stop(unplaced).into_iter();
+    commands.extend(stops.map(|(reason, tasks)| stop(reason, tasks, pass.now)));
+    (commands, problem.or_else(|| pass.stuck()))
 }
 
 /// Returns as many tasks as find room, and why not all of them do.
@@ -202,6 +216,7 @@ fn new_task(
             name: service.id.service.clone(),
             deployment: deployment.id,
             stands_in: deployment.id != service.primary().id,
+            alternate: deployment.alternate,
         }),
         group: None,
         started_by: Some(deployment.id.to_string()),
@@ -210,16 +225,13 @@ fn new_task(
     }
 }
 
-fn stop(pass: &Pass<'_>, unplaced: usize) -> Vec<Command> {
-    pass.may_stop(unplaced)
-        .into_iter()
-        .map(|(reason, tasks)| Command::StopTasks {
-            tasks,
-            code: StopCode::ServiceSchedulerInitiated,
-            reason,
-            at: pass.now,
-        })
-        .collect()
+fn stop(reason: String, tasks: Vec<TaskId>, at: Timestamp) -> Command {
+    Command::StopTasks {
+        tasks,
+        code: StopCode::ServiceSchedulerInitiated,
+        reason,
+        at,
+    }
 }
 
 /// Nothing is left to start or stop: says what that means.
@@ -235,20 +247,18 @@ fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Op
             at: pass.now,
         });
     }
-    if !pass.settled() {
-        return None;
-    }
-    let primary = service.primary();
-    if primary.rollout_state == RolloutState::InProgress {
-        let (deployment, counts) = (primary.id, outside.counts(primary.id));
-        return Some(Command::CompleteDeployment {
+    if let Some(deployment) = service.deployment_under_way() {
+        let progress = &deployment.progress;
+        let waits = progress.paused || progress.activity().is_some();
+        let is_done = !waits && (pass.settled() || pass.succeeds_early());
+        return is_done.then(|| Command::CompleteDeployment {
             service: id,
-            deployment,
-            counts,
+            deployment: deployment.id,
+            counts: outside.counts(deployment.id),
             at: pass.now,
         });
     }
-    (!service.steady).then_some(Command::ReportSteadyState {
+    (pass.settled() && !service.steady).then_some(Command::ReportSteadyState {
         service: id,
         at: pass.now,
     })
@@ -274,12 +284,13 @@ pub(crate) fn check_ceiling(state: &ClusterState, tasks: &[NewTask]) -> Result<(
             "tasks of several services cannot be started as one",
         ));
     }
+    let has_room = |service: &Service| {
+        let old_side = sides::old_side(state, service).filter(|_| of.stands_in);
+        let side = old_side.as_ref().unwrap_or(service);
+        Pass::new(state, side, Timestamp::default()).ceiling_kept_with(tasks.len())
+    };
     match state.services.get(&id) {
-        Some(service)
-            if Pass::new(state, service, Timestamp::default()).ceiling_kept_with(tasks.len()) =>
-        {
-            Ok(())
-        }
+        Some(service) if has_room(service) => Ok(()),
         Some(_) | None => Err(Rejection::stale(format!(
             "service {id} has as many tasks as it may"
         ))),
@@ -295,8 +306,10 @@ pub(crate) fn check_floor(
     let of = |task: &TaskId| state.tasks.get(task).and_then(|task| task.service_id());
     let leaving: BTreeSet<_> = tasks.iter().collect();
     for id in tasks.iter().filter_map(of).collect::<BTreeSet<_>>() {
-        let kept =
-            |service: &Arc<Service>| Pass::new(state, service, at).floor_kept_without(&leaving);
+        let keeps_floor = |side: &Service| Pass::new(state, side, at).floor_kept_without(&leaving);
+        let kept = |service: &Arc<Service>| {
+            keeps_floor(service) && sides::old_side(state, service).iter().all(keeps_floor)
+        };
         if !state.services.get(&id).is_some_and(kept) {
             return Err(Rejection::stale(format!(
                 "service {id} cannot spare these tasks now"

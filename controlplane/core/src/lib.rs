@@ -25,6 +25,7 @@ pub mod state;
 pub mod targets;
 pub mod time;
 pub mod verdict;
+pub mod weights;
 pub mod wildcard;
 
 pub use command::Command;

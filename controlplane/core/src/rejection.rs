@@ -43,6 +43,7 @@ pub enum Exception {
     MalformedPolicyDocument,
     ResourceAlreadyExistsException,
     InvalidRequestException,
+    ServiceDeploymentNotFoundException,
 }
 
 impl Exception {
@@ -62,6 +63,7 @@ impl Exception {
             Self::ServiceNotActiveException => "ServiceNotActiveException",
             Self::DaemonNotFoundException => "DaemonNotFoundException",
             Self::DaemonNotActiveException => "DaemonNotActiveException",
+            Self::ServiceDeploymentNotFoundException => "ServiceDeploymentNotFoundException",
             Self::LoadBalancerNotFound => "LoadBalancerNotFound",
             Self::TargetGroupNotFound => "TargetGroupNotFound",
             Self::ListenerNotFound => "ListenerNotFound",

@@ -256,6 +256,18 @@ impl ClusterState {
                 rollback,
                 at,
             } => self.fail_deployment(&service, deployment, rollback, at),
+            Command::ChangeDeployment {
+                service,
+                deployment,
+                change,
+                at,
+            } => self.change_deployment(&service, deployment, change, at),
+            Command::RecordReceipt {
+                service,
+                deployment,
+                counts,
+                comparison,
+            } => Ok(self.record_receipt(&service, deployment, counts, comparison)),
             Command::DeleteService { id, force, at } => self.delete_service(&id, force, at),
             Command::FinishServiceDeletion { service, at } => {
                 self.finish_service_deletion(&service, at)

@@ -86,12 +86,12 @@ pub fn targets_of(
         .spec
         .load_balancers
         .iter()
-        .find(|one| one.target_group == *group);
+        .find(|one| one.target_groups().any(|own| own == group));
     let tasks = state
         .live_tasks_of(&service.id)
         .filter(|task| is_target(task));
     tasks.filter_map(move |task| {
-        let balancer = balancer?;
+        let balancer = balancer.filter(|one| one.group(task.is_alternate()) == group)?;
         let instance = state.container_instances.get(&task.container_instance)?;
         Some(Target {
             task: task.id.clone(),
@@ -118,7 +118,7 @@ impl ClusterState {
     /// Returns the target groups that send requests to a task while it runs: those of its service.
     pub fn target_groups_of(&self, task: &Task) -> impl Iterator<Item = &TargetGroupName> {
         let service = self.service_of(task).into_iter();
-        service.flat_map(|service| service.spec.target_groups())
+        service.flat_map(move |service| service.spec.target_groups_of(task))
     }
 
     /// Returns until when a task that is stopped now may finish its requests; `None` when no load

@@ -47,7 +47,7 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
         .filter(|one| !one.spec.load_balancers.is_empty())
     {
         for task in state.live_tasks_of(&service.id) {
-            let mut groups = service.spec.target_groups();
+            let mut groups = service.spec.target_groups_of(task);
             if let Some(until) = task.draining_until {
                 let overdue = now > until.after(TIME_TO_REPORT);
                 // What no table names, nobody can report on.

@@ -114,15 +114,15 @@ macro_rules! operations {
     ) => {
         #[doc = $doc]
         #[derive(Debug)]
-        pub(crate) struct $name(super::Api);
+        pub(crate) struct $name($crate::api::Api);
 
         impl $name {
-            pub(crate) fn new(api: &super::Api) -> Self {
+            pub(crate) fn new(api: &$crate::api::Api) -> Self {
                 Self(api.clone())
             }
         }
 
-        impl super::Operations for $name {
+        impl $crate::api::Operations for $name {
             #[cfg(test)]
             fn requests() -> Vec<(String, roadstead_wire::shape::Shape)> {
                 let request = |name: &str, shape| {
@@ -133,13 +133,13 @@ macro_rules! operations {
             }
 
             async fn call(
-                api: &super::Api,
+                api: &$crate::api::Api,
                 operation: &str,
                 input: &roadstead_wire::json::Value,
-            ) -> Option<super::Called> {
+            ) -> Option<$crate::api::Called> {
                 $(if Some(operation) == stringify!($request).strip_suffix("Request") {
-                    let answer = async { $handler(api, super::read::<wire::$request>(input)?).await };
-                    return Some(super::written(Box::pin(answer).await));
+                    let answer = async { $handler(api, $crate::api::read::<wire::$request>(input)?).await };
+                    return Some($crate::api::written(Box::pin(answer).await));
                 })+
                 None
             }

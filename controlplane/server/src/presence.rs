@@ -3,19 +3,25 @@
 //! A new leader begins with nothing and fills up from the sessions, which open with a complete
 //! report. Only a changed verdict becomes a command.
 
+mod answers;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roadstead_core::deployment::analysis::Comparison;
 use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId};
-use roadstead_core::state::service::Counts;
+use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;
 use roadstead_proto::lb::NodeReport;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+use crate::clock;
+use answers::Windows;
 
 /// A host without power tells nobody: an agent that had its session there notices after its keepalive, and may then try
 /// a server or two that cannot be reached.
@@ -33,6 +39,7 @@ struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
+    windows: Windows,
     /// How many sessions load balancers have opened.
     opened: u64,
     /// One channel for each loop: the receivers of a shared one are woken in random order, and a simulation could not be
@@ -194,7 +201,10 @@ impl Presence {
     ) {
         let mut inner = self.inner.lock();
         let mut before = BTreeMap::new();
-        if let Some(known) = inner.nodes.remove(&id) {
+        let known = inner.nodes.remove(&id);
+        let last = known.as_ref().map(|known| &*known.report);
+        inner.windows.add(last, &report, clock::now());
+        if let Some(known) = known {
             before = known.before;
             if known.report.incarnation != report.incarnation {
                 for (deployment, counted) in known.counts {
@@ -243,6 +253,15 @@ impl Presence {
         let connected = inner.node_sessions.keys();
         let nodes = connected.filter_map(|id| inner.nodes.get(id));
         nodes.map(|node| Arc::clone(&node.report)).collect()
+    }
+
+    /// Compares the answers of a deployment with those of its source.
+    pub(crate) fn compare(
+        &self,
+        deployment: &Deployment,
+        analysis: TrafficAnalysis,
+    ) -> Option<Comparison> {
+        self.inner.lock().windows.compare(deployment, analysis)
     }
 
     /// Returns what all load balancers have counted for a deployment.

@@ -2,6 +2,7 @@
 //! and the next pass is the retry, so restart, failover and missed events are one path.
 
 mod alarm_calls;
+mod hooks;
 mod liveness;
 mod reaper;
 mod scaling;
@@ -45,6 +46,17 @@ pub(crate) fn spawn<L: Log>(
         Box::new(move |state, reign| passes.decide(state, reign)),
     );
     start(
+        "monitor",
+        Wakes::Seldom,
+        Box::new(|state, reign| service::monitor(state, reign)),
+    );
+    let mut calls = hooks::Calls::default();
+    start(
+        "hooks",
+        Wakes::Seldom,
+        Box::new(move |state, _| calls.decide(state)),
+    );
+    start(
         "targets",
         Wakes::WithChanges,
         Box::new(|state, reign| targets::decide(state, reign)),
@@ -80,7 +92,7 @@ pub(crate) fn spawn<L: Log>(
 enum Wakes {
     /// With every change and report, and with time.
     WithChanges,
-    /// Now and then: nobody waits for it.
+    /// Once a second.
     Seldom,
 }
 

@@ -21,6 +21,7 @@ use roadstead_proto::console::schedules_server::SchedulesServer;
 use roadstead_proto::ecs::daemons_server::DaemonsServer;
 use roadstead_proto::ecs::ecs_server::EcsServer;
 use roadstead_proto::ecs::placement_server::PlacementServer;
+use roadstead_proto::ecs::service_deployments_server::ServiceDeploymentsServer;
 use roadstead_proto::elb::elb_server::ElbServer;
 use roadstead_proto::iam::iam_server::IamServer;
 use roadstead_proto::join::join_server::JoinServer;
@@ -43,7 +44,7 @@ use tracing::info;
 use crate::actions::Authored;
 use crate::api::{
     Acm, Actions, Api, Console, Daemons, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership,
-    MetricsConsole, Placement, Scaling, Schedules, SecretsManager, Ssm,
+    MetricsConsole, Placement, Scaling, Schedules, SecretsManager, ServiceDeployments, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -246,6 +247,10 @@ fn routes(
         LoadBalancerSessionServer::new(load_balancers).max_decoding_message_size(MAX_MESSAGE);
     Routes::new(JoinServer::new(Join::new(node)))
         .add_service(allow(EcsServer::new(Ecs::new(&api)), USERS))
+        .add_service(allow(
+            ServiceDeploymentsServer::new(ServiceDeployments::new(&api)),
+            USERS,
+        ))
         .add_service(allow(ElbServer::new(Elb::new(&api)), USERS))
         .add_service(allow(AcmServer::new(Acm::new(&api)), USERS))
         .add_service(allow(MetricsServer::new(MetricsConsole::new(&api)), USERS))

@@ -24,7 +24,8 @@ const VERBATIM: [&str; 3] = ["command", "entryPoint", "dockerLabels"];
 /// The same, where it is a map and no list.
 const TAGS: &str = "tags";
 /// Members of updates in which nothing is something: it takes away what was there.
-const CLEARED: [(&str, &str); 5] = [
+const CLEARED: &[(&str, &str)] = &[
+    ("DeploymentConfiguration", "lifecycleHooks"),
     ("UpdateServiceRequest", "placementConstraints"),
     ("UpdateServiceRequest", "loadBalancers"),
     ("UpdateServiceRequest", "placementStrategy"),
@@ -344,8 +345,7 @@ impl<'a> Reader<'a> {
 
 /// Returns whether a member is not served, and asks for nothing else than what happens.
 fn is_passed_over(message: &str, member: &str, value: &Value) -> bool {
-    unsupported::why(message, member).is_some()
-        && unsupported::happens_anyway(message, member, value)
+    unsupported::why(message, member).is_some() && value.is_off()
 }
 
 fn clears(message: &str, member: &str, value: &Value) -> bool {
@@ -421,10 +421,20 @@ impl<'de> Deserializer<'de> for Reader<'_> {
         visitor.visit_map(MapDeserializer::new(members.into_iter()))
     }
 
-    /// No member of a request is of another type.
-    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
-        let what = format!("{}: this kind of value is not read from files", self.path);
-        Err(serde::de::Error::custom(what))
+    /// A document: any value, as it was written.
+    fn deserialize_any<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Error> {
+        self.verbatim = true;
+        match self.value {
+            Value::Null => visitor.visit_unit(),
+            Value::Bool(_) => self.deserialize_bool(visitor),
+            Value::Number(written) if whole::<i64>(written).is_some() => {
+                self.deserialize_i64(visitor)
+            }
+            Value::Number(_) => self.deserialize_f64(visitor),
+            Value::Text(_) => self.deserialize_string(visitor),
+            Value::List(_) => self.deserialize_seq(visitor),
+            Value::Members(_) => self.deserialize_map(visitor),
+        }
     }
 
     serde::forward_to_deserialize_any! {

@@ -2,14 +2,12 @@
 //!
 //! A member leaves this table when it begins to have an effect.
 
-use crate::json::Value;
-
 /// The messages that have the members, and what is said of each.
 type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
 
-const MESSAGES: [Message; 12] = [
+const MESSAGES: [Message; 11] = [
     (
         "CreateClusterRequest",
         &[
@@ -115,20 +113,6 @@ const MESSAGES: [Message; 12] = [
         ],
     ),
     (
-        "DeploymentConfiguration",
-        &[
-            (
-                "alarms",
-                "not supported yet; health checks decide about a deployment",
-            ),
-            ("strategy", "not supported yet; deployments are rolling"),
-            ("bakeTimeInMinutes", NOT_YET),
-            ("lifecycleHooks", NOT_YET),
-            ("linearConfiguration", NOT_YET),
-            ("canaryConfiguration", NOT_YET),
-        ],
-    ),
-    (
         "RunTaskRequest",
         &[
             (
@@ -162,25 +146,6 @@ const MESSAGES: [Message; 12] = [
         ],
     ),
 ];
-
-/// What descriptions say of that which cannot be otherwise here.
-const ALWAYS: [(&str, &str, &str); 2] = [
-    ("DeploymentConfiguration", "strategy", "ROLLING"),
-    ("DeploymentConfiguration", "bakeTimeInMinutes", "0"),
-];
-
-/// Returns whether the value asks for what happens anyway.
-pub(crate) fn happens_anyway(message: &str, member: &str, value: &Value) -> bool {
-    let always = |written: &str| {
-        ALWAYS.iter().any(|(of, name, always)| {
-            *of == message && name.eq_ignore_ascii_case(member) && *always == written
-        })
-    };
-    match value {
-        Value::Text(written) | Value::Number(written) => always(written),
-        other => other.is_off(),
-    }
-}
 
 /// Returns what is said of a value in that member; `None` of one that works, or that ECS does not have either.
 pub(crate) fn why(message: &str, member: &str) -> Option<&'static str> {

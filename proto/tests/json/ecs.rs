@@ -133,6 +133,7 @@ fn a_service() {
             target_group_arn: some("arn:tg"),
             container_name: some("app"),
             container_port: Some(8080),
+            advanced_configuration: None,
         }],
         status: some("ACTIVE"),
         desired_count: Some(4),

@@ -55,6 +55,11 @@ fn a_stop_below_the_floor_is_found() {
 }
 
 #[test]
+fn requests_that_are_shifted_too_early_are_found() {
+    finds(Plant::ShiftsTooEarly, Name::WeightsFollowHealth);
+}
+
+#[test]
 fn a_task_that_moves_backwards_is_found() {
     finds(Plant::StatusMovesBackwards, Name::StatusesOnlyGrow);
 }

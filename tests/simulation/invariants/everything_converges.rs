@@ -65,10 +65,9 @@ fn unrest_of(state: &ClusterState, service: &Service) -> Option<String> {
         ));
     }
     tasks.into_iter().find_map(|task| {
-        let balancers = &service.spec.load_balancers;
-        let healthy = balancers.iter().all(|balancer| {
-            task.target_health.get(&balancer.target_group) == Some(&TargetHealth::Healthy)
-        });
+        let healthy = state
+            .target_groups_of(task)
+            .all(|group| task.target_health.get(group) == Some(&TargetHealth::Healthy));
         let current = task.task_definition == service.spec.task_definition;
         let runs = task.last_status == LastStatus::Running;
         (!healthy || !current || !runs)

@@ -51,9 +51,10 @@ fn ceiling(world: &World, before: &ClusterState, id: &ServiceId, after: &Cluster
     let (_, ceiling) = bounds(after, id);
     let wanted = |state: &ClusterState| {
         let tasks = state.live_tasks_of(id);
-        tasks
-            .filter(|task| task.desired_status == DesiredStatus::Running)
-            .count()
+        let wanted = tasks.filter(|task| task.desired_status == DesiredStatus::Running);
+        // Each side of a canary has a ceiling of its own.
+        let (one, other): (Vec<_>, Vec<_>) = wanted.partition(|task| task.is_alternate());
+        one.len().max(other.len())
     };
     let (had, has) = (wanted(before), wanted(after));
     if has > had && has > ceiling {
@@ -95,9 +96,10 @@ fn healthy(state: &ClusterState, id: &ServiceId, now: Timestamp) -> usize {
         // Counted here without the help of what is tested.
         task.desired_status == DesiredStatus::Running
             && task.last_status == LastStatus::Running
-            && service.spec.load_balancers.iter().all(|balancer| {
-                task.target_health.get(&balancer.target_group) == Some(&TargetHealth::Healthy)
-            })
+            && task.is_alternate() == service.serves_from_alternate()
+            && state
+                .target_groups_of(task)
+                .all(|group| task.target_health.get(group) == Some(&TargetHealth::Healthy))
     };
     state.live_tasks_of(id).filter(|task| fit(task)).count()
 }

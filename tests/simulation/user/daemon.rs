@@ -28,7 +28,7 @@ impl User {
         )
         .await;
         let registered = definition(&world.state(), NAME, GOOD[0]).expect("it was acknowledged");
-        let mut spec = setup::spec("worker", registered);
+        let mut spec = setup::spec("worker", registered, world.plan);
         spec.deployment_configuration.maximum_percent = 100;
         spec.settings.scheduling = Scheduling::Managed(ManagedDaemon {
             critical: true,

@@ -9,7 +9,8 @@ use roadstead_core::resources::Protocol;
 use roadstead_core::scheduler::default_strategy;
 use roadstead_core::state::load_balancer::{Action, ListenerProtocol};
 use roadstead_core::state::service::{
-    CircuitBreaker, DeploymentConfiguration, ServiceLoadBalancer, ServiceSettings, ServiceSpec,
+    AdvancedConfiguration, CircuitBreaker, DeploymentConfiguration, DeploymentStrategy,
+    RolloutConfiguration, ServiceLoadBalancer, ServiceSettings, ServiceSpec, TrafficStep,
 };
 use roadstead_core::state::target_group::{
     Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol, Stickiness,
@@ -22,6 +23,9 @@ use roadstead_core::state::task_definition::{
 use roadstead_core::{Command, Timestamp};
 
 use super::{BAD, GOOD, SERVICES, cluster};
+use crate::plan::{CANARY_PERCENT, Plan};
+
+const ALTERNATE: &str = "web-green";
 
 /// Returns the cluster, the task definitions and the load balancer, in the order of their making.
 pub(super) fn commands(at: Timestamp) -> Vec<Command> {
@@ -35,6 +39,10 @@ pub(super) fn commands(at: Timestamp) -> Vec<Command> {
     let balancer = LoadBalancerName::new("main");
     let name = balancer.clone();
     commands.push(Command::CreateLoadBalancer { name, at });
+    commands.push(Command::CreateTargetGroup {
+        name: TargetGroupName::new(ALTERNATE),
+        spec: target_group(),
+    });
     for (port, group) in [(8080, "web"), (8081, "shop")] {
         let name = TargetGroupName::new(group);
         let spec = target_group();
@@ -138,7 +146,8 @@ pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
 }
 
 /// Returns the service of that name as the user first wants it.
-pub(super) fn spec(name: &str, task_definition: TaskDefinitionId) -> ServiceSpec {
+pub(super) fn spec(name: &str, task_definition: TaskDefinitionId, plan: Plan) -> ServiceSpec {
+    let is_canary = plan.canary && name == "web";
     let (minimum_healthy_percent, maximum_percent) = match name {
         "web" => (100, 200),
         "shop" => (50, 150),
@@ -148,6 +157,12 @@ pub(super) fn spec(name: &str, task_definition: TaskDefinitionId) -> ServiceSpec
         target_group: TargetGroupName::new(name),
         container_name: "app".to_owned(),
         container_port: 80,
+        advanced: is_canary.then(|| AdvancedConfiguration {
+            alternate_target_group: TargetGroupName::new(ALTERNATE),
+            production_rule: None,
+            test_rule: None,
+            role_arn: None,
+        }),
     };
     ServiceSpec {
         task_definition,
@@ -164,7 +179,17 @@ pub(super) fn spec(name: &str, task_definition: TaskDefinitionId) -> ServiceSpec
             circuit_breaker: (name == "shop").then_some(CircuitBreaker {
                 enable: true,
                 rollback: false,
+                ..CircuitBreaker::default()
             }),
+        },
+        rollout: RolloutConfiguration {
+            strategy: is_canary.then_some(DeploymentStrategy::Canary),
+            canary: Some(TrafficStep {
+                permille: CANARY_PERCENT * 10,
+                bake_seconds: 1,
+            }),
+            bake_seconds: is_canary.then_some(1),
+            ..RolloutConfiguration::default()
         },
         placement_strategy: default_strategy(),
         health_check_grace_period_seconds: 0,

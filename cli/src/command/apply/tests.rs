@@ -99,6 +99,7 @@ fn found() -> Found {
             target_group_arn: group(name),
             container_name: text("web"),
             container_port: Some(80),
+            advanced_configuration: None,
         }],
         tags: vec![Tag {
             key: text("roadstead:project"),

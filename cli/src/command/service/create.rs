@@ -1,13 +1,10 @@
 //! `ctl service create`: from flags, or from a file that the flags override.
 
-use roadstead_client::proto::ecs::{
-    CreateServiceRequest, CreateServiceResponse, DeploymentCircuitBreaker, DeploymentConfiguration,
-    LoadBalancer,
-};
+use roadstead_client::proto::ecs::{CreateServiceRequest, CreateServiceResponse, LoadBalancer};
 
+use super::configuration::Rollout;
 use super::find;
 use crate::command::{name, placement};
-use crate::config;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::Format;
@@ -43,71 +40,20 @@ pub(crate) struct Create {
     placement: placement::OfNewService,
 }
 
-/// How deployments of the service proceed.
-#[derive(Debug, Default, Clone, clap::Args)]
-pub(crate) struct Rollout {
-    /// Least healthy tasks during a deployment, in percent of the desired count.
-    #[arg(long, value_name = "PERCENT")]
-    pub(super) minimum_healthy_percent: Option<i32>,
-    /// Most running and pending tasks during a deployment, in percent of the desired count.
-    #[arg(long, value_name = "PERCENT")]
-    pub(super) maximum_percent: Option<i32>,
-    /// How long a new task's failing health checks are ignored.
-    #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
-    pub(super) health_check_grace_period: Option<i32>,
-    /// Whether a deployment fails when too many of its tasks do: half of the desired count, but at least 3 and at most 200.
-    #[arg(long, value_enum, value_name = "WHAT")]
-    pub(super) circuit_breaker: Option<CircuitBreaker>,
-}
-
-/// What becomes of a deployment whose tasks fail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum CircuitBreaker {
-    /// It is tried for ever.
-    Off,
-    /// It fails, and the tasks of the old revision stay.
-    Fail,
-    /// It fails, and the service goes back to the revision that completed last.
-    Rollback,
-}
-
-impl CircuitBreaker {
-    fn to_proto(self) -> DeploymentCircuitBreaker {
-        DeploymentCircuitBreaker {
-            enable: Some(self != Self::Off),
-            rollback: Some(self == Self::Rollback),
-        }
-    }
-}
-
-impl Rollout {
-    /// Returns the configuration with what the flags say; `None` when neither says anything.
-    pub(super) fn over(
-        &self,
-        below: Option<DeploymentConfiguration>,
-    ) -> Option<DeploymentConfiguration> {
-        let below = below.unwrap_or_default();
-        let configuration = DeploymentConfiguration {
-            maximum_percent: self.maximum_percent.or(below.maximum_percent),
-            minimum_healthy_percent: self
-                .minimum_healthy_percent
-                .or(below.minimum_healthy_percent),
-            deployment_circuit_breaker: self
-                .circuit_breaker
-                .map(CircuitBreaker::to_proto)
-                .or(below.deployment_circuit_breaker),
-        };
-        (configuration != DeploymentConfiguration::default()).then_some(configuration)
-    }
-}
-
 pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), Error> {
     let patience = create.wait.patience()?;
     let file = match &create.file {
         Some(file) => input::read(file)?,
         None => CreateServiceRequest::default(),
     };
+    let flags = create.rollout.clone();
     let mut request = overlaid(file, create, connection.cluster.clone())?;
+    if let Some(changed) = flags
+        .load_balancers(connection, &request.load_balancers)
+        .await?
+    {
+        request.load_balancers = changed;
+    }
     for load_balancer in &mut request.load_balancers {
         let named = load_balancer
             .target_group_arn
@@ -185,11 +131,14 @@ fn load_balancer(text: &str) -> Result<LoadBalancer, Error> {
         target_group_arn: Some(target_group.to_owned()),
         container_name: Some(container.to_owned()),
         container_port: Some(port),
+        advanced_configuration: None,
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use roadstead_client::proto::ecs::DeploymentConfiguration;
+
     use super::*;
 
     #[test]
@@ -221,14 +170,11 @@ mod tests {
             }),
             ..CreateServiceRequest::default()
         };
-        let flags = Create {
+        let mut flags = Create {
             desired_count: Some(4),
-            rollout: Rollout {
-                maximum_percent: Some(120),
-                ..Rollout::default()
-            },
             ..Create::default()
         };
+        flags.rollout.maximum_percent = Some(120);
         let request = overlaid(file, flags, Some("prod".into())).unwrap();
         assert_eq!(request.service_name.as_deref(), Some("from-file"));
         assert_eq!(request.cluster.as_deref(), Some("prod"));
@@ -236,26 +182,5 @@ mod tests {
         let configuration = request.deployment_configuration.unwrap();
         assert_eq!(configuration.maximum_percent, Some(120));
         assert_eq!(configuration.minimum_healthy_percent, Some(50));
-    }
-
-    #[test]
-    fn a_circuit_breaker_is_asked_for_in_one_word() {
-        let sent = |breaker| {
-            let rollout = Rollout {
-                circuit_breaker: Some(breaker),
-                ..Rollout::default()
-            };
-            let configuration = rollout.over(None).unwrap();
-            let breaker = configuration.deployment_circuit_breaker.unwrap();
-            (breaker.enable, breaker.rollback)
-        };
-        assert_eq!(sent(CircuitBreaker::Off), (Some(false), Some(false)));
-        assert_eq!(sent(CircuitBreaker::Fail), (Some(true), Some(false)));
-        assert_eq!(sent(CircuitBreaker::Rollback), (Some(true), Some(true)));
-    }
-
-    #[test]
-    fn a_deployment_configuration_is_sent_only_when_there_is_one() {
-        assert_eq!(Rollout::default().over(None), None);
     }
 }

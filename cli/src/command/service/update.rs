@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use roadstead_client::proto::console::WatchServiceRequest;
 use roadstead_client::proto::ecs::{
     PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse,
 };
 
-use super::create::Rollout;
-use super::{find, revision};
+use super::configuration::Rollout;
+use super::{deployment, find, revision};
 use crate::command::{placement, task_definition};
-use crate::connection::{Connection, PATIENCE};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
 use crate::rollout::{self, Follow};
@@ -63,6 +62,7 @@ pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), E
 async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> {
     let patience = update.follow.patience()?;
     let before = find(connection, &update.service).await?;
+    let request = request(connection, update, &before).await?;
     let given = update.task_definition.clone();
     let (task_definition, copied) = if update.images.is_empty() {
         (given, None)
@@ -73,7 +73,11 @@ async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> 
         let copy = with_images(connection, &from, &update.images).await?;
         (Some(copy), copied)
     };
-    let request = request(connection, update, task_definition, copied);
+    let request = UpdateServiceRequest {
+        task_definition,
+        from_task_definition: copied,
+        ..request
+    };
     send(connection, &before, request, patience).await
 }
 
@@ -83,41 +87,59 @@ pub(crate) async fn planned(
     update: &Update,
 ) -> Result<PlanRequest, Error> {
     let given = update.task_definition.clone();
+    let before = find(connection, &update.service).await?;
     let mut plan = PlanRequest {
-        update: Some(request(connection, update, given.clone(), None)),
+        update: Some(request(connection, update, &before).await?),
         ..PlanRequest::default()
     };
     if !update.images.is_empty() {
-        let from = given.or(find(connection, &update.service).await?.task_definition);
+        let from = given.or(before.task_definition);
         let current = task_definition::describe(connection, &from.unwrap_or_default()).await?;
         plan.new_task_definition = Some(revision::with_images(current, &update.images)?);
     }
     Ok(plan)
 }
 
-fn request(
+async fn request(
     connection: &Connection,
     update: &Update,
-    task_definition: Option<String>,
-    copied: Option<String>,
-) -> UpdateServiceRequest {
-    UpdateServiceRequest {
+    before: &Service,
+) -> Result<UpdateServiceRequest, Error> {
+    let load_balancers = update
+        .rollout
+        .load_balancers(connection, &before.load_balancers)
+        .await?;
+    Ok(UpdateServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(update.service.clone()),
         desired_count: update.desired_count,
-        task_definition,
-        from_task_definition: copied,
+        task_definition: update.task_definition.clone(),
+        load_balancers: load_balancers.unwrap_or_default(),
         deployment_configuration: update.rollout.over(None),
         force_new_deployment: update.force_new_deployment.then_some(true),
         health_check_grace_period_seconds: update.rollout.health_check_grace_period,
         ..update.placement.request()
-    }
+    })
 }
 
 pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Result<(), Error> {
     let patience = rollback.follow.patience()?;
     let before = find(connection, &rollback.service).await?;
-    let Some(target) = rollback_target(connection, &rollback.service).await? else {
+    let view = deployment::view(connection, &rollback.service).await?;
+    if let Some(current) = deployment::under_way(&view).filter(|one| one.lifecycle_stage.is_some())
+    {
+        // An update would take the old revision through the same hooks and bake times.
+        deployment::roll_back(connection, current).await?;
+        let service = Some(find(connection, &rollback.service).await?);
+        return show(
+            connection,
+            &before,
+            &UpdateServiceResponse { service },
+            patience,
+        )
+        .await;
+    }
+    let Some(target) = view.rollback_task_definition else {
         let current = before.task_definition.as_deref().unwrap_or("-");
         return Err(Error::Unfit(format!(
             "service {} has nothing to roll back to: no rollout of another task definition than {} has completed",
@@ -132,25 +154,6 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
         ..UpdateServiceRequest::default()
     };
     send(connection, &before, request, patience).await
-}
-
-/// Asks the control plane where a rollback goes; only it knows which rollouts have completed.
-async fn rollback_target(connection: &Connection, service: &str) -> Result<Option<String>, Error> {
-    let request = WatchServiceRequest {
-        cluster: connection.cluster.clone(),
-        service: Some(service.to_owned()),
-    };
-    let mut views = connection
-        .console(async |mut console| console.watch_service(request.clone()).await)
-        .await?;
-    match tokio::time::timeout(PATIENCE, views.message()).await {
-        Ok(Ok(Some(view))) => Ok(view.rollback_task_definition),
-        Ok(Ok(None)) => Err(Error::NotReady(format!(
-            "the server ended the view of service {service}"
-        ))),
-        Ok(Err(status)) => Err(status.into()),
-        Err(_) => Err(Error::Deadline(PATIENCE)),
-    }
 }
 
 /// Registers a copy of a revision with other images, and returns its ARN.
@@ -177,9 +180,18 @@ pub(crate) async fn send(
     let response: UpdateServiceResponse = connection
         .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
         .await?;
+    show(connection, before, &response, patience).await
+}
+
+async fn show(
+    connection: &Connection,
+    before: &Service,
+    response: &UpdateServiceResponse,
+    patience: Option<Duration>,
+) -> Result<(), Error> {
     match (&response.service, patience) {
         (Some(after), Some(patience)) => rollout::follow(connection, before, after, patience).await,
-        _ => connection.show(&response, |response| {
+        _ => connection.show(response, |response| {
             output::service::services(response.service.as_slice())
         }),
     }
@@ -205,8 +217,8 @@ mod tests {
                 ..Script::default()
             };
             let (_server, connection) = Server::start(folder.path(), script);
-            let target = rollback_target(&connection, "web").await.unwrap();
-            assert_eq!(target, expected);
+            let view = deployment::view(&connection, "web").await.unwrap();
+            assert_eq!(view.rollback_task_definition, expected);
         }
     }
 }

@@ -116,6 +116,7 @@ pub(super) fn service() -> Service {
             target_group_arn: elb::arn("targetgroup/web/0123456789abcdef"),
             container_name: text("app"),
             container_port: Some(8080),
+            advanced_configuration: None,
         }],
         status: text("ACTIVE"),
         desired_count: Some(4),

@@ -1,6 +1,6 @@
 //! When a deployment counts as failed: "How the Amazon ECS deployment circuit breaker detects failures".
 
-use crate::state::service::{RolloutState, Service, ServiceStatus};
+use crate::state::service::{CircuitBreaker, Service, ThresholdType};
 
 /// ECS's bounds of the number of failed tasks, however few or many shall run.
 const FEWEST: u32 = 3;
@@ -9,25 +9,51 @@ const MOST: u32 = 200;
 /// Returns whether so many tasks of the newest deployment have failed that it is given up.
 pub(crate) fn is_open(service: &Service) -> bool {
     let breaker = service.spec.deployment_configuration.circuit_breaker;
-    let primary = service.primary();
-    service.status == ServiceStatus::Active
-        && breaker.is_some_and(|breaker| breaker.enable)
-        && primary.rollout_state == RolloutState::InProgress
-        && primary.failed_tasks >= threshold(service.spec.desired_count)
+    let enabled = breaker.filter(|breaker| breaker.enable);
+    enabled
+        .zip(service.deployment_under_way())
+        .is_some_and(|(breaker, deployment)| {
+            deployment.failed_tasks >= threshold(breaker, service.spec.desired_count)
+        })
 }
 
-/// Half of the tasks that shall run, within ECS's bounds.
-fn threshold(desired_count: u32) -> u32 {
-    desired_count.div_ceil(2).clamp(FEWEST, MOST)
+/// Returns how many tasks have to fail.
+#[must_use]
+pub fn threshold(breaker: CircuitBreaker, desired_count: u32) -> u32 {
+    let (kind, value) = breaker
+        .threshold
+        .unwrap_or((ThresholdType::BoundedPercent, 50));
+    let part = || (desired_count * value).div_ceil(100);
+    match kind {
+        ThresholdType::Count => value,
+        ThresholdType::BoundedPercent => part().clamp(FEWEST, MOST),
+        ThresholdType::UnboundedPercent => part().max(1),
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::threshold;
+    use super::*;
+
+    fn thresholds(configured: Option<(ThresholdType, u32)>) -> [u32; 7] {
+        let breaker = CircuitBreaker {
+            threshold: configured,
+            ..CircuitBreaker::default()
+        };
+        [0, 1, 6, 7, 25, 400, 5000].map(|desired| threshold(breaker, desired))
+    }
 
     #[test]
     fn half_of_the_tasks_have_to_fail_but_at_least_3_and_at_most_200() {
-        let thresholds = [0, 1, 6, 7, 25, 400, 5000].map(threshold);
-        assert_eq!(thresholds, [3, 3, 3, 4, 13, 200, 200]);
+        assert_eq!(thresholds(None), [3, 3, 3, 4, 13, 200, 200]);
+    }
+
+    #[test]
+    fn a_count_and_an_unbounded_percentage_have_no_bounds() {
+        assert_eq!(thresholds(Some((ThresholdType::Count, 2))), [2; 7]);
+        assert_eq!(
+            thresholds(Some((ThresholdType::UnboundedPercent, 10))),
+            [1, 1, 1, 1, 3, 40, 500]
+        );
     }
 }

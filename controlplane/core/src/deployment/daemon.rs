@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::pass::{Member, Pass};
-use super::{Fitness, Outside, Rest, Step, conclude, new_task};
+use super::{Fitness, Outside, Rest, Step, conclude, new_task, steps};
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::scheduler::daemon::Reach;
 use crate::scheduler::{Kind, Scratch, Unfit};
@@ -75,7 +75,10 @@ impl Look<'_, '_> {
             now,
             ..
         } = *self.pass;
-        let (deployment, retry_at) = match (self.has_failed(), self.pass.incumbent) {
+        let (deployment, retry_at) = match (
+            self.has_failed() || self.pass.is_held(),
+            self.pass.incumbent,
+        ) {
             (false, _) => (service.primary(), service.retry_at),
             (true, Some(incumbent)) => (incumbent, service.older_starts.retry_at),
             (true, None) => return,
@@ -128,7 +131,7 @@ impl Look<'_, '_> {
         let pass = self.pass;
         let primary = pass.service.primary();
         let definition = pass.state.task_definitions.get(&primary.task_definition);
-        let Some(definition) = definition.filter(|_| !self.has_failed()) else {
+        let Some(definition) = definition.filter(|_| !self.has_failed() && !pass.is_held()) else {
             return;
         };
         if self.sleeps_until(self.baked_at()) {
@@ -322,6 +325,7 @@ impl Look<'_, '_> {
             message,
             at,
         }));
+        commands.extend(steps::next(self.pass.state, service, at, outside));
         if commands.is_empty() && !self.waits {
             commands.extend(conclude(self.pass.state, self.pass, outside));
         }

@@ -109,7 +109,7 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
         return CheckResult::Unhealthy("Task failed container health checks".to_owned());
     }
     let mut pending = checked && task.health != HealthStatus::Healthy;
-    for group in service.spec.target_groups() {
+    for group in service.spec.target_groups_of(task) {
         match task.target_health.get(group) {
             Some(TargetHealth::Healthy) => {}
             Some(TargetHealth::Initial { .. }) | None => pending = true,

@@ -22,12 +22,32 @@ pub(super) struct Start<'a> {
 
 /// Returns the older deployment whose revision stands in for older tasks that have died.
 pub(crate) fn incumbent<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
+    most_proved(state, service, service.deployments.iter().skip(1))
+}
+
+/// Returns the incumbent of a deployment that would begin now.
+pub(crate) fn incumbent_of_next<'a>(
+    state: &ClusterState,
+    service: &'a Service,
+) -> Option<&'a Deployment> {
+    most_proved(state, service, service.deployments.iter())
+}
+
+fn most_proved<'a>(
+    state: &ClusterState,
+    service: &Service,
+    older: impl Iterator<Item = &'a Deployment> + Clone,
+) -> Option<&'a Deployment> {
     if service.status != ServiceStatus::Active {
         return None;
     }
-    let older = service.deployments.iter().skip(1);
-    let mut older = older.filter(|one| one.rollout_state != RolloutState::Failed);
-    let completed = |one: &&Deployment| one.rollout_state == RolloutState::Completed;
+    let serving = older.filter(|one| one.alternate == service.serves_from_alternate());
+    let mut older = serving.filter(|one| one.rollout_state != RolloutState::Failed);
+    // One that has taken all requests and baked has only to clean up.
+    let completed = |one: &&Deployment| {
+        one.rollout_state == RolloutState::Completed
+            || (one.progress.side_by_side && !one.progress.keeps_old_tasks())
+    };
     let proved = |one: &&Deployment| service.completed.contains(&one.task_definition);
     let runs = |one: &&Deployment| {
         state.live_tasks_of(&service.id).any(|task| {
@@ -86,6 +106,8 @@ impl<'a> Pass<'a> {
             {
                 0
             }
+            // It may wait for long, and the service needs all of its tasks meanwhile.
+            RolloutState::InProgress if self.is_held() => self.desired,
             // A service that grows with the rollout grows by tasks of the new revision.
             RolloutState::InProgress => match primary.replaces {
                 Some(before) => self.floor.min(before as usize),

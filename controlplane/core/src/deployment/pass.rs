@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use super::health::{Fitness, judge};
 use super::incumbent::incumbent;
-use super::{Rest, floor_and_ceiling};
+use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
 use crate::id::TaskId;
 use crate::scheduler::daemon::Reach;
 use crate::scheduler::surplus;
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
+use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus, Stage};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 
 /// A task that shall run, judged.
@@ -65,6 +65,8 @@ pub(super) struct Pass<'a> {
     /// Tasks that were asked to stop and have not yet; not those on a host that is out of reach, which
     /// may never tell.
     leaving: usize,
+    /// Tasks that shall run and are no members: those of the service's other side.
+    others: usize,
     /// Whether a new task waits until the old one is gone: both would write to one volume.
     alone: bool,
     /// Whether any instance of the cluster takes tasks.
@@ -90,15 +92,25 @@ impl<'a> Pass<'a> {
         };
         let spec = &service.spec;
         let (floor, ceiling) = floor_and_ceiling(spec.desired_count, spec.deployment_configuration);
-        let (mut members, mut leaving) = (Vec::new(), 0);
-        let retries = [service.retry_at, service.older_starts.retry_at];
-        let mut until = retries.into_iter().flatten().filter(|at| now < *at).min();
+        let (mut members, mut leaving, mut others) = (Vec::new(), 0, 0);
+        let progress = &service.primary().progress;
+        let times = [
+            service.retry_at,
+            service.older_starts.retry_at,
+            progress.deadline(),
+        ];
+        let mut until = times.into_iter().flatten().filter(|at| now < *at).min();
         for task in state.live_tasks_of(&service.id) {
             if reach.as_ref().is_some_and(|reach| !reach.counts(task)) {
                 continue;
             }
             if task.desired_status == DesiredStatus::Stopped {
                 leaving += usize::from(state.will_tell(task));
+                continue;
+            }
+            if !sides::is_member(service, task) {
+                others += 1;
+                until = until.into_iter().chain(task.protection(now)).min();
                 continue;
             }
             let (fitness, changes_at) = judge(state, service, task, now);
@@ -129,7 +141,7 @@ impl<'a> Pass<'a> {
         Self {
             alone: writes && ceiling <= desired,
             has_room: state.container_instances.values().any(takes_tasks),
-            incumbent: incumbent(state, service),
+            incumbent: incumbent(state, service).filter(|_| !progress.keeps_old_tasks()),
             service,
             now,
             desired,
@@ -137,6 +149,7 @@ impl<'a> Pass<'a> {
             ceiling,
             members,
             leaving,
+            others,
             until,
             reach,
             state,
@@ -189,9 +202,20 @@ impl<'a> Pass<'a> {
         self.service.primary().rollout_state == RolloutState::Failed
     }
 
+    /// Returns whether a hook or a pause keeps the primary deployment from replacing older tasks.
+    pub(super) fn is_held(&self) -> bool {
+        self.service
+            .deployment_under_way()
+            .is_some_and(|deployment| {
+                let progress = &deployment.progress;
+                progress.stage() < Stage::ScaleUp
+                    || (progress.paused && self.members.iter().any(|one| !one.newest))
+            })
+    }
+
     /// Returns how many tasks the primary deployment lacks, unless it waits before it tries again.
     pub(super) fn missing(&self) -> usize {
-        if self.failed() {
+        if self.failed() || self.is_held() {
             return 0;
         }
         let retry_at = self.service.retry_at;
@@ -201,15 +225,18 @@ impl<'a> Pass<'a> {
         self.desired.saturating_sub(self.staying())
     }
 
+    /// Returns ECS's reason for the stop of a task that has done nothing wrong.
+    pub(super) fn scaling_reason(&self) -> String {
+        let deployment = self.service.primary().id;
+        format!("Scaling activity initiated by (deployment {deployment})")
+    }
+
     /// Returns the tasks to stop now, by the reason that they are given.
     pub(super) fn may_stop(&self, unplaced: usize) -> BTreeMap<String, Vec<TaskId>> {
         let mut stop: BTreeMap<String, Vec<TaskId>> = BTreeMap::new();
         let mut add =
             |reason: String, task: &Task| stop.entry(reason).or_default().push(task.id.clone());
-        let scaling = format!(
-            "Scaling activity initiated by (deployment {})",
-            self.service.primary().id
-        );
+        let scaling = self.scaling_reason();
 
         // Where something is about to leave, there will be room.
         let unplaced = if self.leaving > 0 { 0 } else { unplaced };
@@ -264,10 +291,11 @@ impl<'a> Pass<'a> {
         // The healthy ones that have no place here, down to the floor: first those that have to leave their instance,
         // then the oldest.
         let full = self.members.len() >= self.ceiling;
+        let held = self.is_held();
         let spare = |member: &Member<'_>| {
-            // After a deployment that failed they are what serves, and one goes only to be replaced in its own place.
+            // Beside a deployment that failed or is held they are what serves, and one goes only to be replaced in its own place.
             let goes_first = member.drains && (full || self.incumbent.is_none());
-            let needed = if self.failed() && !goes_first {
+            let needed = if (self.failed() || held) && !goes_first {
                 self.desired
             } else {
                 self.floor
@@ -311,7 +339,7 @@ impl<'a> Pass<'a> {
         newest.any(|one| one.fitness == Fitness::Pending)
     }
 
-    fn healthy_home(&self) -> usize {
+    pub(super) fn healthy_home(&self) -> usize {
         let at_home = self.members.iter().filter(|one| one.at_home);
         at_home.filter(|one| one.healthy()).count()
     }
@@ -358,12 +386,28 @@ impl<'a> Pass<'a> {
             .members
             .iter()
             .all(|member| member.at_home && member.healthy());
-        all_home && self.members.len() == self.desired && self.leaving == 0
+        all_home && self.members.len() == self.desired && self.leaving + self.others == 0
+    }
+
+    /// Returns whether the primary deployment meets the service's criteria of early success.
+    pub(super) fn succeeds_early(&self) -> bool {
+        self.service
+            .spec
+            .rollout
+            .enabled_early_success()
+            .is_some_and(|criteria| {
+                let needed = (self.desired * criteria.healthy_percent as usize)
+                    .div_ceil(100)
+                    .max(1);
+                let is_clean =
+                    self.leaving + self.others == 0 && self.members.iter().all(|one| one.newest);
+                self.healthy_home() >= needed && (criteria.defers_cleanup || is_clean)
+            })
     }
 
     /// Says so when the deployment's limits let it neither start nor stop anything.
     pub(super) fn stuck(&self) -> Option<String> {
-        let wanted = self.desired > self.staying() && self.desired > 0;
+        let wanted = self.desired > self.staying() && self.desired > 0 && !self.is_held();
         let quiet = self.leaving == 0 && self.members.iter().all(Member::healthy);
         let full = self.members.len() >= self.ceiling;
         (wanted && quiet && full && self.may_stop(0).is_empty()).then(|| {

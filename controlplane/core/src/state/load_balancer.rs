@@ -65,12 +65,13 @@ pub(super) struct ListenerChange {
 }
 
 impl ClusterState {
-    /// Returns whether a listener sends requests to the group.
+    /// Returns whether a listener sends requests to the group, or does so whenever a deployment shifts them there.
     #[must_use]
     pub fn target_group_in_use(&self, group: &TargetGroupName) -> bool {
         self.listeners
             .values()
             .any(|listener| listener.forwards_to(group))
+            || self.is_paired(group)
     }
 
     pub(super) fn create_load_balancer(

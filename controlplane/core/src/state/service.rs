@@ -1,12 +1,17 @@
 //! Services: a number of tasks of one definition, kept running and rolled from one to the next.
 
+mod balancer;
+mod change;
 mod daemon;
 mod events;
 mod failure;
+mod history;
 mod image;
 mod lifecycle;
 mod pause;
+mod progress;
 mod retry;
+mod rollout;
 pub mod scaling;
 mod settings;
 mod validate;
@@ -20,13 +25,23 @@ use serde::{Deserialize, Serialize};
 use super::task::Task;
 use super::task_definition::TaskDefinition;
 use crate::Timestamp;
+use crate::deployment::analysis::Comparison;
 use crate::id::{DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::scheduler::Strategy;
 
+pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
+pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
 pub use events::ServiceEvent;
+pub use failure::Failure;
+pub use history::PastDeployment;
 pub use image::ResolvedImage;
+pub use progress::{Activity, HookStatus, Progress};
 pub use retry::Attempts;
+pub use rollout::{
+    ALL_TRAFFIC, DeploymentAlarms, DeploymentStrategy, EarlySuccess, Hook, RolloutConfiguration,
+    Stage, TrafficAnalysis, TrafficStep,
+};
 pub use settings::{
     CapacityProvider, LaunchType, NetworkConfiguration, PropagateTags, ServiceSettings,
     SettingsUpdate, check_capacity, check_tags,
@@ -42,19 +57,26 @@ pub enum ServiceStatus {
     Inactive,
 }
 
-/// Registers the service's tasks: which port of which container, in which target group.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServiceLoadBalancer {
-    pub target_group: TargetGroupName,
-    pub container_name: String,
-    pub container_port: u16,
-}
-
 /// Whether a deployment fails when too many of its tasks do, and is rolled back then.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CircuitBreaker {
     pub enable: bool,
     pub rollback: bool,
+    /// `None` is true.
+    #[serde(default)]
+    pub reset_on_healthy_task: Option<bool>,
+    /// `None` is a bounded 50 percent.
+    #[serde(default)]
+    pub threshold: Option<(ThresholdType, u32)>,
+}
+
+/// What the threshold of a circuit breaker counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ThresholdType {
+    Count,
+    /// Of the desired count, but 3 to 200 tasks.
+    BoundedPercent,
+    UnboundedPercent,
 }
 
 /// How far a rollout may go below and above the desired count, in percent, and what becomes of it when it fails.
@@ -101,6 +123,8 @@ pub struct ServiceSpec {
     pub desired_count: u32,
     pub load_balancers: Vec<ServiceLoadBalancer>,
     pub deployment_configuration: DeploymentConfiguration,
+    #[serde(default)]
+    pub rollout: RolloutConfiguration,
     pub placement_strategy: Vec<Strategy>,
     pub health_check_grace_period_seconds: u32,
     #[serde(default)]
@@ -108,9 +132,22 @@ pub struct ServiceSpec {
 }
 
 impl ServiceSpec {
-    /// Returns the target groups in which each task of the service is a target.
+    /// Returns the target groups that the service's tasks can be targets of, alternate ones too.
     pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
-        self.load_balancers.iter().map(|one| &one.target_group)
+        self.load_balancers
+            .iter()
+            .flat_map(ServiceLoadBalancer::target_groups)
+    }
+
+    /// Returns the target groups in which one task of the service is a target.
+    pub fn target_groups_of<'a>(
+        &'a self,
+        task: &Task,
+    ) -> impl Iterator<Item = &'a TargetGroupName> + use<'a> {
+        let alternate = task.is_alternate();
+        self.load_balancers
+            .iter()
+            .map(move |one| one.group(alternate))
     }
 }
 
@@ -123,6 +160,8 @@ pub struct ServiceUpdate {
     pub maximum_percent: Option<u32>,
     pub health_check_grace_period_seconds: Option<u32>,
     pub force_new_deployment: bool,
+    #[serde(default)]
+    pub rollout: RolloutConfiguration,
     #[serde(default)]
     pub circuit_breaker: Option<CircuitBreaker>,
     #[serde(default)]
@@ -145,7 +184,7 @@ pub struct ServiceUpdate {
 ///
 ///              as wanted
 ///     IN_PROGRESS ─────► COMPLETED
-///          │ the circuit breaker opens
+///          │ the circuit breaker, an alarm, a hook, worse answers, a user
 ///          └───────────► FAILED ──► a new deployment of the revision that completed last, if the service asks for that
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RolloutState {
@@ -192,6 +231,21 @@ pub struct Deployment {
     /// It began because another one failed.
     #[serde(default)]
     pub rolls_back: bool,
+    /// The deployment that served when this one began.
+    #[serde(default)]
+    pub source: Option<DeploymentId>,
+    /// Whether its tasks are targets of the alternate target groups. Deployments that shift traffic take turns.
+    #[serde(default)]
+    pub alternate: bool,
+    #[serde(default)]
+    pub progress: Progress,
+    /// How its answers compared with those of `source`: when they were found worse, or else at its end.
+    #[serde(default)]
+    pub comparison: Option<Comparison>,
+    #[serde(default)]
+    pub failure: Option<Failure>,
+    #[serde(default)]
+    pub rolled_back_by: Option<DeploymentId>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -202,6 +256,9 @@ pub struct Service {
     pub status: ServiceStatus,
     pub created_at: Timestamp,
     pub deployments: VecDeque<Deployment>,
+    /// The deployments that have ended, newest first.
+    #[serde(default)]
+    pub history: Vector<Arc<PastDeployment>>,
     /// Newest first.
     pub events: Vector<Arc<ServiceEvent>>,
     /// False from the first task that is started or stopped until nothing is left to do.
@@ -234,8 +291,23 @@ impl Service {
             .expect("a service has a primary deployment")
     }
 
+    /// Returns the primary deployment while it is in progress.
+    #[must_use]
+    pub fn deployment_under_way(&self) -> Option<&Deployment> {
+        let primary = self.primary();
+        (self.status == ServiceStatus::Active && primary.rollout_state == RolloutState::InProgress)
+            .then_some(primary)
+    }
+
+    /// Returns whether the tasks that the service relies on are in its alternate target groups.
+    #[must_use]
+    pub fn serves_from_alternate(&self) -> bool {
+        let primary = self.primary();
+        primary.alternate != primary.progress.keeps_old_tasks()
+    }
+
     /// Returns whether a task is of the newest deployment.
-    fn is_primary(&self, task: &Task) -> bool {
+    pub(crate) fn is_primary(&self, task: &Task) -> bool {
         let of = task.service.as_ref();
         of.is_some_and(|of| of.deployment == self.primary().id)
     }
@@ -269,6 +341,12 @@ impl Deployment {
             newest_failure: None,
             failed_at: None,
             rolls_back: false,
+            source: None,
+            alternate: false,
+            progress: Progress::default(),
+            comparison: None,
+            failure: None,
+            rolled_back_by: None,
         }
     }
 }

@@ -88,6 +88,9 @@ pub struct TaskService {
     /// refused to start such tasks, and what it wrote says this of none.
     #[serde(default)]
     pub stands_in: bool,
+    /// Whether it is a target of the service's alternate target groups.
+    #[serde(default)]
+    pub alternate: bool,
 }
 
 /// What `run task` changes in one container.
@@ -191,6 +194,12 @@ pub struct Task {
 }
 
 impl Task {
+    /// Returns whether it is a target of its service's alternate target groups.
+    #[must_use]
+    pub fn is_alternate(&self) -> bool {
+        self.service.as_ref().is_some_and(|of| of.alternate)
+    }
+
     /// Returns whether the task is over and its resources are free.
     #[must_use]
     pub fn stopped(&self) -> bool {

@@ -11,6 +11,7 @@ fn world(rollback: bool) -> World {
     let breaker = CircuitBreaker {
         enable: true,
         rollback,
+        ..CircuitBreaker::default()
     };
     world.roll_to_broken_revisions(100, 200, Some(breaker));
     world
@@ -89,6 +90,7 @@ fn the_first_deployment_has_nothing_to_go_back_to() {
     let breaker = CircuitBreaker {
         enable: true,
         rollback: true,
+        ..CircuitBreaker::default()
     };
     world.set_circuit_breaker(0, breaker);
     world.live_on();
@@ -135,6 +137,7 @@ fn a_rollback_runs_the_images_that_the_tags_led_to_before() {
     let breaker = CircuitBreaker {
         enable: true,
         rollback: true,
+        ..CircuitBreaker::default()
     };
     world.set_circuit_breaker(0, breaker);
     world.push_an_image();
@@ -168,6 +171,7 @@ fn an_instance_is_emptied_after_a_failed_deployment_that_may_start_nothing_first
     let breaker = CircuitBreaker {
         enable: true,
         rollback: false,
+        ..CircuitBreaker::default()
     };
     world.roll_to_broken_revisions(50, 100, Some(breaker));
     world.live_on();

@@ -39,6 +39,7 @@ fn eventful() -> World {
     let breaker = CircuitBreaker {
         enable: true,
         rollback: true,
+        ..CircuitBreaker::default()
     };
     world.roll_to_broken_revisions(50, 200, Some(breaker));
     world.live_on();

@@ -70,7 +70,7 @@ pub(crate) fn requirements_met(state: &ClusterState) {
     }
 }
 
-/// A start keeps the ceiling, and a stop by the scheduler keeps the floor.
+/// A start keeps the ceiling, and a stop by the scheduler keeps the floor: of its side, where a service has two.
 pub(crate) fn floor_and_ceiling_kept(
     before: &ClusterState,
     command: &Command,
@@ -83,8 +83,10 @@ pub(crate) fn floor_and_ceiling_kept(
                     continue;
                 };
                 let (_, ceiling) = bounds(after, &id);
+                let started = &after.tasks[&task.id];
                 let wanted = after
                     .live_tasks_of(&id)
+                    .filter(|task| task.is_alternate() == started.is_alternate())
                     .filter(|task| task.desired_status == DesiredStatus::Running)
                     .count();
                 assert!(
@@ -122,6 +124,7 @@ fn healthy(state: &ClusterState, id: &roadstead_core::id::ServiceId, now: Timest
     let service = &state.services[id];
     state
         .live_tasks_of(id)
+        .filter(|task| task.is_alternate() == service.serves_from_alternate())
         .filter(|task| fitness(state, service, task, now) == Fitness::Healthy)
         .count()
 }

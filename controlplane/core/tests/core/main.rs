@@ -14,6 +14,7 @@ mod retries;
 mod scaling;
 mod schedules;
 mod settings;
+mod strategies;
 mod stuck_rollouts;
 mod traffic;
 mod volumes;

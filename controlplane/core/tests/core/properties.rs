@@ -4,9 +4,10 @@
 //! that start, fail, answer or fall ill, users who update, scale, drain and stop. After each command
 //! the invariants are checked; at the end the trouble stops and everything must settle.
 
+use crate::strategies::by;
 use crate::world::{Step, World};
 use proptest::prelude::*;
-use roadstead_core::state::service::CircuitBreaker;
+use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 
 fn step() -> impl Strategy<Value = Step> {
     let any_index = 0_usize..64;
@@ -58,7 +59,7 @@ proptest! {
     ) {
         let mut world = World::new(minimum, maximum);
         // `api` gives rollouts up.
-        world.set_circuit_breaker(1, CircuitBreaker { enable: true, rollback });
+        world.set_circuit_breaker(1, CircuitBreaker { enable: true, rollback, ..CircuitBreaker::default() });
         for step in &steps {
             world.take(step);
         }
@@ -73,12 +74,34 @@ proptest! {
     #![proptest_config(config(128))]
 
     #[test]
+    fn deployments_that_shift_traffic_keep_the_invariants_and_settle(
+        strategy in prop_oneof![Just(DeploymentStrategy::BlueGreen), Just(DeploymentStrategy::Linear)],
+        parts in prop::collection::vec((0..14, prop::collection::vec(step(), 0..30), any::<Option<bool>>()), 1..4),
+    ) {
+        let mut world = World::deploying_by(by(strategy));
+        for (rounds, steps, stop) in &parts {
+            world.take(&Step::Update(0));
+            for _ in 0..*rounds {
+                world.round();
+            }
+            for step in steps {
+                world.take(step);
+            }
+            // It is refused when the deployment is over; the world checks that nothing changes then.
+            drop(stop.map(|rolls_back| world.stop_deployment(rolls_back)));
+        }
+        world.settle();
+        prop_assert!(world.replay_equals(), "the same log gave another state");
+        prop_assert!(world.restored_equals(), "a stored state came back different");
+    }
+
+    #[test]
     fn a_service_whose_new_revision_cannot_start_keeps_its_floor_of_the_old_one(
         minimum in prop_oneof![Just(0_u32), Just(50), Just(100)],
         maximum in prop_oneof![Just(110_u32), Just(150), Just(200)],
         circuit_breaker in prop_oneof![
             Just(None),
-            any::<bool>().prop_map(|rollback| Some(CircuitBreaker { enable: true, rollback })),
+            any::<bool>().prop_map(|rollback| Some(CircuitBreaker { enable: true, rollback, ..CircuitBreaker::default() })),
         ],
         steps in prop::collection::vec(step(), 1..100),
     ) {

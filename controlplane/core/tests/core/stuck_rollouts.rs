@@ -56,6 +56,7 @@ fn a_failed_deployment_replaces_none_of_its_tasks_in_a_later_rollout() {
     let breaker = CircuitBreaker {
         enable: true,
         rollback: false,
+        ..CircuitBreaker::default()
     };
     world.set_circuit_breaker(0, breaker);
     while world.service(0).primary().rollout_state != RolloutState::Failed {

@@ -5,6 +5,7 @@ mod aws;
 mod scaling;
 mod setup;
 mod steps;
+mod strategies;
 mod stuck;
 
 use std::num::NonZeroU32;

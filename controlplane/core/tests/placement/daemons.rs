@@ -20,6 +20,7 @@ fn daemon(spec: &mut ServiceSpec) {
         circuit_breaker: Some(CircuitBreaker {
             enable: true,
             rollback: true,
+            ..CircuitBreaker::default()
         }),
     };
 }

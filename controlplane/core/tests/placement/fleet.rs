@@ -121,6 +121,7 @@ impl Fleet {
         change: impl FnOnce(&mut ServiceSpec),
     ) {
         let mut spec = ServiceSpec {
+            rollout: Default::default(),
             task_definition: self.register(name, |_| {}),
             desired_count,
             load_balancers: Vec::new(),

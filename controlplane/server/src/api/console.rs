@@ -18,9 +18,10 @@ use roadstead_proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, DescribeUsageRequest, DescribeUsageResponse,
     ListLogGroupsRequest, ListLogGroupsResponse, ListLogStreamsRequest, ListLogStreamsResponse,
     ListVolumesRequest, ListVolumesResponse, LoadBalancerNode, LogChunk, LogGroup, LogStream,
-    PauseServiceRequest, PauseServiceResponse, PutRetentionPolicyRequest,
-    PutRetentionPolicyResponse, RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest,
-    ResumeServiceResponse, ServiceView, TaskLogsRequest, WatchServiceRequest,
+    PauseDeploymentRequest, PauseDeploymentResponse, PauseServiceRequest, PauseServiceResponse,
+    PutRetentionPolicyRequest, PutRetentionPolicyResponse, RemoveVolumeRequest,
+    RemoveVolumeResponse, ResumeServiceRequest, ResumeServiceResponse, ServiceView,
+    TaskLogsRequest, WatchServiceRequest,
 };
 use roadstead_proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
 use roadstead_proto::lb::NodeReport;
@@ -36,7 +37,7 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::api::convert::{self, name, service::view};
 use crate::api::status::Refusal;
 use crate::api::{
-    ecs::{service, task_definition},
+    ecs::{service, service_deployment, task_definition},
     elb::report,
     leader,
 };
@@ -305,6 +306,17 @@ impl Wire for Console {
         }))
     }
 
+    async fn pause_deployment(
+        &self,
+        request: Request<PauseDeploymentRequest>,
+    ) -> Result<Response<PauseDeploymentResponse>, Status> {
+        let state = self.read().await?;
+        let command =
+            service_deployment::pause(&state, request.get_ref().service_deployment_arn())?;
+        self.node.write(command).await?.map_err(Refusal::from)?;
+        Ok(Response::new(PauseDeploymentResponse {}))
+    }
+
     async fn resume_service(
         &self,
         request: Request<ResumeServiceRequest>,
@@ -407,9 +419,7 @@ async fn watch(
             _ = refresh.tick() => {}
         }
         let state = Arc::clone(&newest.borrow_and_update());
-        match view(&state, id, clock::now(), |deployment| {
-            reign.presence.counts(deployment)
-        }) {
+        match view(&state, id, clock::now(), &reign.presence) {
             Ok(view) => {
                 // The duration moves with every look and is no news by itself.
                 let news = without_durations(view.clone());

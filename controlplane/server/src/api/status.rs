@@ -105,6 +105,7 @@ fn code(exception: Exception) -> Code {
         Exception::ClusterNotFoundException
         | Exception::ServiceNotFoundException
         | Exception::DaemonNotFoundException
+        | Exception::ServiceDeploymentNotFoundException
         | Exception::LoadBalancerNotFound
         | Exception::TargetGroupNotFound
         | Exception::ListenerNotFound

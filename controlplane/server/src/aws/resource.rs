@@ -79,7 +79,7 @@ impl<'a> Members<'a> {
 }
 
 /// Operations of Amazon ECS that know no cluster, but for that of the thing that they name.
-const WITHOUT_CLUSTER: [&str; 11] = [
+const WITHOUT_CLUSTER: [&str; 12] = [
     "*TaskDefinition*",
     "*AccountSetting*",
     "CreateCapacityProvider",
@@ -89,6 +89,7 @@ const WITHOUT_CLUSTER: [&str; 11] = [
     "*Tag*Resource",
     "ListClusters",
     "StopServiceDeployment",
+    "ContinueServiceDeployment",
     "DescribeServiceDeployments",
     "DescribeServiceRevisions",
 ];

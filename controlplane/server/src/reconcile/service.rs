@@ -4,10 +4,11 @@
 //! room. What has happened is read from the two snapshots, which share all that is the same: a control plane with fifty
 //! thousand quiet tasks does not look at each of them for every report.
 
-use roadstead_core::deployment::{self, Outside, Rest, Resting};
+use roadstead_core::deployment::analysis::Comparison;
+use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
-use roadstead_core::state::service::Counts;
+use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::TICK;
@@ -37,6 +38,15 @@ impl Passes {
     }
 }
 
+/// Holds every deployment against its alarms and against what the load balancers report.
+pub(super) fn monitor(state: &ClusterState, reign: &Reign) -> Vec<Command> {
+    let now = clock::now();
+    let services = state.services.values();
+    services
+        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge(reign)))
+        .collect()
+}
+
 /// Many tasks come of age one shortly after the other: one look for those of a tick.
 fn at_a_tick(rest: Rest, now: Timestamp) -> Rest {
     match rest {
@@ -58,5 +68,19 @@ impl Outside for Edge<'_> {
 
     fn counts(&self, deployment: DeploymentId) -> Counts {
         self.0.presence.counts(deployment)
+    }
+}
+
+impl Reported for Edge<'_> {
+    fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison> {
+        self.0.presence.compare(deployment, analysis)
+    }
+
+    fn is_routed(&self, routing_version: u64) -> bool {
+        let reports = self.0.presence.reports();
+        !reports.is_empty()
+            && reports
+                .iter()
+                .all(|report| report.table_revision >= routing_version)
     }
 }

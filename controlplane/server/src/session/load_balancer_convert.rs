@@ -10,6 +10,7 @@ use roadstead_core::state::target_group::{Stickiness, TargetHealthCheck};
 use roadstead_core::state::task::TargetHealth;
 use roadstead_core::targets::{self, GroupTargets};
 use roadstead_core::verdict::{NodeView, TargetView};
+use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, arn};
 use roadstead_proto::lb;
 use tonic::Status;
@@ -19,13 +20,14 @@ use super::load_balancer_rule;
 /// Builds the complete routing table; it goes with the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
+    let weights = Weights::of(state);
     lb::Table {
         revision: state.routing_version,
         control_plane_id: state.identity.control_plane_id.clone(),
         listeners: state
             .listeners
             .values()
-            .map(|one| listener(&arns, one))
+            .map(|one| listener(&arns, &weights.in_force(one)))
             .collect(),
         target_groups: targets::groups(state)
             .into_iter()

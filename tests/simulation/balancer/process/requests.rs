@@ -31,8 +31,25 @@ impl Process {
         let Some(deployment) = found.map(|one| one.deployment.clone()) else {
             return;
         };
-        self.send(&group, deployment, Vec::new());
+        if let Some(chosen) = self.route(&group) {
+            self.send(&chosen, deployment, Vec::new());
+        }
         self.plan(pause, Due::Ask(group));
+    }
+
+    /// Draws a target group by the weights of the rule that names `group`, if one does.
+    fn route(&mut self, group: &str) -> Option<String> {
+        let listeners = self.table.iter().flat_map(|table| &table.listeners);
+        let mut forwards = listeners
+            .flat_map(|one| &one.rules)
+            .map(|rule| &rule.forward);
+        let forward =
+            forwards.find(|forward| forward.iter().any(|one| one.target_group_arn == group))?;
+        let lots: Vec<_> = forward
+            .iter()
+            .flat_map(|one| std::iter::repeat_n(one, one.weight as usize))
+            .collect();
+        Some(self.random.pick(&lots).target_group_arn.clone())
     }
 
     fn send(&mut self, group: &str, deployment: String, tried: Vec<Key>) {

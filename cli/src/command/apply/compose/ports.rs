@@ -83,6 +83,7 @@ pub(super) fn convert(
         {
             project.target_groups.push(target_group(&group, &port));
             balancers.push(Balancer {
+                advanced_configuration: None,
                 target_group_arn: Some(group.clone()),
                 container_name: Some(container.to_owned()),
                 container_port: Some(target),

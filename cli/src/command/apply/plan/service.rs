@@ -55,7 +55,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         service: None,
         desired_count: wanted.desired_count.filter(|_| !is_daemon),
         task_definition: Some(revision(wanted.task_definition.as_deref(), found)),
-        deployment_configuration: wanted.deployment_configuration,
+        deployment_configuration: wanted.deployment_configuration.clone(),
         force_new_deployment: None,
         health_check_grace_period_seconds: wanted.health_check_grace_period_seconds,
         network_configuration: wanted.network_configuration.clone(),
@@ -73,6 +73,12 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     };
     let mut differences = difference::between(&json(&current), &json(&request), Scope::Said);
     differences.extend(placement(service, wanted, &mut request));
+    let [had, wants] = [&service.load_balancers, &wanted.load_balancers].map(|all| alternates(all));
+    let advanced = difference::between(&had, &wants, Scope::Said);
+    if !advanced.is_empty() {
+        request.load_balancers.clone_from(&wanted.load_balancers);
+        differences.extend(advanced);
+    }
     request.service = Some(name.to_owned());
     // The family alone: its newest revision is the one that is wanted, also when another number was foreseen.
     request.task_definition.clone_from(&wanted.task_definition);
@@ -137,6 +143,18 @@ fn revision(reference: Option<&str>, found: &Found) -> String {
         (None, next) => next,
     };
     revision.map_or_else(|| reference.to_owned(), Revision::name)
+}
+
+/// Returns what can change of a service's load balancers.
+fn alternates(balancers: &[LoadBalancer]) -> Json {
+    let each = balancers.iter().map(|balancer| {
+        let mut advanced = balancer.advanced_configuration.clone().unwrap_or_default();
+        advanced.alternate_target_group_arn = advanced
+            .alternate_target_group_arn
+            .map(|arn| target_group_name(&arn).to_owned());
+        serde_json::json!({"advancedConfiguration": advanced})
+    });
+    serde_json::json!({"loadBalancers": each.collect::<Json>()})
 }
 
 fn balancer(balancer: &LoadBalancer) -> Json {

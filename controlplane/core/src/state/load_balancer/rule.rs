@@ -141,6 +141,14 @@ impl ClusterState {
     }
 }
 
+impl ListenerRef {
+    /// Returns the id by which the listener's default action is described as a rule.
+    #[must_use]
+    pub fn default_rule(&self) -> RuleId {
+        RuleId::new(crate::arn::name_id(self.listener.as_str()))
+    }
+}
+
 impl Listener {
     fn rule_mut(&mut self, id: &RuleId) -> Result<&mut Rule, Rejection> {
         let found = self.rules.iter_mut().find(|(one, _)| one == id);

@@ -277,7 +277,7 @@ impl ClusterState {
         });
     }
 
-    fn with_service(&mut self, id: &ServiceId, change: impl FnOnce(&mut Service)) {
+    pub(super) fn with_service(&mut self, id: &ServiceId, change: impl FnOnce(&mut Service)) {
         if let Some(service) = self.services.get_mut(id) {
             change(Arc::make_mut(service));
         }

@@ -1,17 +1,56 @@
 //! A deployment that fails, and the way back.
 
+use std::fmt;
 use std::sync::Arc;
 
-use super::{Attempts, Deployment, ResolvedImage, RolloutState, Service};
-use crate::deployment::{circuit_breaker, healthy_by_time};
+use serde::{Deserialize, Serialize};
+
+use super::{Attempts, Deployment, ResolvedImage, RolloutState, Service, Stage};
+use crate::deployment::analysis::Comparison;
+use crate::deployment::{circuit_breaker, healthy_by_time, incumbent};
 use crate::id::{DeploymentId, ServiceId, TaskDefinitionId, TaskId};
 use crate::state::ClusterState;
-use crate::state::task::Task;
+use crate::state::task::{DesiredStatus, Task};
 use crate::{Event, Rejection, Timestamp};
 
+/// Why a deployment was given up.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Failure {
+    CircuitBreaker,
+    Alarm(String),
+    Worse(Comparison),
+    HookFailed(Stage),
+    HookTimedOut(Stage),
+    /// By a user.
+    Stopped,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CircuitBreaker => formatter.write_str("tasks failed to start"),
+            Self::Alarm(name) => write!(formatter, "alarm {name} went off"),
+            Self::Worse(comparison) => write!(formatter, "the new revision {comparison}"),
+            Self::HookFailed(stage) => write!(formatter, "the hook at {} failed", stage.name()),
+            Self::HookTimedOut(stage) => {
+                write!(formatter, "the hook at {} timed out", stage.name())
+            }
+            Self::Stopped => formatter.write_str("a user stopped it"),
+        }
+    }
+}
+
+/// What a failed deployment is rolled back to.
+pub(super) struct WayBack {
+    task_definition: TaskDefinitionId,
+    /// What its tags led to: since then somebody may have pushed the image that fails.
+    images: Vec<ResolvedImage>,
+    /// The deployment whose tasks may still run.
+    deployment: Option<DeploymentId>,
+}
+
 impl ClusterState {
-    /// Gives up a deployment whose circuit breaker is open. Where its service asks for that, `rollback` begins: a
-    /// deployment of the revision that completed last.
+    /// Gives up a deployment whose circuit breaker is open. Where its service asks for that, `rollback` begins.
     pub(in crate::state) fn fail_deployment(
         &mut self,
         id: &ServiceId,
@@ -19,42 +58,115 @@ impl ClusterState {
         rollback: DeploymentId,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        let failed = |service: &&mut Arc<Service>| {
+        let failed = |service: &&Arc<Service>| {
             service.primary().id == deployment && circuit_breaker::is_open(service)
         };
-        let Some(service) = self.services.get_mut(id).filter(failed) else {
+        let Some(service) = self.services.get(id).filter(failed) else {
             return Err(Rejection::stale(format!(
                 "deployment {deployment} has not failed"
             )));
         };
-        let service = Arc::make_mut(service);
-        let target = service.way_back();
-        let primary = &mut service.deployments[0];
-        primary.rollout_state = RolloutState::Failed;
-        primary.updated_at = at;
-        service.steady = false;
-        let mut events = vec![Event::DeploymentFailed(id.clone(), deployment)];
-        if let Some((target, images)) = target {
-            let replaces = service.spec.desired_count;
-            service.spec.task_definition = target.clone();
-            service.problem = None;
-            service.forgive();
-            service.older_starts = Attempts::default();
-            let mut next = Deployment::new(rollback, target, replaces, at);
-            next.rolls_back = true;
-            next.images = images;
-            service.deployments.push_front(next);
-            events.push(Event::DeploymentStarted(id.clone(), rollback));
+        let breaker = service.spec.deployment_configuration.circuit_breaker;
+        let rollback = breaker.is_some_and(|one| one.rollback).then_some(rollback);
+        Ok(self.give_up(id, Failure::CircuitBreaker, rollback, at))
+    }
+
+    /// Marks the primary deployment as failed, and begins `rollback` if there is a way back.
+    pub(super) fn give_up(
+        &mut self,
+        id: &ServiceId,
+        failure: Failure,
+        rollback: Option<DeploymentId>,
+        at: Timestamp,
+    ) -> Vec<Event> {
+        let service = &self.services[id];
+        let rollback = rollback.zip(self.way_back(service));
+        let (deployment, shifted) = (
+            service.primary().id,
+            service.primary().progress.keeps_old_tasks(),
+        );
+        // Stored logs have rollbacks of the circuit breaker that replace every task, and must replay as they ran.
+        let adopts = shifted || failure != Failure::CircuitBreaker;
+        self.tell(
+            id,
+            &format!("(deployment {deployment}) deployment failed: {failure}."),
+            at,
+        );
+        self.with_service(id, |service| {
+            let primary = &mut service.deployments[0];
+            if let Failure::Worse(comparison) = failure {
+                primary.comparison = Some(comparison);
+            }
+            primary.rollout_state = RolloutState::Failed;
+            primary.updated_at = at;
+            primary.failure = Some(failure);
+            primary.rolled_back_by = rollback.as_ref().map(|(rollback, _)| *rollback);
+            service.steady = false;
+            service.archive(at);
+        });
+        if shifted || rollback.is_some() {
             self.routing_version = self.version;
         }
-        let message =
-            format!("(deployment {deployment}) deployment failed: tasks failed to start.");
-        self.tell(id, &message, at);
-        if events.len() > 1 {
-            let message = format!("rolling back to deployment {rollback}.");
-            self.tell(id, &message, at);
+        let mut events = vec![Event::DeploymentFailed(id.clone(), deployment)];
+        if let Some((rollback, way_back)) = rollback {
+            if let Some(from) = way_back.deployment.filter(|_| adopts) {
+                self.adopt(id, from, rollback);
+            }
+            self.with_service(id, |service| service.begin_rollback(rollback, way_back, at));
+            self.tell(id, &format!("rolling back to deployment {rollback}."), at);
+            events.push(Event::DeploymentStarted(id.clone(), rollback));
         }
-        Ok(events)
+        events
+    }
+
+    /// Gives a rollback the tasks that run its revision already: nothing is faster, and they have proved themselves.
+    fn adopt(&mut self, id: &ServiceId, from: DeploymentId, rollback: DeploymentId) {
+        let alternate = self.services[id].serves_from_alternate();
+        let serves = |task: &&Arc<Task>| {
+            let of = task.service.as_ref();
+            task.desired_status == DesiredStatus::Running
+                && of.is_some_and(|of| of.deployment == from && of.alternate == alternate)
+        };
+        let tasks: Vec<_> = self
+            .live_tasks_of(id)
+            .filter(serves)
+            .map(|task| task.id.clone())
+            .collect();
+        for task in tasks {
+            let task = self.tasks.get_mut(&task).map(Arc::make_mut);
+            if let Some(of) = task.and_then(|task| task.service.as_mut()) {
+                of.deployment = rollback;
+            }
+        }
+        // Without tasks it is nothing that the next deployment could be compared with, or go back to.
+        self.with_service(id, |service| {
+            service.deployments.retain(|one| one.id != from);
+        });
+    }
+
+    /// Returns what is kept beside the primary deployment, or else what completed last. There is no way back from a rollback.
+    pub(super) fn way_back(&self, service: &Service) -> Option<WayBack> {
+        let primary = service.primary();
+        if primary.rolls_back {
+            return None;
+        }
+        let kept = incumbent(self, service).filter(|_| primary.progress.keeps_old_tasks());
+        let mut older = service.deployments.iter().skip(1);
+        if let Some(last) =
+            kept.or_else(|| older.find(|one| one.rollout_state == RolloutState::Completed))
+        {
+            return Some(WayBack {
+                task_definition: last.task_definition.clone(),
+                images: last.images.clone(),
+                deployment: Some(last.id),
+            });
+        }
+        let last = service.completed.first()?;
+        (*last != primary.task_definition).then(|| WayBack {
+            task_definition: last.clone(),
+            images: Vec::new(),
+            deployment: None,
+        })
     }
 
     /// Counts a task that the scheduler stops because its checks fail.
@@ -111,28 +223,28 @@ impl Service {
         }
     }
 
-    /// A task of the newest deployment is healthy: what failed before it does not count, as in ECS.
+    /// A task of the newest deployment is healthy: what failed before it does not count, unless the circuit breaker says so.
     pub(super) fn note_healthy(&mut self) {
         self.forgive();
+        let breaker = self.spec.deployment_configuration.circuit_breaker;
+        let resets = breaker.and_then(|one| one.reset_on_healthy_task) != Some(false);
         let primary = &mut self.deployments[0];
-        if primary.rollout_state == RolloutState::InProgress {
+        if resets && primary.rollout_state == RolloutState::InProgress {
             primary.failed_tasks = 0;
         }
     }
 
-    /// Returns the revision that a failed deployment is rolled back to, and the images that its tags led to: since then
-    /// somebody may have pushed the one that fails. There is no way back from a rollback.
-    fn way_back(&self) -> Option<(TaskDefinitionId, Vec<ResolvedImage>)> {
-        let breaker = self.spec.deployment_configuration.circuit_breaker?;
-        let primary = self.primary();
-        if !breaker.rollback || primary.rolls_back {
-            return None;
-        }
-        let mut older = self.deployments.iter().skip(1);
-        if let Some(last) = older.find(|one| one.rollout_state == RolloutState::Completed) {
-            return Some((last.task_definition.clone(), last.images.clone()));
-        }
-        let last = self.completed.first()?;
-        (*last != primary.task_definition).then(|| (last.clone(), Vec::new()))
+    /// A rollback has no steps: it waits for no hook and no bake time.
+    fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
+        self.spec.task_definition = way_back.task_definition.clone();
+        self.problem = None;
+        self.forgive();
+        self.older_starts = Attempts::default();
+        self.deployments.push_front(Deployment {
+            rolls_back: true,
+            images: way_back.images,
+            alternate: self.serves_from_alternate(),
+            ..Deployment::new(id, way_back.task_definition, self.spec.desired_count, at)
+        });
     }
 }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use super::{
-    Attempts, Counts, Deployment, DeploymentConfiguration, RolloutState, Service, ServiceSettings,
-    ServiceSpec, ServiceStatus, ServiceUpdate, validate,
+    Attempts, Counts, Deployment, DeploymentConfiguration, Progress, RolloutState, Service,
+    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, validate,
 };
+use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
 use crate::scheduler::default_strategy;
 use crate::state::ClusterState;
@@ -84,19 +85,18 @@ impl ClusterState {
             }
             Some((ServiceStatus::Inactive, _)) | None => {}
         }
-        self.check_spec(&spec)?;
-        let deployments = VecDeque::from([Deployment::new(
-            deployment,
-            spec.task_definition.clone(),
-            0,
-            at,
-        )]);
+        self.check_spec(&id, &spec)?;
+        let deployments = VecDeque::from([Deployment {
+            progress: Progress::plan(&spec.rollout, false, at),
+            ..Deployment::new(deployment, spec.task_definition.clone(), 0, at)
+        }]);
         let service = Service {
             id: id.clone(),
             spec,
             status: ServiceStatus::Active,
             created_at: at,
             deployments,
+            history: Vector::new(),
             events: Vector::new(),
             steady: false,
             problem: None,
@@ -181,6 +181,7 @@ impl ClusterState {
                     .unwrap_or(configuration.maximum_percent),
                 circuit_breaker: update.circuit_breaker.or(configuration.circuit_breaker),
             },
+            rollout: before.rollout.clone().updated(update.rollout),
             health_check_grace_period_seconds: update
                 .health_check_grace_period_seconds
                 .unwrap_or(before.health_check_grace_period_seconds),
@@ -210,15 +211,17 @@ impl ClusterState {
         }
         // A service may go on with a revision that was deregistered, but not begin a rollout of it.
         if rolls {
-            self.check_spec(&spec)?;
+            self.check_spec(id, &spec)?;
         } else {
             validate::check_numbers(&spec)?;
+            self.check_strategy(&spec)?;
             spec.settings.check()?;
         }
         let mut events = vec![Event::ServiceUpdated(id.clone())];
         let of = |task: &Arc<Task>| task.service.as_ref().map(|of| of.deployment);
         let with_tasks: BTreeSet<_> = self.live_tasks_of(id).filter_map(of).collect();
         let newest = service.primary().id;
+        let source = incumbent_of_next(self, service).map(|one| one.id);
         let newest_runs = self.live_tasks_of(id).any(|task| {
             of(task) == Some(newest)
                 && task.instruction() == DesiredStatus::Running
@@ -230,6 +233,7 @@ impl ClusterState {
             for task in &tasks {
                 self.note_images(task);
             }
+            self.with_service(id, |service| service.archive(at));
         }
         let service = self
             .services
@@ -253,12 +257,11 @@ impl ClusterState {
             *replaces = (*replaces).max(Some(service.spec.desired_count));
         }
         if rolls {
-            let definition = service.spec.task_definition.clone();
+            let next = service.next_deployment(deployment, source, before.desired_count, at);
             // One that completed stays also without tasks: it replaces those that it has just lost.
             service.deployments.retain(|one| {
                 with_tasks.contains(&one.id) || one.rollout_state == RolloutState::Completed
             });
-            let next = Deployment::new(deployment, definition, before.desired_count, at);
             service.deployments.push_front(next);
             self.routing_version = self.version;
             events.push(Event::DeploymentStarted(id.clone(), deployment));
@@ -343,9 +346,12 @@ impl ClusterState {
             return Err(Rejection::stale(format!("service {id} is gone")));
         };
         let primary = service.primary();
+        let early = service.spec.rollout.enabled_early_success();
         if primary.id != deployment
+            || primary.progress.paused
+            || primary.progress.activity().is_some()
             || primary.rollout_state != RolloutState::InProgress
-            || older_lives
+            || (older_lives && !early.is_some_and(|early| early.defers_cleanup))
         {
             return Err(Rejection::stale(format!(
                 "deployment {deployment} cannot complete now"
@@ -360,7 +366,27 @@ impl ClusterState {
         service.completed.retain(|one| *one != definition);
         service.completed.insert(0, definition);
         service.completed.truncate(COMPLETED_TO_KEEP);
+        service.archive(at);
         self.note_completed(id, deployment, at);
         Ok(vec![Event::DeploymentCompleted(id.clone(), deployment)])
+    }
+}
+
+impl Service {
+    /// Plans a deployment of what the service says now.
+    fn next_deployment(
+        &self,
+        id: DeploymentId,
+        source: Option<DeploymentId>,
+        replaces: u32,
+        at: Timestamp,
+    ) -> Deployment {
+        let progress = Progress::plan(&self.spec.rollout, source.is_some() && replaces > 0, at);
+        Deployment {
+            source,
+            alternate: self.serves_from_alternate() != progress.side_by_side,
+            progress,
+            ..Deployment::new(id, self.spec.task_definition.clone(), replaces, at)
+        }
     }
 }

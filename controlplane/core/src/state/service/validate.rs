@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::ServiceSpec;
+use super::rollout::require;
+use super::{ServiceSpec, ThresholdType};
 use crate::Rejection;
+use crate::id::ServiceId;
 use crate::state::ClusterState;
 
 /// 5000 tasks per service is ECS's quota.
@@ -13,13 +15,18 @@ const MOST_TARGET_GROUPS: usize = 5;
 const LONGEST_GRACE: u32 = i32::MAX.unsigned_abs();
 
 impl ClusterState {
-    pub(super) fn check_spec(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
+    pub(super) fn check_spec(
+        &self,
+        service: &ServiceId,
+        spec: &ServiceSpec,
+    ) -> Result<(), Rejection> {
         check_numbers(spec)?;
         spec.settings.check()?;
+        self.check_strategy(spec)?;
         let id = &spec.task_definition;
         let definition = self.usable_task_definition(&id.family, Some(id.revision))?;
         let groups: BTreeSet<_> = spec.target_groups().collect();
-        if groups.len() < spec.load_balancers.len() {
+        if groups.len() < spec.target_groups().count() {
             return Err(Rejection::invalid(
                 "loadBalancers names a target group twice.",
             ));
@@ -46,7 +53,11 @@ impl ClusterState {
                     "Target group not found: {group}"
                 )));
             }
-            if !self.target_group_in_use(group) {
+            self.check_pair(service, balancer)?;
+            if !balancer
+                .target_groups()
+                .any(|one| self.target_group_in_use(one))
+            {
                 return Err(Rejection::invalid(format!(
                     "The target group with targetGroupArn {} does not have an associated load balancer.",
                     self.arns().target_group(group)
@@ -80,5 +91,11 @@ pub(super) fn check_numbers(spec: &ServiceSpec) -> Result<(), Rejection> {
     if !(100..=10_000).contains(&configuration.maximum_percent) {
         return Err(Rejection::invalid("maximumPercent must be 100 to 10000."));
     }
-    Ok(())
+    if let Some((kind, value)) = configuration.circuit_breaker.and_then(|one| one.threshold) {
+        require(
+            value > 0 && (kind == ThresholdType::Count || value <= 100),
+            "The value of thresholdConfiguration must be at least 1, and as a percentage at most 100.",
+        )?;
+    }
+    spec.rollout.check(configuration.minimum_healthy_percent)
 }

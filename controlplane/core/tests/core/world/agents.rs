@@ -210,9 +210,10 @@ impl World {
                 && task.last_status == LastStatus::Running
         };
         if let Some(task) = self.pick(index, serves) {
+            let own = self.state.target_groups_of(&task).next().cloned();
             self.must(&Command::SetTargetHealth {
                 task: task.id,
-                target_group: group(),
+                target_group: own.expect("web has a target group"),
                 health,
                 at: self.now,
             });

@@ -20,7 +20,8 @@ use roadstead_core::state::parameter::{self, NewParameter, ParameterKind};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::SecretVersion;
 use roadstead_core::state::service::{
-    DeploymentConfiguration, ServiceLoadBalancer, ServiceSettings, ServiceSpec,
+    DeploymentConfiguration, RolloutConfiguration, ServiceLoadBalancer, ServiceSettings,
+    ServiceSpec,
 };
 use roadstead_core::state::target_group::{
     Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol, Stickiness,
@@ -132,6 +133,7 @@ impl World {
             target_group: group(),
             container_name: "app".into(),
             container_port: 80,
+            advanced: None,
         };
         let spec = ServiceSpec {
             task_definition: revision(SERVICES[index], 1),
@@ -146,6 +148,7 @@ impl World {
                 maximum_percent,
                 circuit_breaker: None,
             },
+            rollout: RolloutConfiguration::default(),
             placement_strategy: default_strategy(),
             health_check_grace_period_seconds: 0,
             settings: ServiceSettings::default(),

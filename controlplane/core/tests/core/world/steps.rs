@@ -226,7 +226,7 @@ impl World {
     }
 
     /// Everybody does what there is to do, and some time passes.
-    fn round(&mut self) {
+    pub(crate) fn round(&mut self) {
         self.take(&Step::Pass);
         for index in 0..24 {
             self.take(&Step::TaskProgresses(index));

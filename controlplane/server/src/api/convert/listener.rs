@@ -1,7 +1,7 @@
 //! Load balancers, listeners and rules.
 
 use roadstead_core::Rejection;
-use roadstead_core::arn::{Arns, name_id};
+use roadstead_core::arn::Arns;
 use roadstead_core::id::RuleId;
 use roadstead_core::state::load_balancer::{
     Condition, Listener, LoadBalancer, Rule, check_conditions,
@@ -68,7 +68,7 @@ pub(crate) fn rules_to_proto(arns: &Arns, listener: &Listener) -> Vec<elb::Rule>
         .iter()
         .map(|(id, rule)| rule_to_proto(arns, listener, id, rule))
         .collect();
-    let own = RuleId::new(name_id(listener.id.listener.as_str()));
+    let own = listener.id.default_rule();
     rules.push(elb::Rule {
         rule_arn: Some(arns.rule(&listener.id, &own)),
         priority: Some("default".to_owned()),

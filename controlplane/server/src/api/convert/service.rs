@@ -1,5 +1,8 @@
 //! Services, their deployments and events.
 
+mod balancer;
+pub(crate) mod configuration;
+pub(crate) mod history;
 mod request;
 pub(crate) mod settings;
 mod view;
@@ -8,8 +11,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::DeploymentId;
 use roadstead_core::scheduler::{Strategy, default_strategy};
 use roadstead_core::state::service::{
-    Deployment, RolloutState, Service, ServiceEvent, ServiceLoadBalancer, ServiceSpec,
-    ServiceStatus,
+    Deployment, Failure, RolloutState, Service, ServiceEvent, ServiceSpec, ServiceStatus,
 };
 use roadstead_core::state::task::{DesiredStatus, LastStatus};
 use roadstead_proto::ecs;
@@ -24,11 +26,6 @@ pub(crate) use view::view;
 pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service {
     let arns = state.arns();
     let spec = &service.spec;
-    let balancer = |one: &ServiceLoadBalancer| ecs::LoadBalancer {
-        target_group_arn: Some(arns.target_group(&one.target_group)),
-        container_name: Some(one.container_name.clone()),
-        container_port: Some(i32::from(one.container_port)),
-    };
     let event = |event: &ServiceEvent| ecs::ServiceEvent {
         id: Some(event.id.clone()),
         created_at: Some(seconds(event.at)),
@@ -40,25 +37,14 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
         service_arn: Some(arns.service(&service.id)),
         service_name: Some(service.id.service.to_string()),
         cluster_arn: Some(arns.cluster(&service.id.cluster)),
-        load_balancers: spec.load_balancers.iter().map(balancer).collect(),
+        load_balancers: balancer::to_proto(&arns, &spec.load_balancers),
         service_registries: Vec::new(),
         status: Some(status(service.status).to_owned()),
         desired_count: Some(count(spec.desired_count)),
         running_count: Some(running),
         pending_count: Some(pending),
         task_definition: Some(arns.task_definition(&spec.task_definition)),
-        deployment_configuration: Some(ecs::DeploymentConfiguration {
-            maximum_percent: Some(count(spec.deployment_configuration.maximum_percent)),
-            minimum_healthy_percent: Some(count(
-                spec.deployment_configuration.minimum_healthy_percent,
-            )),
-            deployment_circuit_breaker: spec.deployment_configuration.circuit_breaker.map(|one| {
-                ecs::DeploymentCircuitBreaker {
-                    enable: Some(one.enable),
-                    rollback: Some(one.rollback),
-                }
-            }),
-        }),
+        deployment_configuration: Some(configuration::to_proto(spec)),
         deployments: deployments
             .map(|(index, one)| deployment(state, service, one, index))
             .collect(),
@@ -152,7 +138,12 @@ pub(crate) fn rollout_state_reason(deployment: &Deployment) -> String {
     let state = match deployment.rollout_state {
         RolloutState::InProgress => format!("ECS deployment {id} in progress."),
         RolloutState::Completed => return format!("ECS deployment {id} completed."),
-        RolloutState::Failed => "ECS deployment circuit breaker: tasks failed to start.".to_owned(),
+        RolloutState::Failed => match &deployment.failure {
+            None | Some(Failure::CircuitBreaker) => {
+                "ECS deployment circuit breaker: tasks failed to start.".to_owned()
+            }
+            Some(failure) => format!("ECS deployment {id} failed: {failure}."),
+        },
     };
     match &deployment.newest_failure {
         // `ctl` finds the failure by these words.

@@ -228,6 +228,7 @@ fn rollout(
         deployment_circuit_breaker: Some(ecs::DeploymentCircuitBreaker {
             enable: Some(true),
             rollback: Some(true),
+            ..Default::default()
         }),
         ..Default::default()
     })

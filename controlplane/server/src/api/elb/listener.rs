@@ -3,6 +3,7 @@
 use roadstead_core::id::ListenerRef;
 use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
 use roadstead_core::state::tagged::Tagged;
+use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
     AddListenerCertificatesRequest, AddListenerCertificatesResponse, Certificate,
@@ -82,10 +83,14 @@ pub(super) async fn describe(
     within(request.listener_arns.len(), 100, "listenerArns")?;
     let state = api.read().await?;
     let arns = state.arns();
+    let weights = Weights::of(&state);
     if !request.listener_arns.is_empty() {
         let find = |arn: &String| {
             let id = name::listener(Some(arn))?;
-            Ok::<_, Rejection>(convert::to_proto(&arns, state.listener(&id)?.as_ref()))
+            Ok::<_, Rejection>(convert::to_proto(
+                &arns,
+                &weights.described(state.listener(&id)?),
+            ))
         };
         let listeners: Result<Vec<_>, Rejection> = request.listener_arns.iter().map(find).collect();
         return Ok(DescribeListenersResponse {
@@ -108,7 +113,7 @@ pub(super) async fn describe(
         .listeners
         .values()
         .filter(|one| of.as_ref().is_none_or(|name| one.id.load_balancer == *name));
-    let listed = listed.map(|one| convert::to_proto(&arns, one));
+    let listed = listed.map(|one| convert::to_proto(&arns, &weights.described(one)));
     Ok(DescribeListenersResponse {
         listeners: told(api, listed.collect()),
     })

@@ -1,6 +1,7 @@
 //! Operations on the rules of a listener.
 
 use roadstead_core::id::{ListenerRef, RuleId};
+use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
     CreateRuleRequest, CreateRuleResponse, DeleteRuleRequest, DeleteRuleResponse,
@@ -36,12 +37,15 @@ pub(super) async fn describe(
     request: DescribeRulesRequest,
 ) -> Result<DescribeRulesResponse, Refusal> {
     let state = api.read().await?;
+    let weights = Weights::of(&state);
     if !request.rule_arns.is_empty() {
         within(request.rule_arns.len(), 100, "ruleArns")?;
         let one = |arn: &String| {
             let (listener, id) = name::rule(Some(arn))?;
             let listener = state.listeners.get(&listener);
-            let rules = listener.map(|listener| convert::rules_to_proto(&state.arns(), listener));
+            let rules = listener.map(|listener| {
+                convert::rules_to_proto(&state.arns(), &weights.described(listener))
+            });
             let mut rules = rules.into_iter().flatten();
             let found = rules.find(|rule| {
                 let own = name::rule(rule.rule_arn.as_deref());
@@ -59,7 +63,10 @@ pub(super) async fn describe(
     }
     let listener = name::listener(request.listener_arn.as_deref())?;
     Ok(DescribeRulesResponse {
-        rules: convert::rules_to_proto(&state.arns(), state.listener(&listener)?),
+        rules: convert::rules_to_proto(
+            &state.arns(),
+            &weights.described(state.listener(&listener)?),
+        ),
     })
 }
 

@@ -4,7 +4,7 @@
 pub(super) const ELSEWHERE: &str = ", as Amazon ECS does without it";
 
 /// Operations that are not served, by service and pattern; the first that fits counts.
-pub(super) const ABSENT: [(&str, &[&str], &str); 21] = [
+pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
     (
         "ecs",
         &["*ExpressGateway*"],
@@ -24,11 +24,6 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 21] = [
             "UpdateContainerAgent",
         ],
         ", as agents have a session of their own",
-    ),
-    (
-        "ecs",
-        &["ContinueServiceDeployment"],
-        ", as deployments do not pause yet",
     ),
     (
         "ecs",

@@ -166,6 +166,7 @@ impl Service<'_> {
                     let breaker = DeploymentCircuitBreaker {
                         enable: Some(true),
                         rollback: Some(action == "rollback"),
+                        ..DeploymentCircuitBreaker::default()
                     };
                     let configuration: &mut DeploymentConfiguration = self
                         .request

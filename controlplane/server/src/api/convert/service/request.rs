@@ -2,15 +2,14 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::state::service::{
-    CircuitBreaker, ServiceLoadBalancer, ServiceSpec, ServiceUpdate,
-};
+use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_proto::ecs;
 
-use super::settings;
+use super::configuration::{circuit_breaker, rollout};
+use super::{balancer, settings};
 use crate::api::convert::name;
-use crate::api::convert::number::{port, unsigned};
+use crate::api::convert::number::unsigned;
 use crate::api::convert::placement::{self, strategies};
 
 /// Reads a request to create; the task definition has been resolved.
@@ -19,11 +18,14 @@ pub(crate) fn spec_from_request(
     definition: &TaskDefinition,
 ) -> Result<ServiceSpec, Rejection> {
     let (desired_count, mut configuration) = placement::count_and_defaults(request, definition)?;
-    let balancers: Result<Vec<_>, Rejection> =
-        request.load_balancers.iter().map(load_balancer).collect();
+    let balancers: Result<Vec<_>, Rejection> = request
+        .load_balancers
+        .iter()
+        .map(balancer::from_proto)
+        .collect();
     if let Some(given) = &request.deployment_configuration {
         let (minimum, maximum) = percents(given)?;
-        configuration.circuit_breaker = given.deployment_circuit_breaker.map(circuit_breaker);
+        configuration.circuit_breaker = circuit_breaker(Some(given))?;
         configuration.minimum_healthy_percent =
             minimum.unwrap_or(configuration.minimum_healthy_percent);
         configuration.maximum_percent = maximum.unwrap_or(configuration.maximum_percent);
@@ -37,6 +39,7 @@ pub(crate) fn spec_from_request(
         desired_count,
         load_balancers: balancers?,
         deployment_configuration: configuration,
+        rollout: rollout(request.deployment_configuration.as_ref())?,
         placement_strategy: strategies(&request.placement_strategy)?,
         health_check_grace_period_seconds: grace.unwrap_or(0),
         settings: settings::from_request(request)?,
@@ -55,7 +58,6 @@ pub(crate) fn update_from_request(
         .transpose()?;
     let (minimum_healthy_percent, maximum_percent) = configuration.unwrap_or_default();
     let given = request.deployment_configuration.as_ref();
-    let breaker = given.and_then(|given| given.deployment_circuit_breaker);
     Ok(ServiceUpdate {
         task_definition,
         desired_count: unsigned(request.desired_count, "desiredCount")?,
@@ -66,7 +68,8 @@ pub(crate) fn update_from_request(
             "healthCheckGracePeriodSeconds",
         )?,
         force_new_deployment: request.force_new_deployment.unwrap_or(false),
-        circuit_breaker: breaker.map(circuit_breaker),
+        circuit_breaker: circuit_breaker(given)?,
+        rollout: rollout(given)?,
         network_configuration: settings::network(request.network_configuration.as_ref())?,
         platform_version: request.platform_version.clone(),
         from: request
@@ -84,7 +87,7 @@ pub(crate) fn update_from_request(
         load_balancers: match request.load_balancers.as_slice() {
             [] => None,
             given => {
-                let balancers = all(given).iter().map(load_balancer);
+                let balancers = all(given).iter().map(balancer::from_proto);
                 Some(balancers.collect::<Result<_, _>>()?)
             }
         },
@@ -120,19 +123,4 @@ fn percents(
         minimum,
         unsigned(configuration.maximum_percent, "maximumPercent")?,
     ))
-}
-
-fn circuit_breaker(given: ecs::DeploymentCircuitBreaker) -> CircuitBreaker {
-    CircuitBreaker {
-        enable: given.enable.unwrap_or(false),
-        rollback: given.rollback.unwrap_or(false),
-    }
-}
-
-fn load_balancer(balancer: &ecs::LoadBalancer) -> Result<ServiceLoadBalancer, Rejection> {
-    Ok(ServiceLoadBalancer {
-        target_group: name::target_group(balancer.target_group_arn.as_deref())?,
-        container_name: balancer.container_name.clone().unwrap_or_default(),
-        container_port: port(balancer.container_port, "containerPort", false)?,
-    })
 }

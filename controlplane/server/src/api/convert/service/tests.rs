@@ -71,8 +71,9 @@ fn a_circuit_breaker_is_described_as_it_was_sent() {
         let sent = Some(ecs::DeploymentCircuitBreaker {
             enable: Some(true),
             rollback: Some(rollback),
+            ..Default::default()
         });
-        assert_eq!(breaker(sent), sent);
+        assert_eq!(breaker(sent.clone()), sent);
     }
     assert_eq!(breaker(None), None);
 }

@@ -1,25 +1,32 @@
 //! A service as a live view shows it.
 
 use roadstead_core::deployment::{Fitness, fitness};
-use roadstead_core::id::{DeploymentId, ServiceId};
-use roadstead_core::state::service::{Counts, Deployment, RolloutState, Service};
+use roadstead_core::id::ServiceId;
+use roadstead_core::state::service::{Deployment, RolloutState, Service};
 use roadstead_core::state::task::{DesiredStatus, TargetHealth, Task};
 use roadstead_core::{ClusterState, Rejection, Timestamp};
 use roadstead_proto::console;
 
+use super::history::{Entry, entries};
 use super::to_proto;
 use crate::api::convert::task::{desired_status, last_status};
+use crate::presence::Presence;
 
-/// Describes a service as a live view shows it; `counted` gives what has been counted until now.
+/// Who follows a deployment still finds it behind its rollback and one more update.
+const NEWEST_DEPLOYMENTS: usize = 3;
+
+/// Describes a service as a live view shows it, with what the load balancers have counted until now.
 pub(crate) fn view(
     state: &ClusterState,
     id: &ServiceId,
     now: Timestamp,
-    counted: impl Fn(DeploymentId) -> Counts,
+    presence: &Presence,
 ) -> Result<console::ServiceView, Rejection> {
     let service = state.service(id)?;
     let receipt = |deployment: &Deployment| {
-        let counts = deployment.receipt.unwrap_or_else(|| counted(deployment.id));
+        let counts = deployment
+            .receipt
+            .unwrap_or_else(|| presence.counts(deployment.id));
         let end = match deployment.rollout_state {
             RolloutState::Completed | RolloutState::Failed => deployment.updated_at,
             RolloutState::InProgress => now,
@@ -34,7 +41,15 @@ pub(crate) fn view(
             cut: number(counts.cut),
         }
     };
+    let reported = |one: Entry<'_>| {
+        let compared = presence.compare(one.deployment, one.spec.rollout.analysis);
+        one.reported(Some(presence.counts(one.deployment.id)), compared)
+    };
     Ok(console::ServiceView {
+        service_deployments: entries(state, service, now)
+            .take(NEWEST_DEPLOYMENTS)
+            .map(reported)
+            .collect(),
         service: Some(to_proto(state, service)),
         tasks: state
             .live_tasks_of(id)

@@ -1,0 +1,173 @@
+//! `ctl service deployments` and `ctl service deployment`: the history, and the deployment that is under way.
+
+use clap::Subcommand;
+use roadstead_client::proto::console::{PauseDeploymentRequest, ServiceView, WatchServiceRequest};
+use roadstead_client::proto::ecs::{
+    ContinueServiceDeploymentRequest, DescribeServiceDeploymentsRequest,
+    DescribeServiceDeploymentsResponse, ListServiceDeploymentsRequest, ServiceDeployment,
+    StopServiceDeploymentRequest,
+};
+
+use super::find;
+use crate::connection::{Connection, PATIENCE, every_page};
+use crate::error::Error;
+use crate::output;
+use crate::rollout::{self, Follow};
+
+/// DescribeServiceDeployments takes at most so many (ECS).
+const AT_ONCE: usize = 20;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Keep the deployment where it is; it can still be rolled back.
+    Pause {
+        /// Name or ARN of the service.
+        service: String,
+    },
+    /// Let a deployment go on that is paused or waits at a hook, and follow it.
+    Continue {
+        /// Name or ARN of the service.
+        service: String,
+        #[command(flatten)]
+        follow: Follow,
+    },
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    let (Command::Pause { service } | Command::Continue { service, .. }) = &command;
+    let view = view(connection, service).await?;
+    let current = under_way(&view).ok_or_else(|| {
+        Error::Unfit(format!("service {service} has no deployment in progress; `ctl service deployments {service}` lists those it had"))
+    })?;
+    match &command {
+        Command::Pause { .. } => {
+            let request = PauseDeploymentRequest {
+                service_deployment_arn: current.service_deployment_arn.clone(),
+            };
+            let response = connection
+                .console(async |mut console| console.pause_deployment(request.clone()).await)
+                .await?;
+            connection.show(&response, |_| {
+                format!("the deployment waits until `ctl service deployment continue {service}`")
+            })
+        }
+        Command::Continue { follow, .. } => go_on(connection, service, current, follow).await,
+    }
+}
+
+async fn go_on(
+    connection: &Connection,
+    service: &str,
+    current: &ServiceDeployment,
+    follow: &Follow,
+) -> Result<(), Error> {
+    let patience = follow.patience()?;
+    let before = find(connection, service).await?;
+    let Some(hook) = rollout::progress::awaited_hook(current) else {
+        return Err(Error::Unfit(format!(
+            "the deployment of {service} waits for nobody: it is not paused, and not at a hook of type PAUSE"
+        )));
+    };
+    let request = ContinueServiceDeploymentRequest {
+        service_deployment_arn: current.service_deployment_arn.clone(),
+        hook_id: hook.hook_id.clone(),
+        action: None,
+    };
+    let response = connection
+        .deployments(async |mut client| client.continue_service_deployment(request.clone()).await)
+        .await?;
+    match patience {
+        Some(patience) => rollout::follow_primary(connection, &before, patience).await,
+        None => connection.show(&response, |_| {
+            format!("the deployment of {service} goes on")
+        }),
+    }
+}
+
+/// Stops a deployment, and brings back what served before it.
+pub(super) async fn roll_back(
+    connection: &Connection,
+    current: &ServiceDeployment,
+) -> Result<(), Error> {
+    let request = StopServiceDeploymentRequest {
+        service_deployment_arn: current.service_deployment_arn.clone(),
+        stop_type: None,
+    };
+    connection
+        .deployments(async |mut client| client.stop_service_deployment(request.clone()).await)
+        .await?;
+    Ok(())
+}
+
+pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), Error> {
+    let arns: Vec<String> = every_page(async |next_token| {
+        let request = ListServiceDeploymentsRequest {
+            cluster: connection.cluster.clone(),
+            service: Some(service.to_owned()),
+            next_token,
+            ..Default::default()
+        };
+        let page = connection
+            .deployments(async |mut client| client.list_service_deployments(request.clone()).await)
+            .await
+            .map_err(|error| error.about(service))?;
+        let listed = page.service_deployments.into_iter();
+        Ok((
+            listed
+                .filter_map(|one| one.service_deployment_arn)
+                .collect(),
+            page.next_token,
+        ))
+    })
+    .await?;
+    let mut all = DescribeServiceDeploymentsResponse::default();
+    for some in arns.chunks(AT_ONCE) {
+        let request = DescribeServiceDeploymentsRequest {
+            service_deployment_arns: some.to_vec(),
+        };
+        let response = connection
+            .deployments(async |mut client| {
+                client.describe_service_deployments(request.clone()).await
+            })
+            .await?;
+        all.service_deployments.extend(response.service_deployments);
+    }
+    // The leader has counts of the newest ones that are not stored yet.
+    for live in view(connection, service).await?.service_deployments {
+        let mut listed = all.service_deployments.iter_mut();
+        if let Some(stored) =
+            listed.find(|one| one.service_deployment_arn == live.service_deployment_arn)
+        {
+            *stored = live;
+        }
+    }
+    connection.show(&all, |all| {
+        output::deployment::deployments(&all.service_deployments)
+    })
+}
+
+pub(super) fn under_way(view: &ServiceView) -> Option<&ServiceDeployment> {
+    view.service_deployments
+        .first()
+        .filter(|newest| newest.status() == "IN_PROGRESS")
+}
+
+/// Returns the service as the leader sees it now.
+pub(super) async fn view(connection: &Connection, service: &str) -> Result<ServiceView, Error> {
+    let request = WatchServiceRequest {
+        cluster: connection.cluster.clone(),
+        service: Some(service.to_owned()),
+    };
+    let mut views = connection
+        .console(async |mut console| console.watch_service(request.clone()).await)
+        .await
+        .map_err(|error| error.about(service))?;
+    match tokio::time::timeout(PATIENCE, views.message()).await {
+        Ok(Ok(Some(view))) => Ok(view),
+        Ok(Ok(None)) => Err(Error::NotReady(format!(
+            "the server ended the view of service {service}"
+        ))),
+        Ok(Err(status)) => Err(status.into()),
+        Err(_) => Err(Error::Deadline(PATIENCE)),
+    }
+}

@@ -1,0 +1,233 @@
+//! Whether a new revision answers worse than the old one, by what load balancers have counted for both.
+//!
+//! It is worse when the difference is large enough to matter and too large to be chance: docs/design/0021. Both are compared over
+//! the same minutes, so a database that is slow for both blames neither.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Timestamp;
+use crate::state::service::TrafficAnalysis;
+
+const SLOT: Duration = Duration::from_secs(15);
+/// Five minutes.
+const MOST_SLOTS: usize = 20;
+/// Of each revision, before anything is said.
+const FEWEST_REQUESTS: u64 = 30;
+const FEWEST_ERRORS: u64 = 5;
+/// An old revision that gets few requests or none any more is judged by up to so many of its last ones.
+const BASELINE_REQUESTS: u64 = 1000;
+/// The logarithm of a likelihood ratio that equal revisions reach in about one of 250,000 comparisons.
+const SIGNIFICANT: f64 = 10.0;
+/// Slow answers come in bursts, and first of all from cold caches: a few seconds prove nothing.
+const SHORTEST_FOR_LATENCY: Duration = Duration::from_secs(15);
+/// Nobody notices less, whatever the ratio.
+const NOTICEABLE_MICROSECONDS: u64 = 5_000;
+const DEFAULT_ERROR_PERMILLE: u32 = 10;
+/// More than the step from one bucket of the load balancers to the next, and less than two steps.
+const DEFAULT_LATENCY_PERCENT: u32 = 180;
+
+/// Requests that the tasks of one deployment got.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Answers {
+    pub requests: u64,
+    /// Answered with 5xx, or not at all.
+    pub errors: u64,
+    /// How many answers took from so many microseconds up to so many.
+    pub latencies: BTreeMap<(u64, u64), u64>,
+}
+
+/// The last minutes in which a deployment got requests.
+#[derive(Debug, Clone, Default)]
+pub struct Window {
+    /// With the time of their first report, newest first.
+    slots: VecDeque<(Timestamp, Answers)>,
+    newest: Timestamp,
+}
+
+/// How one revision answered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Summary {
+    pub requests: u64,
+    pub errors: u64,
+    pub p95_microseconds: u64,
+}
+
+/// What a comparison comes to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Verdict {
+    TooFewRequests,
+    NotWorse,
+    MoreErrors,
+    Slower,
+}
+
+/// Two revisions side by side.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    pub new: Summary,
+    pub old: Summary,
+    pub verdict: Verdict,
+}
+
+impl Window {
+    /// Adds what was counted since the last report.
+    pub fn add(&mut self, answers: &Answers, now: Timestamp) {
+        if answers.requests == 0 {
+            return;
+        }
+        self.newest = now;
+        match self.slots.front_mut() {
+            Some((began, slot)) if now.since(*began) < SLOT => slot.add(answers),
+            Some(_) | None => self.slots.push_front((now, answers.clone())),
+        }
+        self.slots.truncate(MOST_SLOTS);
+    }
+}
+
+/// Compares two revisions; `None` while the new one has had no request.
+#[must_use]
+pub fn compare(new: &Window, old: &Window, analysis: TrafficAnalysis) -> Option<Comparison> {
+    let (began, _) = new.slots.back()?;
+    let (mut ours, mut theirs) = (Answers::default(), Answers::default());
+    for (_, slot) in &new.slots {
+        ours.add(slot);
+    }
+    let wanted = ours.requests.clamp(FEWEST_REQUESTS, BASELINE_REQUESTS);
+    for (at, slot) in &old.slots {
+        if at.after(SLOT) > *began || theirs.requests < wanted {
+            theirs.add(slot);
+        }
+    }
+    let verdict = if ours.requests.min(theirs.requests) < FEWEST_REQUESTS {
+        Verdict::TooFewRequests
+    } else if has_more_errors(&ours, &theirs, analysis) {
+        Verdict::MoreErrors
+    } else if new.newest.since(*began) >= SHORTEST_FOR_LATENCY
+        && is_slower(&ours, &theirs, analysis)
+    {
+        Verdict::Slower
+    } else {
+        Verdict::NotWorse
+    };
+    Some(Comparison {
+        new: ours.summary(),
+        old: theirs.summary(),
+        verdict,
+    })
+}
+
+fn has_more_errors(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
+    let margin = f64::from(analysis.error_permille.unwrap_or(DEFAULT_ERROR_PERMILLE)) / 1000.0;
+    let [ours, theirs] = [new, old].map(|one| Rate {
+        count: one.errors,
+        of: one.requests,
+    });
+    new.errors >= FEWEST_ERRORS && ours.share() - theirs.share() >= margin && ours.exceeds(theirs)
+}
+
+fn is_slower(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
+    let percent = u64::from(analysis.latency_percent.unwrap_or(DEFAULT_LATENCY_PERCENT));
+    let usual = old.p95();
+    let limit = (usual.saturating_mul(percent) / 100).max(usual + NOTICEABLE_MICROSECONDS);
+    // A revision that answered nothing has no time to compare with.
+    usual > 0 && new.p95() >= limit && new.slower_than(usual).exceeds(old.slower_than(usual))
+}
+
+impl Answers {
+    fn add(&mut self, more: &Self) {
+        self.requests += more.requests;
+        self.errors += more.errors;
+        for (bucket, count) in &more.latencies {
+            *self.latencies.entry(*bucket).or_default() += count;
+        }
+    }
+
+    /// Takes the answers of a bucket as spread evenly over it.
+    fn p95(&self) -> u64 {
+        let mut rank = (self.latencies.values().sum::<u64>() * 95).div_ceil(100);
+        for (&(from, to), &count) in &self.latencies {
+            if rank <= count {
+                return from + (to - from) * rank / count.max(1);
+            }
+            rank -= count;
+        }
+        0
+    }
+
+    fn slower_than(&self, microseconds: u64) -> Rate {
+        let slow = self.latencies.range((microseconds, 0)..);
+        Rate {
+            count: slow.map(|(_, count)| count).sum(),
+            of: self.latencies.values().sum(),
+        }
+    }
+
+    fn summary(&self) -> Summary {
+        Summary {
+            requests: self.requests,
+            errors: self.errors,
+            p95_microseconds: self.p95(),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Rate {
+    count: u64,
+    of: u64,
+}
+
+impl Rate {
+    fn share(self) -> f64 {
+        self.count as f64 / self.of.max(1) as f64
+    }
+
+    /// The G-test: whether two rates explain the counts much better than one for both.
+    fn exceeds(self, other: Self) -> bool {
+        let both = Self {
+            count: self.count + other.count,
+            of: self.of + other.of,
+        };
+        let evidence = self.log_likelihood() + other.log_likelihood() - both.log_likelihood();
+        self.share() > other.share() && evidence >= SIGNIFICANT
+    }
+
+    fn log_likelihood(self) -> f64 {
+        let counts = [self.count, self.of.saturating_sub(self.count)]
+            .into_iter()
+            .filter(|count| *count > 0);
+        counts
+            .map(|count| count as f64 * Self { count, ..self }.share().ln())
+            .sum()
+    }
+}
+
+/// The rest of a sentence about the new revision.
+impl fmt::Display for Comparison {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { new, old, verdict } = self;
+        let milliseconds = |one: &Summary| one.p95_microseconds as f64 / 1000.0;
+        match verdict {
+            Verdict::TooFewRequests => formatter.write_str("has too few requests to be compared"),
+            Verdict::NotWorse => formatter.write_str("answers no worse than the old one"),
+            Verdict::MoreErrors => write!(
+                formatter,
+                "failed {} of {} requests, and the old one {} of {}",
+                new.errors, new.requests, old.errors, old.requests
+            ),
+            Verdict::Slower => write!(
+                formatter,
+                "has a p95 of {:.1} ms, and the old one of {:.1} ms",
+                milliseconds(new),
+                milliseconds(old)
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,113 @@
+//! What alarms and load balancers mean for a deployment: it fails, it is reported, its weights are in force, it gets its receipt.
+
+use super::analysis::{Comparison, Verdict};
+use super::{Outside, steps};
+use crate::id::DeploymentId;
+use crate::state::service::{
+    Activity, Deployment, DeploymentChange, Failure, Service, TrafficAnalysis,
+};
+use crate::{ClusterState, Command, Timestamp};
+
+/// What the load balancers have reported.
+pub trait Reported: Outside {
+    /// Compares the answers of a deployment with those of its source.
+    fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison>;
+    /// Returns whether this routing table, or a newer one, is in force on every load balancer.
+    fn is_routed(&self, routing_version: u64) -> bool;
+}
+
+/// Returns what to do about the deployments of `service` now.
+pub fn monitor(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+    reported: &mut impl Reported,
+) -> Vec<Command> {
+    let ended = service
+        .history
+        .iter()
+        .take_while(|past| past.awaits_receipt);
+    let receipts = ended.map(|past| Command::RecordReceipt {
+        service: service.id.clone(),
+        deployment: past.deployment.id,
+        counts: reported.counts(past.deployment.id),
+        comparison: reported.compare(&past.deployment, past.spec.rollout.analysis),
+    });
+    let mut commands: Vec<_> = receipts.collect();
+    commands.extend(change(state, service, now, reported).map(|change| {
+        Command::ChangeDeployment {
+            service: service.id.clone(),
+            deployment: service.primary().id,
+            change,
+            at: now,
+        }
+    }));
+    commands
+}
+
+fn change(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+    reported: &mut impl Reported,
+) -> Option<DeploymentChange> {
+    // What made a deployment fail may go on for a while, and says nothing of its rollback.
+    let deployment = service
+        .deployment_under_way()
+        .filter(|one| !one.rolls_back)?;
+    if let Some(failed) = alarm(state, service, || reported.deployment_id()) {
+        return Some(failed);
+    }
+    let rollout = &service.spec.rollout;
+    let comparison = reported.compare(deployment, rollout.analysis);
+    if let Some(worse) =
+        comparison.filter(|one| matches!(one.verdict, Verdict::MoreErrors | Verdict::Slower))
+    {
+        if rollout.rolls_back_when_worse() {
+            return Some(DeploymentChange::Fail {
+                failure: Failure::Worse(worse),
+                rollback: Some(reported.deployment_id()),
+            });
+        }
+        if deployment.comparison.is_none() {
+            return Some(DeploymentChange::ReportWorse(worse));
+        }
+    }
+    let progress = &deployment.progress;
+    let has_shifted = matches!(
+        progress.activity(),
+        Some(Activity::ShiftTest | Activity::Shift { .. })
+    ) && reported.is_routed(progress.routing_version);
+    (has_shifted && steps::may_go_on(state, service, now)).then_some(DeploymentChange::FinishStep {
+        step: progress.step,
+    })
+}
+
+/// An alarm that was on before the deployment began does not count: the deployment may be the cure.
+fn alarm(
+    state: &ClusterState,
+    service: &Service,
+    rollback: impl FnOnce() -> DeploymentId,
+) -> Option<DeploymentChange> {
+    let named = service.spec.rollout.enabled_alarms().into_iter();
+    let named = named.flat_map(|alarms| {
+        alarms
+            .names
+            .iter()
+            .map(|name| (name.as_str(), alarms.rollback))
+    });
+    let mut all = state
+        .alarms_that_roll_back(&service.id)
+        .map(|name| (name, true))
+        .chain(named);
+    let began = service.primary().created_at;
+    let (name, rolls_back) = all.find(|(name, _)| {
+        state
+            .in_alarm_since(name)
+            .is_some_and(|since| since > began)
+    })?;
+    Some(DeploymentChange::Fail {
+        failure: Failure::Alarm(name.to_owned()),
+        rollback: rolls_back.then(rollback),
+    })
+}

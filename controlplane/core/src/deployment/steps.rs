@@ -1,0 +1,72 @@
+//! When a deployment takes its next step: when the current one is over, nobody has paused it, and its tasks are healthy.
+
+use super::pass::Pass;
+use super::{Outside, sides};
+use crate::state::service::{DeploymentChange, Failure, HookStatus, Progress, Service, Stage};
+use crate::{ClusterState, Command, Timestamp};
+
+/// Returns what the passing of time, or the end of a hook, means for the deployment that is under way.
+pub(super) fn next(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+    outside: &mut impl Outside,
+) -> Option<Command> {
+    let deployment = service.deployment_under_way()?;
+    let progress = &deployment.progress;
+    let step = progress.step;
+    let change = if let Some(failure) = failed_hook(progress) {
+        DeploymentChange::Fail {
+            failure,
+            rollback: Some(outside.deployment_id()),
+        }
+    } else if progress.deadline().is_some_and(|deadline| now < deadline) {
+        return None;
+    } else if progress.awaited_hook().is_some() {
+        DeploymentChange::EndHook {
+            step,
+            status: HookStatus::TimedOut,
+            reason: None,
+        }
+    } else if may_go_on(state, service, now) {
+        DeploymentChange::FinishStep { step }
+    } else {
+        return None;
+    };
+    Some(Command::ChangeDeployment {
+        service: service.id.clone(),
+        deployment: deployment.id,
+        change,
+        at: now,
+    })
+}
+
+/// Returns whether nothing but time keeps the primary deployment from its next step.
+pub(crate) fn may_go_on(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    let progress = &service.primary().progress;
+    if progress.activity().is_none()
+        || progress.paused
+        || progress.awaited_hook().is_some()
+        || failed_hook(progress).is_some()
+    {
+        return false;
+    }
+    if progress.stage() < Stage::ScaleUp {
+        return true;
+    }
+    let pass = Pass::new(state, service, now);
+    let is_up =
+        pass.healthy_home() >= pass.desired || (!progress.side_by_side && pass.succeeds_early());
+    is_up && sides::abandoned(state, service, now).is_empty()
+}
+
+fn failed_hook(progress: &Progress) -> Option<Failure> {
+    let hook = progress.hook_of(progress.step)?;
+    match progress.hook_status(progress.step)? {
+        HookStatus::Failed => Some(Failure::HookFailed(progress.stage())),
+        HookStatus::TimedOut if !hook.continues_at_timeout => {
+            Some(Failure::HookTimedOut(progress.stage()))
+        }
+        HookStatus::Succeeded | HookStatus::TimedOut => None,
+    }
+}

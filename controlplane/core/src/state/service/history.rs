@@ -1,0 +1,104 @@
+//! The deployments that a service has had, each with its revision and its receipt.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Counts, Deployment, RolloutState, Service, ServiceSpec};
+use crate::deployment::analysis::Comparison;
+use crate::id::{DeploymentId, ServiceId};
+use crate::state::ClusterState;
+use crate::{Event, Timestamp};
+
+/// As in ECS.
+const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
+/// Of each service: every server has them in its memory.
+const MOST_KEPT: usize = 1000;
+
+/// A deployment as it was at its end. One that was IN_PROGRESS then was replaced by a newer one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PastDeployment {
+    pub deployment: Deployment,
+    pub spec: ServiceSpec,
+    /// The leader has yet to add what the load balancers have counted.
+    pub awaits_receipt: bool,
+}
+
+impl Service {
+    /// Returns the deployments of the last 90 days and the primary one, newest first, each with what the service said then.
+    pub fn all_deployments(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (&Deployment, &ServiceSpec)> + Clone {
+        let primary = self.primary();
+        let current = (!self.is_archived()).then_some((primary, &self.spec));
+        let past = (0..self.history.len()).map(|index| &self.history[index]);
+        let kept = past.filter(move |one| one.deployment.id == primary.id || !one.has_expired(now));
+        current
+            .into_iter()
+            .chain(kept.map(|one| (&one.deployment, &one.spec)))
+    }
+
+    fn is_archived(&self) -> bool {
+        self.history
+            .front()
+            .is_some_and(|newest| newest.deployment.id == self.primary().id)
+    }
+
+    /// Keeps the primary deployment, which has ended or is about to be replaced.
+    pub(super) fn archive(&mut self, at: Timestamp) {
+        if self.is_archived() {
+            return;
+        }
+        let mut deployment = self.primary().clone();
+        if deployment.rollout_state == RolloutState::InProgress {
+            deployment.updated_at = at;
+        }
+        let mut spec = self.spec.clone();
+        spec.settings.tags = Vec::new();
+        while self.history.len() >= MOST_KEPT
+            || self
+                .history
+                .back()
+                .is_some_and(|oldest| oldest.has_expired(at))
+        {
+            self.history.pop_back();
+        }
+        self.history.push_front(Arc::new(PastDeployment {
+            deployment,
+            spec,
+            awaits_receipt: true,
+        }));
+    }
+}
+
+impl PastDeployment {
+    fn has_expired(&self, now: Timestamp) -> bool {
+        now.since(self.deployment.updated_at) > KEPT_FOR
+    }
+}
+
+impl ClusterState {
+    /// Never refused: a server that began from a snapshot without histories must count versions as the others do.
+    pub(in crate::state) fn record_receipt(
+        &mut self,
+        id: &ServiceId,
+        deployment: DeploymentId,
+        counts: Counts,
+        comparison: Option<Comparison>,
+    ) -> Vec<Event> {
+        self.with_service(id, |service| {
+            let found = service
+                .history
+                .iter_mut()
+                .find(|one| one.deployment.id == deployment);
+            if let Some(past) = found.map(Arc::make_mut) {
+                past.awaits_receipt = false;
+                past.deployment.receipt.get_or_insert(counts);
+                past.deployment.comparison = past.deployment.comparison.or(comparison);
+            }
+        });
+        vec![Event::ServiceUpdated(id.clone())]
+    }
+}

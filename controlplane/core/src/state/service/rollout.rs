@@ -1,0 +1,295 @@
+//! What a service asks of its deployments beyond floor and ceiling: a strategy, hooks, and what watches them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Rejection;
+
+/// All of a service's requests, in thousandths: ECS takes shares in tenths of a percent.
+pub const ALL_TRAFFIC: u32 = 1000;
+
+const LONGEST_BAKE_SECONDS: u32 = 24 * 60 * 60;
+const LONGEST_HOOK_MINUTES: u32 = 14 * 24 * 60;
+const MOST_HOOKS: usize = 10;
+const MOST_ALARMS: usize = 100;
+const LONGEST_NAME: usize = 255;
+const LONGEST_HOOK_TEXT: usize = 4096;
+
+/// How requests get from the old revision to the new one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum DeploymentStrategy {
+    /// Task by task, within floor and ceiling.
+    #[default]
+    Rolling,
+    /// All at once, when all new tasks are healthy.
+    BlueGreen,
+    /// A small share first, then the rest.
+    Canary,
+    /// In equal steps.
+    Linear,
+}
+
+/// A share of the requests, and how long it is watched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrafficStep {
+    pub permille: u32,
+    pub bake_seconds: u32,
+}
+
+impl TrafficStep {
+    /// ECS's default of a canary deployment.
+    pub const CANARY: Self = Self {
+        permille: 50,
+        bake_seconds: 600,
+    };
+    /// ECS's default of a linear deployment.
+    pub const LINEAR: Self = Self {
+        permille: 100,
+        bake_seconds: 360,
+    };
+}
+
+/// ECS's stages of a deployment, in their order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Stage {
+    ReconcileService,
+    PreScaleUp,
+    ScaleUp,
+    PostScaleUp,
+    TestTrafficShift,
+    PostTestTrafficShift,
+    PreProductionTrafficShift,
+    ProductionTrafficShift,
+    PostProductionTrafficShift,
+    BakeTime,
+    CleanUp,
+}
+
+impl Stage {
+    /// The stages that can have hooks.
+    pub const WITH_HOOKS: [Self; 8] = [
+        Self::ReconcileService,
+        Self::PreScaleUp,
+        Self::PostScaleUp,
+        Self::TestTrafficShift,
+        Self::PostTestTrafficShift,
+        Self::PreProductionTrafficShift,
+        Self::ProductionTrafficShift,
+        Self::PostProductionTrafficShift,
+    ];
+
+    /// Returns ECS's name.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ReconcileService => "RECONCILE_SERVICE",
+            Self::PreScaleUp => "PRE_SCALE_UP",
+            Self::ScaleUp => "SCALE_UP",
+            Self::PostScaleUp => "POST_SCALE_UP",
+            Self::TestTrafficShift => "TEST_TRAFFIC_SHIFT",
+            Self::PostTestTrafficShift => "POST_TEST_TRAFFIC_SHIFT",
+            Self::PreProductionTrafficShift => "PRE_PRODUCTION_TRAFFIC_SHIFT",
+            Self::ProductionTrafficShift => "PRODUCTION_TRAFFIC_SHIFT",
+            Self::PostProductionTrafficShift => "POST_PRODUCTION_TRAFFIC_SHIFT",
+            Self::BakeTime => "BAKE_TIME",
+            Self::CleanUp => "CLEAN_UP",
+        }
+    }
+}
+
+/// Holds a deployment at some stages until a person or a URL lets it go on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hook {
+    /// Without one, the hook waits for `ContinueServiceDeployment`.
+    pub url: Option<String>,
+    pub stages: Vec<Stage>,
+    /// JSON that the URL gets with each call.
+    pub details: Option<String>,
+    /// Kept to be described.
+    pub role_arn: Option<String>,
+    pub timeout_minutes: u32,
+    /// Otherwise the deployment is rolled back then.
+    pub continues_at_timeout: bool,
+}
+
+/// Alarms that fail a deployment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeploymentAlarms {
+    pub names: Vec<String>,
+    pub enable: bool,
+    pub rollback: bool,
+}
+
+/// Lets a rolling deployment complete before all of its tasks are healthy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EarlySuccess {
+    pub enable: bool,
+    pub healthy_percent: u32,
+    /// Whether old tasks may outlive the deployment.
+    pub defers_cleanup: bool,
+}
+
+/// When the answers of a new revision count as worse than the old one's, and what follows. `None` is the default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TrafficAnalysis {
+    pub rollback: Option<bool>,
+    /// How many more of a thousand requests must fail.
+    pub error_permille: Option<u32>,
+    /// How long the 95th percentile must be, in percent of the old one.
+    pub latency_percent: Option<u32>,
+}
+
+/// `None` stands for what the user has not said. An update leaves that as it is.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RolloutConfiguration {
+    pub strategy: Option<DeploymentStrategy>,
+    pub bake_seconds: Option<u32>,
+    pub canary: Option<TrafficStep>,
+    pub linear: Option<TrafficStep>,
+    pub hooks: Option<Vec<Hook>>,
+    pub alarms: Option<DeploymentAlarms>,
+    pub early_success: Option<EarlySuccess>,
+    pub analysis: TrafficAnalysis,
+}
+
+impl RolloutConfiguration {
+    /// Returns whether old and new tasks run side by side, while weights move the requests.
+    #[must_use]
+    pub fn shifts_traffic(&self) -> bool {
+        self.strategy.unwrap_or_default() != DeploymentStrategy::Rolling
+    }
+
+    /// Returns whether a revision that answers worse is rolled back, and not only reported.
+    #[must_use]
+    pub fn rolls_back_when_worse(&self) -> bool {
+        let is_gradual = matches!(
+            self.strategy,
+            Some(DeploymentStrategy::Canary | DeploymentStrategy::Linear)
+        );
+        self.analysis.rollback.unwrap_or(is_gradual)
+    }
+
+    /// Returns the alarms that are in force.
+    #[must_use]
+    pub fn enabled_alarms(&self) -> Option<&DeploymentAlarms> {
+        self.alarms.as_ref().filter(|alarms| alarms.enable)
+    }
+
+    /// Returns the criteria of early success that are in force.
+    #[must_use]
+    pub fn enabled_early_success(&self) -> Option<EarlySuccess> {
+        self.early_success.filter(|criteria| criteria.enable)
+    }
+
+    /// Returns how long a deployment is watched once it has all requests. Whatever can fail it needs time to do so.
+    pub(super) fn final_bake_seconds(&self) -> u32 {
+        let for_alarms = self.enabled_alarms().map(|_| 300);
+        let for_analysis = self.rolls_back_when_worse().then_some(60);
+        // Descriptions of rolling services say 0, and tools send that back.
+        let asked = self
+            .bake_seconds
+            .filter(|seconds| *seconds > 0 || self.shifts_traffic());
+        asked.or(for_alarms).or(for_analysis).unwrap_or(0)
+    }
+
+    pub(super) fn updated(self, update: Self) -> Self {
+        let (old, new) = (self.analysis, update.analysis);
+        Self {
+            strategy: update.strategy.or(self.strategy),
+            bake_seconds: update.bake_seconds.or(self.bake_seconds),
+            canary: update.canary.or(self.canary),
+            linear: update.linear.or(self.linear),
+            hooks: update.hooks.or(self.hooks),
+            alarms: update.alarms.or(self.alarms),
+            early_success: update.early_success.or(self.early_success),
+            analysis: TrafficAnalysis {
+                rollback: new.rollback.or(old.rollback),
+                error_permille: new.error_permille.or(old.error_permille),
+                latency_percent: new.latency_percent.or(old.latency_percent),
+            },
+        }
+    }
+
+    pub(super) fn check(&self, minimum_healthy_percent: u32) -> Result<(), Rejection> {
+        let steps = [self.canary, self.linear].into_iter().flatten();
+        let mut bakes = steps.map(|step| step.bake_seconds).chain(self.bake_seconds);
+        require(
+            bakes.all(|seconds| seconds <= LONGEST_BAKE_SECONDS),
+            "A bake time must be 0 to 1440 minutes.",
+        )?;
+        let from = |least| move |step: TrafficStep| (least..=ALL_TRAFFIC).contains(&step.permille);
+        require(
+            self.canary.is_none_or(from(1)),
+            "canaryPercent must be 0.1 to 100.",
+        )?;
+        require(
+            self.linear.is_none_or(from(30)),
+            "stepPercent must be 3 to 100.",
+        )?;
+        let TrafficAnalysis {
+            error_permille,
+            latency_percent,
+            ..
+        } = self.analysis;
+        require(
+            error_permille != Some(0),
+            "errorPercent must be 0.1 to 100.",
+        )?;
+        require(
+            latency_percent.is_none_or(|percent| percent > 100),
+            "latencyPercent must be above 100; 200 is twice as slow.",
+        )?;
+        if let Some(criteria) = self.enabled_early_success() {
+            require(
+                !self.shifts_traffic(),
+                "earlySuccessCriteria needs the strategy ROLLING.",
+            )?;
+            require(
+                (minimum_healthy_percent..=100).contains(&criteria.healthy_percent),
+                "healthyPercent must be between minimumHealthyPercent and 100.",
+            )?;
+        }
+        if let Some(DeploymentAlarms { names, enable, .. }) = &self.alarms {
+            let fit =
+                names.len() <= MOST_ALARMS && names.iter().all(|name| name.len() <= LONGEST_NAME);
+            require(
+                fit && !(*enable && names.is_empty()),
+                "alarmNames must have 1 to 100 names of at most 255 characters.",
+            )?;
+        }
+        let hooks = self.hooks.as_deref().unwrap_or_default();
+        require(
+            hooks.len() <= MOST_HOOKS,
+            "lifecycleHooks may have at most 10 entries.",
+        )?;
+        hooks.iter().try_for_each(Hook::check)
+    }
+}
+
+impl Hook {
+    fn check(&self) -> Result<(), Rejection> {
+        require(
+            (1..=Stage::WITH_HOOKS.len()).contains(&self.stages.len()),
+            "A lifecycle hook must name 1 to 8 lifecycleStages.",
+        )?;
+        require(
+            (1..=LONGEST_HOOK_MINUTES).contains(&self.timeout_minutes),
+            "timeoutInMinutes must be 1 to 20160.",
+        )?;
+        let mut texts = [&self.url, &self.details, &self.role_arn]
+            .into_iter()
+            .flatten();
+        require(
+            texts.all(|text| text.len() <= LONGEST_HOOK_TEXT),
+            "hookTargetArn, hookDetails and roleArn may have at most 4096 bytes each.",
+        )
+    }
+}
+
+pub(super) fn require(holds: bool, message: &str) -> Result<(), Rejection> {
+    if holds {
+        Ok(())
+    } else {
+        Err(Rejection::invalid(message))
+    }
+}

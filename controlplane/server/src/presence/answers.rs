@@ -1,0 +1,102 @@
+//! How each deployment has answered in its last minutes. Load balancers report sums since their start; this keeps what they grow by.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use roadstead_core::Timestamp;
+use roadstead_core::deployment::analysis::{self, Answers, Comparison, Window};
+use roadstead_core::id::DeploymentId;
+use roadstead_core::state::service::{Deployment, TrafficAnalysis};
+use roadstead_proto::lb::{NodeReport, Traffic};
+
+/// A deployment that no load balancer has named for so long is forgotten.
+const KEPT_FOR: Duration = Duration::from_secs(600);
+/// The place of 5xx among the classes of answers.
+const SERVER_ERRORS: usize = 4;
+
+/// By the name of the deployment, with the time at which it was last reported.
+#[derive(Debug, Default)]
+pub(super) struct Windows(BTreeMap<String, (Timestamp, Window)>);
+
+impl Windows {
+    /// Takes in what a load balancer has counted since its last report.
+    pub(super) fn add(&mut self, last: Option<&NodeReport>, report: &NodeReport, now: Timestamp) {
+        let last = last.filter(|last| last.incarnation == report.incarnation);
+        let known = last.iter().flat_map(|last| &last.deployments);
+        let known: BTreeMap<_, _> = known.map(|one| ((&one.arn, &one.name), one)).collect();
+        let nothing = Traffic::default();
+        for traffic in &report.deployments {
+            let before = known
+                .get(&(&traffic.arn, &traffic.name))
+                .copied()
+                .unwrap_or(&nothing);
+            let (reported, window) = self.0.entry(traffic.name.clone()).or_default();
+            *reported = now;
+            window.add(&growth(before, traffic, &report.bucket_bounds), now);
+        }
+        self.0
+            .retain(|_, (reported, _)| now.since(*reported) < KEPT_FOR);
+    }
+
+    pub(super) fn compare(
+        &self,
+        deployment: &Deployment,
+        analysis: TrafficAnalysis,
+    ) -> Option<Comparison> {
+        let window = |id: DeploymentId| self.0.get(&id.to_string()).map(|(_, window)| window);
+        let nothing = Window::default();
+        analysis::compare(
+            window(deployment.id)?,
+            window(deployment.source?).unwrap_or(&nothing),
+            analysis,
+        )
+    }
+}
+
+fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> Answers {
+    let grown = |before: &[u64], after: &[u64]| -> Vec<u64> {
+        let before = before.iter().chain(std::iter::repeat(&0));
+        after
+            .iter()
+            .zip(before)
+            .map(|(after, before)| after.saturating_sub(*before))
+            .collect()
+    };
+    let answered = grown(&before.by_target, &after.by_target);
+    let failed = after.failed.saturating_sub(before.failed);
+    // The last bucket has no end, and counts as its beginning.
+    let (starts, ends) = (
+        [&0].into_iter().chain(bounds),
+        bounds.iter().chain(bounds.last()),
+    );
+    let buckets = starts.zip(ends).map(|(from, to)| (*from, *to.max(from)));
+    let latencies = buckets.zip(grown(&before.buckets, &after.buckets));
+    Answers {
+        requests: answered.iter().sum::<u64>() + failed,
+        errors: answered.get(SERVER_ERRORS).unwrap_or(&0) + failed,
+        latencies: latencies.filter(|(_, count)| *count > 0).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_are_5xx_and_requests_without_an_answer_since_the_last_report() {
+        let traffic = |by_target: [u64; 5], failed, buckets: [u64; 3]| Traffic {
+            by_target: by_target.to_vec(),
+            failed,
+            buckets: buckets.to_vec(),
+            ..Traffic::default()
+        };
+        let before = traffic([0, 10, 0, 0, 1], 1, [11, 0, 0]);
+        let after = traffic([0, 15, 0, 4, 3], 2, [11, 10, 1]);
+        let expected = Answers {
+            requests: 12,
+            errors: 3,
+            latencies: [((100, 200), 10), ((200, 200), 1)].into(),
+        };
+        assert_eq!(growth(&before, &after, &[100, 200]), expected);
+    }
+}

@@ -1,0 +1,159 @@
+//! Calls the URLs of lifecycle hooks, with the event that ECS gives a Lambda function, until they answer SUCCEEDED or FAILED.
+//!
+//! A call lives as long as its deployment waits for it. A new leader calls again, with the same `executionId`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use roadstead_core::id::DeploymentId;
+use roadstead_core::state::service::{ALL_TRAFFIC, DeploymentChange, Hook, HookStatus, Service};
+use roadstead_core::{ClusterState, Command, weights};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::{clock, webhook};
+
+/// After IN_PROGRESS, unless the answer names another time; as in ECS.
+const CALL_BACK_SECONDS: u64 = 30;
+/// So many calls in a row without a usable answer fail the hook.
+const MOST_ATTEMPTS: u32 = 3;
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// The calls that are under way, by deployment and step.
+#[derive(Debug, Default)]
+pub(super) struct Calls(BTreeMap<(DeploymentId, usize), Call>);
+
+#[derive(Debug)]
+struct Call {
+    outcome: Arc<OnceLock<Result<(), String>>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+#[derive(Deserialize)]
+#[serde(
+    tag = "hookStatus",
+    rename_all = "SCREAMING_SNAKE_CASE",
+    rename_all_fields = "camelCase"
+)]
+enum Answer {
+    Succeeded,
+    Failed,
+    InProgress {
+        call_back_delay: Option<u64>,
+        hook_details: Option<Value>,
+    },
+}
+
+impl Calls {
+    pub(super) fn decide(&mut self, state: &ClusterState) -> Vec<Command> {
+        let mut before = std::mem::take(&mut self.0);
+        let mut commands = Vec::new();
+        for service in state.services.values() {
+            let Some(deployment) = service.deployment_under_way() else {
+                continue;
+            };
+            let Some(hook @ Hook { url: Some(url), .. }) = deployment.progress.awaited_hook()
+            else {
+                continue;
+            };
+            let key @ (deployment, step) = (deployment.id, deployment.progress.step);
+            let call = before
+                .remove(&key)
+                .unwrap_or_else(|| Call::begin(url.clone(), event(state, service, hook)));
+            if let Some(outcome) = call.outcome.get() {
+                let status = if outcome.is_ok() {
+                    HookStatus::Succeeded
+                } else {
+                    HookStatus::Failed
+                };
+                let change = DeploymentChange::EndHook {
+                    step,
+                    status,
+                    reason: outcome.clone().err(),
+                };
+                commands.push(Command::ChangeDeployment {
+                    service: service.id.clone(),
+                    deployment,
+                    change,
+                    at: clock::now(),
+                });
+            }
+            self.0.insert(key, call);
+        }
+        commands
+    }
+}
+
+impl Call {
+    fn begin(url: String, event: Value) -> Self {
+        let outcome = Arc::new(OnceLock::new());
+        let shared = Arc::clone(&outcome);
+        let task = tokio::spawn(async move {
+            let ended = ask(&url, event).await;
+            shared.get_or_init(|| ended);
+        });
+        Self {
+            outcome,
+            _task: AbortOnDropHandle::new(task),
+        }
+    }
+}
+
+async fn ask(url: &str, mut event: Value) -> Result<(), String> {
+    // The answer is not repeated: whoever reads events may not be meant to read that URL.
+    let unfit = |_| {
+        "the answer is not JSON with the hookStatus SUCCEEDED, FAILED or IN_PROGRESS".to_owned()
+    };
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let answer = webhook::post(url, &event).await;
+        let pause = match answer.and_then(|body| serde_json::from_slice(&body).map_err(unfit)) {
+            Ok(Answer::Succeeded) => return Ok(()),
+            Ok(Answer::Failed) => return Err("its URL answered FAILED".to_owned()),
+            Ok(Answer::InProgress {
+                call_back_delay,
+                hook_details,
+            }) => {
+                attempts = 0;
+                if let Some(details) = hook_details {
+                    event["hookDetails"] = details;
+                }
+                Duration::from_secs(call_back_delay.unwrap_or(CALL_BACK_SECONDS).max(1))
+            }
+            Err(error) if attempts == MOST_ATTEMPTS => return Err(error),
+            Err(_) => RETRY_AFTER,
+        };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+fn event(state: &ClusterState, service: &Service, hook: &Hook) -> Value {
+    let (arns, deployment) = (state.arns(), service.primary());
+    let revision = |id| arns.service_revision(&service.id, id);
+    let weights = |share: u32| -> BTreeMap<String, f64> {
+        let source = deployment
+            .source
+            .filter(|_| deployment.progress.side_by_side);
+        let both = source
+            .into_iter()
+            .flat_map(|source| [(deployment.id, share), (source, ALL_TRAFFIC - share)]);
+        both.map(|(id, permille)| (revision(id), f64::from(permille) / 10.0))
+            .collect()
+    };
+    let shares = weights::shares(state, service);
+    json!({
+        "executionId": format!("{}-{}", deployment.id.0, deployment.progress.step + 1),
+        "lifecycleStage": deployment.progress.stage().name(),
+        "resourceArn": arns.service_deployment(&service.id, deployment.id),
+        "executionDetails": {
+            "serviceArn": arns.service(&service.id),
+            "targetServiceRevisionArn": revision(deployment.id),
+            "testTrafficWeights": weights(shares.test),
+            "productionTrafficWeights": weights(shares.production),
+        },
+        "hookDetails": hook.details.as_deref().and_then(|text| text.parse::<Value>().ok()),
+    })
+}
