@@ -45,7 +45,7 @@ pub(crate) async fn answer(
         return Ok(chat(request));
     }
     let response = match action(uri.path(), uri.query().unwrap_or("")) {
-        Action::Greet => text(StatusCode::OK, greeting),
+        Action::Greet => text(crate::flaws::status().await, greeting),
         Action::Headers => text(StatusCode::OK, shown(request.headers()).into()),
         Action::LogIn => {
             let mut response = text(StatusCode::OK, greeting);

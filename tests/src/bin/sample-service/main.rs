@@ -9,6 +9,7 @@
 
 mod action;
 mod answer;
+mod flaws;
 mod proxied;
 mod tls;
 
@@ -46,6 +47,8 @@ struct Args {
     /// Exits at SIGTERM whatever is under way, as many services do.
     #[arg(long, env = "HASTY")]
     hasty: bool,
+    #[command(flatten)]
+    flaws: flaws::Flaws,
     /// A path that is carried out once before anything is served, such as `/exit?code=3`.
     #[arg(long, env = "AT_START")]
     at_start: Option<String>,
@@ -79,6 +82,7 @@ fn main() -> anyhow::Result<()> {
 
 async fn serve(args: Args) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
+    args.flaws.install();
     if let Some(path) = &args.at_start {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         carry_out(action(path, query)).await;

@@ -1,0 +1,183 @@
+//! Under 300 requests a second, a good revision loses no request by any strategy, and a bad one goes back by itself.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use roadstead_tests::load::{Load, Options, Report};
+use roadstead_tests::web::{self, WEB, Web};
+use roadstead_tests::{Cluster, binaries};
+use serde_json::Value;
+
+type Environment = &'static [(&'static str, &'static str)];
+
+const GOOD: Environment = &[("DELAY_MS", "10")];
+const FAILING: Environment = &[("DELAY_MS", "10"), ("FAIL_EVERY", "20")];
+const SLOW: Environment = &[("DELAY_MS", "33")];
+const ROLLED_BACK: i32 = 5;
+
+struct Shop {
+    cluster: Cluster,
+    web: Web,
+}
+
+impl Shop {
+    async fn open() -> anyhow::Result<Self> {
+        let cluster = Cluster::start().await?;
+        let definition = web::definition(&[web::container("sample:v1", GOOD)]);
+        let web = Web::start_with(&cluster.client, 2, definition).await?;
+        let shop = Self { cluster, web };
+        shop.ctl(1, "service update web --strategy canary")?;
+        shop.ctl(
+            0,
+            "target-group create web-green --health-check-path /health",
+        )?;
+        shop.ctl(0, "service update web --alternate-target-group web-green")?;
+        Ok(shop)
+    }
+
+    /// Runs `ctl`, which must end with `code`, and returns what it has printed.
+    fn ctl(&self, code: i32, line: &str) -> anyhow::Result<String> {
+        let output = self.cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
+        let said = String::from_utf8([output.stdout, output.stderr].concat())?;
+        println!("$ ctl {line}\n{said}");
+        ensure!(
+            output.status.code() == Some(code),
+            "ctl {line}: {}",
+            output.status
+        );
+        Ok(said)
+    }
+
+    /// Deploys a revision under load. Returns what `ctl` has said, and what the clients have seen.
+    async fn deploy(
+        &mut self,
+        environment: Environment,
+        flags: &str,
+        code: i32,
+    ) -> anyhow::Result<(String, Report)> {
+        let client = &self.cluster.client;
+        let revision = client
+            .register(web::definition(&[web::container("sample:v2", environment)]))
+            .await?;
+        let load = Load::start(Options::new(self.web.url.clone()))?;
+        // The old revision has to have answered some requests to be compared with.
+        load.wait_for_answers(if code == 0 { 100 } else { 1000 })
+            .await?;
+        let began = Instant::now();
+        let said = self.ctl(
+            code,
+            &format!("service update web --task-definition {revision} {flags}"),
+        )?;
+        if code == 0 {
+            self.web.revision = revision;
+        }
+        client.wait_for_rollout(WEB, &self.web.revision).await?;
+        let took = began.elapsed();
+        let failed = load.so_far().failed;
+        load.wait_for_answers(100).await?;
+        let report = load.stop();
+        println!(
+            "{environment:?} {flags}: over after {took:.1?}, {} of {} requests failed",
+            report.failed, report.requests
+        );
+        ensure!(
+            report.failed == failed,
+            "requests fail afterwards: {report}"
+        );
+        ensure!(
+            code == 0 || took < Duration::from_secs(30),
+            "the rollback took {took:?}"
+        );
+        Ok((said, report))
+    }
+}
+
+#[tokio::test]
+async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> anyhow::Result<()> {
+    let mut shop = Shop::open().await?;
+    for (flags, shown) in [
+        (
+            "--strategy blue-green --bake-time 1s",
+            "new 100.0 %, old 0.0 %",
+        ),
+        ("--canary 10%:1s", "new 10.0 %, old 90.0 %"),
+        ("--linear 40%:1s", "new 80.0 %, old 20.0 %"),
+    ] {
+        let (said, report) = shop.deploy(GOOD, flags, 0).await?;
+        assert_eq!(report.failed, 0, "{report}");
+        assert!(said.contains(shown) && said.contains("verdict  not worse"));
+    }
+    // Twice: the tasks that a rollback has kept are what the next canary is compared with.
+    for _ in 0..2 {
+        let (said, report) = shop.deploy(FAILING, "--canary 20%:1m", ROLLED_BACK).await?;
+        assert!(said.contains("verdict  more errors"));
+        assert!(report.failed <= report.requests / 5 / 20, "{report}");
+    }
+
+    shop.ctl(0, "service update web --force-new-deployment --no-wait")?;
+    shop.ctl(1, "service deployment continue web")?;
+    shop.ctl(0, "service deployment pause web")?;
+    shop.ctl(0, "service deployment continue web --no-wait")?;
+    shop.ctl(0, "service rollback web")?;
+    shop.ctl(1, "service deployment pause web")?;
+
+    assert!(
+        shop.ctl(0, "service deployments web")?
+            .contains("a user stopped it")
+    );
+    let listed: Value = shop.ctl(0, "-o json service deployments web")?.parse()?;
+    let failed = &listed["serviceDeployments"][3];
+    assert_eq!(failed["status"], "ROLLBACK_SUCCESSFUL");
+    assert!(failed["report"]["served"].as_u64() > Some(0));
+    assert_eq!(failed["report"]["comparison"]["verdict"], "MORE_ERRORS");
+    shop.cluster.finish().await
+}
+
+#[tokio::test]
+async fn hooks_a_test_listener_and_alarms_work_by_the_api_of_ecs() -> anyhow::Result<()> {
+    let Shop { cluster, web } = Shop::open().await?;
+    let revision = cluster
+        .client
+        .register(web::definition(&[web::container("sample:v2", GOOD)]))
+        .await?;
+    let variables = cluster.ctl(&["aws", "env", "--output", "json"])?.stdout;
+    let variables: BTreeMap<String, String> = serde_json::from_slice(&variables)?;
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/e2e/rollouts_judge_and_undo/hooks.py"
+    );
+    let load = Load::start(Options::new(web.url))?;
+    let status = Command::new(binaries::python_with_boto3()?)
+        .args([script, &web::free_port()?.to_string(), &revision])
+        .envs(variables)
+        .status()?;
+    ensure!(status.success(), "hooks.py: {status}");
+    let report = load.stop();
+    assert_eq!(report.failed, 0, "{report}");
+    cluster.finish().await
+}
+
+#[tokio::test]
+#[ignore = "takes three minutes: `make test-long`"]
+async fn every_strategy_undoes_a_revision_that_fails_or_is_slow() -> anyhow::Result<()> {
+    let mut shop = Shop::open().await?;
+    for (flags, percent) in [
+        ("--strategy canary", 5),
+        ("--strategy linear", 10),
+        ("--strategy blue-green --when-worse rollback", 100),
+        ("--strategy rolling --when-worse rollback", 100),
+    ] {
+        let (said, report) = shop.deploy(FAILING, flags, ROLLED_BACK).await?;
+        assert!(said.contains("verdict  more errors"));
+        assert!(
+            report.failed <= report.requests * percent / 100 / 20,
+            "{report}"
+        );
+        let (said, report) = shop.deploy(SLOW, flags, ROLLED_BACK).await?;
+        assert!(said.contains("verdict  slower"));
+        assert_eq!(report.failed, 0, "{report}");
+    }
+    shop.cluster.finish().await
+}

@@ -1,0 +1,45 @@
+//! What makes a revision bad without failing its health check: `GET /` is slow, or fails now and then.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use hyper::StatusCode;
+
+static FLAWS: OnceLock<Flaws> = OnceLock::new();
+static GREETED: AtomicU64 = AtomicU64::new(1);
+
+#[derive(Debug, Clone, Copy, Default, clap::Args)]
+pub(crate) struct Flaws {
+    /// One of so many requests is answered with 500.
+    #[arg(long, env = "FAIL_EVERY")]
+    fail_every: Option<u64>,
+    /// How long each answer takes.
+    #[arg(long, env = "DELAY_MS")]
+    delay_ms: Option<u64>,
+}
+
+impl Flaws {
+    /// Makes them those of this process.
+    pub(crate) fn install(self) {
+        FLAWS.get_or_init(|| self);
+    }
+}
+
+/// Returns the status of the next answer, when it is due.
+pub(crate) async fn status() -> StatusCode {
+    let flaws = FLAWS.get().copied().unwrap_or_default();
+    if let Some(delay) = flaws.delay_ms {
+        tokio::time::sleep(Duration::from_millis(delay)).await;
+    }
+    match flaws.fail_every {
+        Some(every)
+            if GREETED
+                .fetch_add(1, Ordering::Relaxed)
+                .is_multiple_of(every) =>
+        {
+            StatusCode::INTERNAL_SERVER_ERROR
+        }
+        _ => StatusCode::OK,
+    }
+}
