@@ -59,11 +59,16 @@ def daemons():
     assert [one["daemonArn"] for one in ecs.list_daemons()["daemonSummariesList"]] == [arn]
     assert len(ecs.list_services()["serviceArns"]) == 2
 
-    rollout = {"drainPercent": 50.0, "bakeTimeInMinutes": 3}
+    rollout = {"drainPercent": 50.0, "bakeTimeInMinutes": 3, "alarms": {"alarmNames": ["errors"], "enable": True}}
+    client("cloudwatch").put_metric_alarm(
+        AlarmName="errors", Namespace="guard", MetricName="errors", Statistic="Sum",
+        Period=60, EvaluationPeriods=1, Threshold=1, ComparisonOperator="GreaterThanThreshold",
+    )
     wanted.update(daemonTaskDefinitionArn=second, deploymentConfiguration=rollout, critical=False)
     deployment = ecs.update_daemon(daemonArn=arn, **wanted)["deploymentArn"]
     assert ecs.describe_daemon(daemonArn=arn)["daemon"]["deploymentArn"] == deployment
-    assert ecs.list_daemon_deployments(daemonArn=arn)["daemonDeployments"][0]["daemonDeploymentArn"] == deployment
+    newest, _ = ecs.list_daemon_deployments(daemonArn=arn)["daemonDeployments"]
+    assert newest["daemonDeploymentArn"] == deployment
     [described] = ecs.describe_daemon_deployments(daemonDeploymentArns=[deployment])["daemonDeployments"]
     assert described["deploymentConfiguration"] == rollout
     [revision] = ecs.describe_daemon_revisions(daemonRevisionArns=[described["targetDaemonRevision"]["arn"]])["daemonRevisions"]

@@ -5,7 +5,7 @@ use roadstead_core::state::service::{
     Deployment, ManagedDaemon, RolloutState, Service, ServiceSpec,
 };
 use roadstead_core::{ClusterState, arn};
-use roadstead_proto::ecs::{DaemonDeploymentConfiguration, Failure};
+use roadstead_proto::ecs::{DaemonAlarmConfiguration, DaemonDeploymentConfiguration, Failure};
 use serde::{Deserialize, Serialize};
 
 use super::{DEPLOYMENT, REVISION, arn_within, daemon_arn, named, read};
@@ -14,6 +14,7 @@ use crate::api::convert::{count, seconds};
 use crate::api::page::{Item, Wanted, page};
 use crate::api::status::Refusal;
 use crate::api::{Api, calls, missing, within};
+use crate::clock;
 
 calls! {
     /// The operations of Amazon ECS on the deployments of daemons.
@@ -36,8 +37,11 @@ pub(super) struct Found<'a> {
 
 /// Returns the deployments of a daemon, newest first.
 fn all(service: &Service) -> impl Iterator<Item = Found<'_>> {
-    service.deployments.iter().filter_map(move |deployment| {
-        let spec = &service.spec;
+    let deployments = service.all_deployments(clock::now());
+    deployments.filter_map(move |(deployment, then)| {
+        // Settings change without a new deployment.
+        let is_current = deployment.id == service.primary().id;
+        let spec = if is_current { &service.spec } else { then };
         Some(Found {
             service,
             deployment,
@@ -248,16 +252,10 @@ fn described(state: &ClusterState, found: Found<'_>) -> Described {
             total_without_daemon_instance_count: counted.total_without_daemon_count(),
         }
     };
-    let older = service
-        .deployments
-        .iter()
-        .map(|one| one.id)
-        .skip_while(|id| *id != deployment.id)
-        .skip(1);
     Described {
         head: found.head(state),
         target_daemon_revision: revision(deployment.id),
-        source_daemon_revisions: older.map(revision).collect(),
+        source_daemon_revisions: deployment.source.into_iter().map(revision).collect(),
         circuit_breaker: CircuitBreaker {
             failure_count: deployment.failed_tasks,
         },
@@ -265,7 +263,14 @@ fn described(state: &ClusterState, found: Found<'_>) -> Described {
             drain_percent: Some(f64::from(
                 100 - spec.deployment_configuration.minimum_healthy_percent,
             )),
-            alarms: None,
+            alarms: spec
+                .rollout
+                .alarms
+                .as_ref()
+                .map(|alarms| DaemonAlarmConfiguration {
+                    alarm_names: alarms.names.clone(),
+                    enable: Some(alarms.enable),
+                }),
             bake_time_in_minutes: Some(count(daemon.bake_minutes)),
         },
     }

@@ -3,7 +3,9 @@
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::scheduler::capacity;
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::service::{ManagedDaemon, Scheduling, Service, ServiceStatus};
+use roadstead_core::state::service::{
+    ManagedDaemon, RolloutState, Scheduling, Service, ServiceStatus,
+};
 use roadstead_core::{ClusterState, Command, Exception, Rejection, arn};
 use roadstead_proto::ecs::{
     self, CreateDaemonRequest, DaemonDeploymentConfiguration, DaemonSummary, DeleteDaemonRequest,
@@ -114,6 +116,8 @@ pub(super) async fn update(
         &request.capacity_provider_arns,
     )?;
     update.settings.managed_daemon = Some(daemon);
+    // A deployment that was given up starts nothing more, so the same revision needs a new one.
+    update.force_new_deployment = service.primary().rollout_state == RolloutState::Failed;
     let command = Command::UpdateService {
         id: service.id.clone(),
         update,
@@ -209,15 +213,6 @@ fn rollout(
     {
         return Err(Rejection::invalid("drainPercent must be 0 to 100."));
     }
-    if given
-        .alarms
-        .as_ref()
-        .is_some_and(ecs::DaemonAlarmConfiguration::enable)
-    {
-        return Err(Rejection::invalid(
-            "alarms of a daemon are not supported yet; leave them out.",
-        ));
-    }
     #[expect(
         clippy::cast_possible_truncation,
         reason = "it is 0 to 100, and whole percents are kept"
@@ -225,6 +220,11 @@ fn rollout(
     let minimum_healthy_percent = given.drain_percent.map(|percent| 100 - percent as i32);
     Ok(ecs::DeploymentConfiguration {
         minimum_healthy_percent,
+        alarms: given.alarms.as_ref().map(|alarms| ecs::DeploymentAlarms {
+            alarm_names: alarms.alarm_names.clone(),
+            enable: Some(alarms.enable()),
+            rollback: Some(true),
+        }),
         deployment_circuit_breaker: Some(ecs::DeploymentCircuitBreaker {
             enable: Some(true),
             rollback: Some(true),
