@@ -37,6 +37,9 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
         ids: Vec::new(),
     };
     let first = story.join().await?;
+    // A daemon would start there before the host has the image, so it joins now and is held back.
+    let second = story.join().await?;
+    story.ctl(&format!("instance drain {second}"), "DRAINING")?;
     story.ctl("apply -f -", "disks")?;
     story.ctl("daemon create guard --task-definition app", "guard")?;
     story.refused(
@@ -44,7 +47,7 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
         "service web runs 0 of 2 tasks",
     )?;
 
-    let second = story.join().await?;
+    story.ctl(&format!("instance activate {second}"), "ACTIVE")?;
     story.ctl(
         &format!("instance set {second} disk=ssd capacity-provider=fast"),
         "ssd",
@@ -68,7 +71,7 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
     let plan = story.ctl(&format!("plan drain {second}"), "This would finish")?;
     let stops = plan
         .lines()
-        .filter_map(|line| line.split_once(" stop ")?.1.split_whitespace().next());
+        .filter_map(|line| line.split_once(" stops ")?.0.split_whitespace().next_back());
     let stops: Vec<_> = stops.collect();
     assert_eq!(stops, ["web", "disks", "guard"]);
     story.ctl(&format!("instance drain {second}"), "DRAINING")?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, DaemonDetail, DaemonRevision, DaemonRevisionDetail, PlanResponse,
-    Service,
+    PlannedMove, Service,
 };
 
 use super::grid::{grid, number, short, text};
@@ -98,7 +98,7 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
     let mut parts = vec![moves(plan)];
     if plan.omitted_moves() > 0 {
         parts.push(format!(
-            "{} more starts and stops are not shown.",
+            "{} more lines are not shown.",
             plan.omitted_moves()
         ));
     }
@@ -141,7 +141,7 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
         ));
     }
     if unfinished(plan).is_none() {
-        parts.push("This would finish, provided that new tasks start and pass their checks. Nothing was changed.".to_owned());
+        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm objects. Nothing was changed.".to_owned());
     }
     parts.join("\n\n")
 }
@@ -155,25 +155,26 @@ fn moves(plan: &PlanResponse) -> String {
         [
             number(one.step),
             humantime::format_duration(after).to_string(),
-            one.action().to_lowercase(),
             text(one.service.as_ref()),
-            text(one.task_definition.as_ref()),
-            format!("{:.8}", one.task.as_deref().unwrap_or("new")),
-            format!("{:.8} ({})", one.container_instance(), one.host_name()),
+            action(one),
         ]
     });
-    grid(
-        [
-            "STEP",
-            "AFTER",
-            "ACTION",
-            "SERVICE",
-            "TASK DEFINITION",
-            "TASK",
-            "INSTANCE",
-        ],
-        rows,
-    )
+    grid(["STEP", "AFTER", "SERVICE", "ACTION"], rows)
+}
+
+fn action(planned: &PlannedMove) -> String {
+    let revision = planned.task_definition();
+    let host = format!(
+        "{} ({:.8})",
+        planned.host_name(),
+        planned.container_instance()
+    );
+    match (planned.action(), &planned.task) {
+        ("START", _) => format!("starts a task of {revision} on {host}"),
+        ("STOP", Some(task)) => format!("stops task {task:.8} of {revision} on {host}"),
+        ("STOP", None) => format!("stops a new task of {revision} on {host}"),
+        (activity, _) => format!("the deployment {activity}"),
+    }
 }
 
 /// Says why a plan does not end with every service in its steady state.

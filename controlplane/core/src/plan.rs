@@ -1,18 +1,20 @@
 //! Says what a change would do, by making it on a copy of the state and running the leader's own passes on that.
 //!
-//! Agents and load balancers are played by `plan/hosts.rs`: every task starts, passes its checks and stops at once. When
-//! nothing is left to do now, the clock jumps to the end of the next rest.
+//! Agents and load balancers are played by `plan/hosts.rs`: every task starts, passes its checks and stops at once, and every
+//! hook succeeds. When nothing is left to do now, the clock jumps to the end of the next rest.
 
 mod hosts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::deployment::{self, Outside, Rest, Resting};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::Scratch;
 use crate::state::container_instance::InstanceStatus;
-use crate::state::service::{Counts, RolloutState, Service, ServiceStatus, ServiceUpdate};
+use crate::state::service::{
+    Activity, Counts, RolloutState, Service, ServiceStatus, ServiceUpdate,
+};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::{ClusterState, Command, Event, Rejection, Timestamp};
 
@@ -28,6 +30,7 @@ pub struct Change {
 #[derive(Debug)]
 pub struct Plan {
     pub moves: Vec<Move>,
+    pub milestones: Vec<Milestone>,
     /// The services that the change touches, and those that start or stop tasks meanwhile.
     pub services: BTreeMap<ServiceId, Outcome>,
     /// The state at the end; it has every task that the moves name.
@@ -45,6 +48,17 @@ pub struct Move {
     pub after: Duration,
     pub task: TaskId,
     pub to: DesiredStatus,
+}
+
+/// A deployment comes to a hook, a shift of requests or a bake time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Milestone {
+    /// Counted together with the steps of moves.
+    pub step: usize,
+    pub after: Duration,
+    pub service: ServiceId,
+    /// What the deployment does there, as the rest of a sentence.
+    pub activity: String,
 }
 
 /// How a service fares, in tasks that run.
@@ -79,8 +93,10 @@ pub fn foresee(
             next: 0,
         },
         resting: Resting::default(),
+        noted: BTreeSet::new(),
         plan: Plan {
             moves: Vec::new(),
+            milestones: Vec::new(),
             services: BTreeMap::new(),
             state: state.clone(),
             cut_short: true,
@@ -120,6 +136,8 @@ struct Play<'a> {
     now: Timestamp,
     ids: Ids,
     resting: Resting,
+    /// The steps of deployments that have their milestone.
+    noted: BTreeSet<(DeploymentId, usize)>,
     plan: Plan,
 }
 
@@ -166,19 +184,45 @@ impl Play<'_> {
         let (mut commands, mut times) = (Vec::new(), Vec::new());
         let awake = self.resting.awake(&state).into_iter();
         for service in awake.filter(|one| one.id.cluster == *self.cluster) {
+            self.note_milestone(service);
             let step = deployment::advance(&state, &mut scratch, service, self.now, &mut self.ids);
             if step.rest == Rest::No {
                 times.extend(deployment::next_change(&state, service, self.now));
             }
             commands.extend(step.commands);
+            commands.extend(hosts::consent(service, self.now));
             self.resting.note(&service.id, step.rest);
         }
         self.carry_out(commands);
         times.into_iter().chain(self.resting.next_end()).min()
     }
 
+    fn note_milestone(&mut self, service: &Service) {
+        if let Some(deployment) = service.deployment_under_way()
+            && deployment
+                .progress
+                .activity()
+                .is_some_and(|one| one != Activity::ScaleUp)
+            && self.noted.insert((deployment.id, deployment.progress.step))
+        {
+            let milestone = Milestone {
+                step: self.next_step(),
+                after: self.now.since(self.began),
+                service: service.id.clone(),
+                activity: deployment.progress.describe(),
+            };
+            self.plan.milestones.push(milestone);
+        }
+    }
+
+    fn next_step(&self) -> usize {
+        let of_moves = self.plan.moves.last().map(|one| one.step);
+        let of_milestones = self.plan.milestones.last().map(|one| one.step);
+        of_moves.max(of_milestones).unwrap_or(0) + 1
+    }
+
     fn carry_out(&mut self, commands: Vec<Command>) {
-        let step = self.plan.moves.last().map_or(1, |last| last.step + 1);
+        let step = self.next_step();
         let after = self.now.since(self.began);
         let mut touched = Vec::new();
         for command in commands {
@@ -257,6 +301,9 @@ fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
     let what = match service.primary().rollout_state {
         _ if service.status != ServiceStatus::Active => return None,
         RolloutState::Failed => "has a deployment that has failed".to_owned(),
+        RolloutState::InProgress if service.primary().progress.paused => {
+            "has a deployment that is paused until it is continued".to_owned()
+        }
         _ if runs < desired => format!("runs {runs} of {desired} tasks"),
         RolloutState::InProgress => "does not complete its deployment".to_owned(),
         RolloutState::Completed if left > 0 => {

@@ -1,8 +1,9 @@
-//! The agents and load balancers of a plan. What they are told succeeds at once; what is unhealthy already stays so.
+//! The agents, load balancers and hooks of a plan. What they are told succeeds at once; what is unhealthy already stays so.
 
 use imbl::ordmap::DiffItem;
 
 use crate::id::ContainerInstanceId;
+use crate::state::service::{Activity, DeploymentChange, HookStatus, Service};
 use crate::state::task::{
     DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task, TaskStateChange,
 };
@@ -75,6 +76,29 @@ fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
         changes: vec![change],
         at,
     }
+}
+
+/// Returns what a deployment waits to hear: that its hook has succeeded, or that the load balancers have its weights.
+pub(super) fn consent(service: &Service, at: Timestamp) -> Option<Command> {
+    let deployment = service.deployment_under_way()?;
+    let step = deployment.progress.step;
+    let change = match deployment.progress.activity()? {
+        Activity::Hook(_) if deployment.progress.awaited_hook().is_some() => {
+            DeploymentChange::EndHook {
+                step,
+                status: HookStatus::Succeeded,
+                reason: None,
+            }
+        }
+        Activity::ShiftTest | Activity::Shift { .. } => DeploymentChange::FinishStep { step },
+        Activity::Hook(_) | Activity::ScaleUp | Activity::Bake { .. } => return None,
+    };
+    Some(Command::ChangeDeployment {
+        service: service.id.clone(),
+        deployment: deployment.id,
+        change,
+        at,
+    })
 }
 
 /// Returns what the leader learns when a host is gone: its agent is silent, and its targets do not answer.

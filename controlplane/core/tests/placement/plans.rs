@@ -2,6 +2,7 @@
 
 use roadstead_core::plan::{Change, foresee};
 use roadstead_core::scheduler::Constraint;
+use roadstead_core::state::service::{DeploymentStrategy, Hook, Stage};
 
 use crate::fleet::{Fleet, cluster, service};
 use crate::stories::steps;
@@ -60,4 +61,40 @@ fn a_plan_that_is_ended_early_says_so() {
         .unwrap()
         .cut_short
     );
+}
+
+#[test]
+fn a_plan_passes_hooks_and_waits_out_bake_times() {
+    let mut fleet = Fleet::new(&["a1"]);
+    fleet.create("web", 1, |_| {});
+    fleet.settle();
+    let plan = fleet.update("web", |update| {
+        update.force_new_deployment = true;
+        update.rollout.strategy = Some(DeploymentStrategy::BlueGreen);
+        update.rollout.bake_seconds = Some(600);
+        update.rollout.hooks = Some(vec![Hook {
+            url: None,
+            stages: vec![Stage::PostScaleUp],
+            details: None,
+            role_arn: None,
+            timeout_minutes: 60,
+            continues_at_timeout: false,
+        }]);
+    });
+    let activities: Vec<_> = plan.milestones.iter().map(|one| &one.activity).collect();
+    assert_eq!(
+        activities,
+        [
+            "waits at POST_SCALE_UP until it is continued",
+            "takes the test requests",
+            "takes 100 % of the requests",
+            "bakes for 600 s"
+        ]
+    );
+    assert_eq!(steps(&plan), ["+web@a1", "-web@a1"]);
+    assert_eq!(
+        (plan.moves[1].step, plan.moves[1].after.as_secs()),
+        (6, 600)
+    );
+    assert_eq!(plan.services[&service("web")].unfinished, None);
 }

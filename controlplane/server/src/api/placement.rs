@@ -106,14 +106,25 @@ fn describe(before: &ClusterState, change: &Change, plan: &Plan) -> wire::PlanRe
         });
     let hosts = change.drained.iter().chain(&change.lost);
     let left = hosts.flat_map(|id| plan.state.live_tasks_on(id));
+    let milestones = plan.milestones.iter().map(|one| wire::PlannedMove {
+        step: Some(count(one.step)),
+        after_seconds: Some(count(one.after.as_secs())),
+        action: Some(one.activity.clone()),
+        service: Some(one.service.service.to_string()),
+        ..Default::default()
+    });
+    let moves = plan.moves.iter().take(MOST_MOVES);
+    let mut moves: Vec<_> = moves
+        .map(|one| describe_move(before, &plan.state, one))
+        .chain(milestones)
+        .collect();
+    moves.sort_by_key(|one| one.step);
+    moves.truncate(MOST_MOVES);
     wire::PlanResponse {
-        moves: plan
-            .moves
-            .iter()
-            .take(MOST_MOVES)
-            .map(|one| describe_move(before, &plan.state, one))
-            .collect(),
-        omitted_moves: Some(count(plan.moves.len().saturating_sub(MOST_MOVES))),
+        omitted_moves: Some(count(
+            plan.moves.len() + plan.milestones.len() - moves.len(),
+        )),
+        moves,
         services: services.collect(),
         standalone_tasks: left
             .filter(|task| task.service.is_none())
