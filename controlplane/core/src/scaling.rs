@@ -8,6 +8,7 @@
 mod policy;
 mod scheduled;
 mod target;
+mod twins;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ use policy::Signal;
 pub use policy::{Adjustment, Policy, Step, Steps, Tracking};
 pub use scheduled::ScheduledAction;
 pub use target::{Bounds, Target};
+use twins::Twins;
 
 /// Samples are taken at multiples of this.
 const SAMPLE_MILLISECONDS: i64 = 10_000;
@@ -50,7 +52,10 @@ impl Autoscaler {
 
     /// Returns what is to be written now.
     pub fn pass(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) -> Vec<Command> {
-        self.evaluate(state, now, read);
+        let twins = Twins::default();
+        self.evaluate(state, now, &|metric, window| {
+            twins.read(state, read, metric, window)
+        });
         let gone = state
             .alarms
             .keys()

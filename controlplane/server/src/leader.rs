@@ -28,7 +28,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Reign {
     pub(crate) presence: Presence,
-    #[allow(dead_code, reason = "alarms read metrics by it")]
     pub(crate) metrics: Reader,
     /// Cancelled when another server leads: sessions end and find it.
     pub(crate) ended: CancellationToken,

@@ -159,10 +159,22 @@ impl Threshold {
                 ("ClusterName", last_part(service.cluster_arn())),
                 ("ServiceName", service.service_name()),
             ],
+            _ if metric != "requests" && has_two_groups(service) => {
+                return Err(Error::Unfit(format!(
+                    "the requests of service {} move between two target groups; watch each as {ELB}/{} with --dimension TargetGroup=NAME",
+                    service.service_name(),
+                    names[1]
+                )));
+            }
             _ => vec![("TargetGroup", resource(target_group(service)?))],
         };
         Ok((names, dimensions.into_iter().map(dimension).collect()))
     }
+}
+
+fn has_two_groups(service: &Service) -> bool {
+    let first = service.load_balancers.first();
+    first.is_some_and(|one| one.advanced_configuration.is_some())
 }
 
 fn dimension((name, value): (&str, &str)) -> Value {

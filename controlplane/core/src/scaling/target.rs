@@ -81,6 +81,7 @@ impl Target {
                 .filter_map(|task| task.running_since)
                 .collect(),
             last: state.last_scaling(id),
+            deployed_at: service.primary().updated_at,
             signals: signals
                 .iter()
                 .filter_map(|one| Some((self.policies.get(one.policy)?, one)))
@@ -129,6 +130,8 @@ struct Situation<'a> {
     /// When each task started that has not stopped.
     started: Vec<Timestamp>,
     last: Option<&'a ScalingActivity>,
+    /// Until then the tasks of two revisions may have shared the load.
+    deployed_at: Timestamp,
     signals: Vec<(&'a Policy, &'a Signal<'a>)>,
     now: Timestamp,
 }
@@ -199,13 +202,14 @@ impl<'a> Situation<'a> {
         (count < self.desired).then_some(Wish { count, ..wish })
     }
 
-    /// Returns whether the cooldown of the last change is over, and the datapoint is from after that change.
+    /// Returns whether the cooldown of the last change is over, and the datapoint is from after that change and the last deployment.
     fn has_settled(&self, policy: &Policy, signal: &Signal<'_>) -> bool {
-        self.last.is_none_or(|last| {
-            let settled = last.end.map_or(last.change.at, |(_, at)| at);
-            settled < signal.evaluation.since
-                && self.now.since(last.change.at) >= policy.scale_in_cooldown()
-        })
+        self.deployed_at < signal.evaluation.since
+            && self.last.is_none_or(|last| {
+                let settled = last.end.map_or(last.change.at, |(_, at)| at);
+                settled < signal.evaluation.since
+                    && self.now.since(last.change.at) >= policy.scale_in_cooldown()
+            })
     }
 
     fn running_at(&self, time: Timestamp) -> u32 {

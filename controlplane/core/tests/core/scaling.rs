@@ -1,14 +1,18 @@
 //! How alarms and policies move the desired count of `web`, which begins at 2.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::alarm::{
     Action, Alarm, Comparison, Condition, Expression, Metric, MissingData,
 };
+use roadstead_core::id::TargetGroupName;
 use roadstead_core::scaling::{
     self, Adjustment, Autoscaler, Bounds, Policy, Rules, Steps, Tracking,
 };
 use roadstead_core::state::alarm::AlarmState;
+use roadstead_core::state::service::AdvancedConfiguration;
+use roadstead_core::{Command, Timestamp};
 
 use crate::world::{Step, World};
 
@@ -37,6 +41,7 @@ impl Story {
         target.policies.insert(name.to_owned(), policy);
         let metric = Metric {
             name: "RequestCountPerTarget".to_owned(),
+            dimensions: [("TargetGroup".to_owned(), "targetgroup/web/1".to_owned())].into(),
             ..Metric::default()
         };
         let condition = Condition {
@@ -155,6 +160,38 @@ fn a_deployment_lets_a_service_grow_but_not_shrink() {
     story.world.force_new_deployment(0);
     assert_eq!(story.pass(10.0), 2);
     assert_eq!(story.pass(80.0), 3);
+}
+
+#[test]
+fn a_datapoint_from_a_deployment_with_its_extra_tasks_shrinks_nothing() {
+    let mut story = Story::new().tracking("one", 50.0);
+    story.world.force_new_deployment(0);
+    let completes =
+        (0..20).any(|_| story.live(20.0) == [2] && story.world.service(0).deployments.len() == 1);
+    assert!(completes);
+    assert_eq!(story.live(20.0), [2, 1]);
+}
+
+#[test]
+fn requests_count_also_when_a_deployment_has_moved_them_to_the_alternate_group() {
+    let story = Story::new().tracking("one", 50.0);
+    let (mut leader, mut web) = (story.leader(), story.world.service(0).clone());
+    web.spec.load_balancers[0].advanced = Some(AdvancedConfiguration {
+        alternate_target_group: TargetGroupName::new("green"),
+        production_rule: None,
+        test_rule: None,
+        role_arn: None,
+    });
+    let (mut state, _) = story.world.into_parts();
+    state.services.insert(web.id.clone(), Arc::new(web));
+    let commands = leader.pass(&state, Timestamp(1_000_000_000), &|metric, _| {
+        let is_green = metric.dimensions["TargetGroup"].contains("/green/");
+        Ok(vec![Some(if is_green { 100.0 } else { 0.0 }); 2])
+    });
+    assert!(
+        matches!(commands.last(), Some(Command::ScaleService { change, .. }) if change.to == 4),
+        "{commands:?}"
+    );
 }
 
 #[test]
