@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context as _, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
-use roadstead_tests::{Cluster, eventually};
+use roadstead_tests::{Cluster, binaries, eventually, sample};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -73,11 +73,18 @@ async fn called(listener: &TcpListener) -> anyhow::Result<(Value, TcpStream)> {
 
 #[tokio::test]
 async fn alarms_policies_and_schedules_act() -> anyhow::Result<()> {
-    let mut cluster = Cluster::start().await?;
+    let mut cluster = Cluster::control_plane_alone().await?;
+    cluster.add_agent(&[]).await?;
+    cluster.add_load_balancer(&[]).await?;
+    cluster.import(&sample::image(
+        "v1",
+        &std::fs::read(binaries::sample_service())?,
+    )?)?;
     Web::start(&cluster.client, 1).await?;
     mistakes_change_nothing(&cluster)?;
     a_schedule_and_a_call_outlast_the_leader(&mut cluster).await?;
     the_count_follows_bounds_alarms_and_times(&cluster).await?;
+    an_alarm_rolls_a_deployment_back(&cluster).await?;
     // By now a second start would have shown.
     let started = ctl(&cluster, "task list --started-by schedule/once -o json")?;
     assert_eq!(started.matches(":task/").count(), 1, "{started}");
@@ -86,7 +93,12 @@ async fn alarms_policies_and_schedules_act() -> anyhow::Result<()> {
 }
 
 fn mistakes_change_nothing(cluster: &Cluster) -> anyhow::Result<()> {
+    ctl(
+        cluster,
+        "service create each --task-definition web --daemon --constraint 'attribute:nowhere exists'",
+    )?;
     for (line, expected) in [
+        ("scaling set each --min 1 --max 2", "a DAEMON service"),
         ("scaling set web --min 3 --max 2", "cannot be greater"),
         ("scaling set web --min 2 --max 3 --out cpu", "in quotes"),
         (
@@ -197,4 +209,17 @@ async fn the_count_follows_bounds_alarms_and_times(cluster: &Cluster) -> anyhow:
     ctl(cluster, "scaling delete web")?;
     assert_eq!(ctl(cluster, "alarm list")?.lines().count(), 1);
     Ok(())
+}
+
+async fn an_alarm_rolls_a_deployment_back(cluster: &Cluster) -> anyhow::Result<()> {
+    ctl(
+        cluster,
+        "alarm set bad --service web --when errors>0 --roll-back",
+    )?;
+    ctl(
+        cluster,
+        "service update web --force-new-deployment --hook POST_SCALE_UP --no-wait",
+    )?;
+    ctl(cluster, "alarm set-state bad ALARM")?;
+    says(cluster, "service deployments web", "ROLLBACK_SUCCESSFUL").await
 }

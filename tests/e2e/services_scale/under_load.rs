@@ -71,7 +71,7 @@ async fn until_tasks(
 }
 
 #[tokio::test]
-#[ignore = "takes eleven minutes: `make test-long`"]
+#[ignore = "takes ten minutes: `make test-long`"]
 async fn a_service_grows_from_two_and_shrinks_again_by_policies_of_the_aws_cli()
 -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
