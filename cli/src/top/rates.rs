@@ -88,11 +88,20 @@ impl Rates {
         let mut listeners = BTreeMap::new();
         let mut groups = BTreeMap::new();
         let mut targets = BTreeMap::new();
-        let mut bounds: &[u64] = &[];
+        // During an upgrade the buckets differ. Those of an older version are fewer, and their bounds are among the newer ones.
+        let bounds = after.nodes.iter().map(|node| node.bucket_bounds.as_slice());
+        let bounds = bounds
+            .filter(|bounds| !bounds.is_empty())
+            .min_by_key(|bounds| bounds.len())
+            .unwrap_or_default();
         for node in &after.nodes {
-            if !node.bucket_bounds.is_empty() {
-                bounds = &node.bucket_bounds;
-            }
+            let place = |own: &u64| bounds.partition_point(|bound| bound < own);
+            let places: Vec<usize> = node
+                .bucket_bounds
+                .iter()
+                .map(place)
+                .chain([bounds.len()])
+                .collect();
             let then = before.nodes.iter().find(|then| {
                 (&then.node_id, &then.incarnation) == (&node.node_id, &node.incarnation)
             });
@@ -104,9 +113,9 @@ impl Rates {
                 ),
             });
             let known = span.map(|span| (span.then.listeners.as_slice(), span.seconds));
-            add(&mut listeners, known, &node.listeners);
+            add(&mut listeners, known, &node.listeners, &places);
             let known = span.map(|span| (span.then.target_groups.as_slice(), span.seconds));
-            add(&mut groups, known, &node.target_groups);
+            add(&mut groups, known, &node.target_groups, &places);
             add_targets(&mut targets, span, &node.targets);
         }
         let listeners = listeners.into_values().map(|sum: Sum| ListenerRow {
@@ -163,8 +172,14 @@ impl Sum {
     }
 }
 
-/// Adds to each sum what has been counted since, if it is known what was before.
-fn add(sums: &mut BTreeMap<String, Sum>, known: Option<(&[Traffic], f64)>, after: &[Traffic]) {
+/// Adds to each sum what has been counted since, if it is known what was before. `places` has the bucket of the sum for each
+/// bucket of the report.
+fn add(
+    sums: &mut BTreeMap<String, Sum>,
+    known: Option<(&[Traffic], f64)>,
+    after: &[Traffic],
+    places: &[usize],
+) {
     for now in after {
         let sum = sums.entry(now.arn.clone()).or_default();
         sum.name.clone_from(&now.name);
@@ -190,10 +205,10 @@ fn add(sums: &mut BTreeMap<String, Sum>, known: Option<(&[Traffic], f64)>, after
         sum.failed += since(now.failed, then.failed);
         sum.retried += since(now.retried, then.retried);
         sum.sent_bytes += since(now.sent_bytes, then.sent_bytes);
-        let longest = sum.buckets.len().max(now.buckets.len());
-        sum.buckets.resize(longest, 0);
-        for (at, (sum, now)) in sum.buckets.iter_mut().zip(&now.buckets).enumerate() {
-            *sum += now.saturating_sub(then.buckets.get(at).copied().unwrap_or(0));
+        sum.buckets
+            .resize(places.last().map_or(0, |last| last + 1), 0);
+        for (at, (place, now)) in places.iter().zip(&now.buckets).enumerate() {
+            sum.buckets[*place] += now.saturating_sub(then.buckets.get(at).copied().unwrap_or(0));
         }
     }
 }
@@ -348,6 +363,19 @@ mod tests {
         );
         assert_eq!(rates.listeners[0].row.requests, 0.0);
         assert_eq!(rates.listeners[0].row.p50, None);
+    }
+
+    #[test]
+    fn finer_buckets_are_added_to_the_coarser_ones_of_an_older_load_balancer() {
+        let newer = |buckets: &[u64]| NodeReport {
+            bucket_bounds: vec![500, 1_000, 1_500, 2_000],
+            ..node("b", "1", 0, buckets)
+        };
+        let rates = between(
+            vec![node("a", "1", 0, &[0; 3]), newer(&[0; 5])],
+            vec![node("a", "1", 0, &[0, 30, 0]), newer(&[0, 0, 5, 5, 0])],
+        );
+        assert_eq!(rates.listeners[0].row.p50, Some(1.5));
     }
 
     #[test]
