@@ -337,6 +337,7 @@ impl<L: Log> Session<L> {
     async fn drain(&self, notice: String) -> Result<(), Status> {
         let state = self.log.newest();
         let instance = state.container_instances.get(&self.id);
+        // A drain by a failed daemon would end by itself.
         if instance.is_none_or(|instance| !instance.is_in_service()) {
             return Ok(());
         }
