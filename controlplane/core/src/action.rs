@@ -8,6 +8,7 @@ mod instance;
 mod placement;
 mod service;
 mod task;
+mod trigger;
 pub mod why;
 
 use std::fmt::{self, Debug, Write as _};
@@ -87,7 +88,8 @@ pub fn of(
     after: &ClusterState,
     events: &[Event],
 ) -> Vec<Action> {
-    let mut actions = Vec::new();
+    let triggered = |event| trigger::changed(origin, before, after, event);
+    let mut actions: Vec<Action> = events.iter().filter_map(triggered).collect();
     for (old, new) in changes(&before.container_instances, &after.container_instances) {
         actions.extend(instance::changed(origin, old, new));
     }

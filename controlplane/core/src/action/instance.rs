@@ -11,14 +11,23 @@ pub(super) fn changed(
     new: &ContainerInstance,
 ) -> Option<Action> {
     let change = match old {
-        Some(old) if old.status != new.status => match new.status {
-            InstanceStatus::Active => "takes tasks again",
-            InstanceStatus::Draining => {
-                "began to drain: it takes no new task, and the tasks of services move away"
-            }
-            InstanceStatus::Inactive => "was deregistered",
+        Some(old) if !new.drained_by.is_subset(&old.drained_by) => {
+            let failed = Vec::from_iter(new.drained_by.iter().map(ToString::to_string));
+            format!(
+                "drains because a critical daemon failed there: {}",
+                failed.join(", ")
+            )
         }
-        .to_owned(),
+        Some(old) if old.status != new.status || old.is_in_service() != new.is_in_service() => {
+            match new.status {
+                InstanceStatus::Active => "takes tasks again",
+                InstanceStatus::Draining => {
+                    "began to drain: it takes no new task, and the tasks of services move away"
+                }
+                InstanceStatus::Inactive => "was deregistered",
+            }
+            .to_owned()
+        }
         Some(old) if old.agent_connected && !new.agent_connected => {
             "lost its agent, which fell silent or stopped".to_owned()
         }

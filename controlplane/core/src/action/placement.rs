@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::instance;
+use super::{instance, short};
 use crate::ClusterState;
 use crate::deployment::{Fitness, fitness};
 use crate::id::TaskDefinitionId;
@@ -35,6 +35,12 @@ impl<'a> Placements<'a> {
         let reasons = self.reasons.entry((&task.group, &task.task_definition));
         let reasons = reasons.or_insert_with(|| {
             let need = match state.service_of(task) {
+                Some(service) if service.spec.settings.is_daemon() => {
+                    return format!(
+                        "Daemon {} runs on each matching instance.",
+                        service.id.service
+                    );
+                }
                 Some(service) => Some(need(state, service, task)),
                 None => task
                     .started_by
@@ -45,7 +51,14 @@ impl<'a> Placements<'a> {
             sentences.join(" ")
         });
         let on = instance::name_in(state, &task.container_instance);
-        format!("of {} was placed on {on}. {reasons}", task.task_definition)
+        let replaces = task.settings.replaces.as_ref();
+        let purpose = replaces.map_or_else(String::new, |old| {
+            format!(" to rebalance, in place of task {}", short(old.as_str()))
+        });
+        format!(
+            "of {} was placed on {on}{purpose}. {reasons}",
+            task.task_definition
+        )
     }
 }
 
