@@ -23,8 +23,7 @@ use crate::leader::{Reign, Reigns};
 use crate::raft::Node;
 use crate::session::UsageRelay;
 use crate::{Config, clock, disk};
-#[allow(unused_imports, reason = "alarms read metrics by these names")]
-pub(crate) use cloudwatch::{Datapoint, MetricQuery, Reader, Statistic};
+pub(crate) use cloudwatch::{MetricQuery, Reader, Statistic};
 use copies::Copies;
 use sample::Sampler;
 

@@ -88,7 +88,6 @@ impl Reader {
     }
 
     /// Returns a point for each period that has samples, oldest first. It may wait for the disk.
-    #[allow(dead_code, reason = "alarms read metrics by it")]
     pub(crate) fn datapoints(&self, query: &MetricQuery) -> Result<Vec<Datapoint>, MetricsError> {
         let read = |store| Ok(read(store, query, None)?.0);
         self.0.as_deref().map_or(Ok(Vec::new()), read)

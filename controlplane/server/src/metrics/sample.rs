@@ -3,6 +3,7 @@
 //! An increase needs two reports, so a new leader has none in its first round. Its running totals begin at zero, which Prometheus
 //! takes for the restart of a counter.
 
+mod counts;
 mod traffic;
 mod usage;
 
@@ -50,6 +51,7 @@ impl Sampler {
             points: Vec::new(),
         };
         usage::sample(&mut round, state, &self.hosts, &hosts);
+        counts::sample(&mut round, state);
         traffic::sample(&mut round, state, &self.reports, &reports);
 
         self.hosts

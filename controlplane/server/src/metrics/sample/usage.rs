@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
-use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
-use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_proto::console::{ContainerUsage, InstanceUsage};
 use roadstead_store::metrics::Point;
@@ -147,7 +146,6 @@ pub(super) fn sample(
             part / whole * 100.0,
         );
     }
-    counts(round, state);
 }
 
 fn host(
@@ -291,54 +289,6 @@ fn task<'a>(
             &format!("{name}_per_second"),
             (bytes / used.growth.seconds).round(),
         );
-    }
-}
-
-/// What the state alone tells.
-fn counts(round: &mut Round<'_>, state: &ClusterState) {
-    let mut clusters = BTreeMap::<_, [usize; 3]>::new();
-    for service in state
-        .services
-        .values()
-        .filter(|one| one.status == ServiceStatus::Active)
-    {
-        let id = &service.id;
-        let labels = [
-            ("cluster", id.cluster.as_str()),
-            ("service", id.service.as_str()),
-        ];
-        let count = |status| {
-            state
-                .live_tasks_of(id)
-                .filter(|task| task.last_status == status)
-                .count() as f64
-        };
-        round.gauge(
-            "service_desired_tasks",
-            &labels,
-            service.spec.desired_count.into(),
-        );
-        round.gauge("service_running_tasks", &labels, count(LastStatus::Running));
-        round.gauge("service_pending_tasks", &labels, count(LastStatus::Pending));
-        let [services, ..] = clusters.entry(&id.cluster).or_default();
-        *services += 1;
-    }
-    for instance in state
-        .container_instances
-        .values()
-        .filter(|one| one.status != InstanceStatus::Inactive)
-    {
-        let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
-        *instances += 1;
-        *tasks += state.live_tasks_on(&instance.id).count();
-    }
-    for (cluster, counts) in clusters {
-        for (name, count) in ["cluster_services", "cluster_instances", "cluster_tasks"]
-            .into_iter()
-            .zip(counts)
-        {
-            round.gauge(name, &[("cluster", cluster.as_str())], count as f64);
-        }
     }
 }
 
