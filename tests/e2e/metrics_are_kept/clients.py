@@ -58,11 +58,15 @@ def data(path, **parameters):
     return json.loads(text)["data"]
 
 
-def wait_for(query):
+def eventually(what, condition):
     deadline = time.monotonic() + 45
-    while not data("query", query=query)["result"]:
-        assert time.monotonic() < deadline, f"never true: {query}"
+    while not condition():
+        assert time.monotonic() < deadline, f"gave up on {what}"
         time.sleep(0.2)
+
+
+def wait_for(query):
+    eventually(query, lambda: data("query", query=query)["result"])
 
 
 def metric(namespace, name, **dimensions):
@@ -154,8 +158,8 @@ def a_proposed_size_is_applied():
     [before] = json.loads(ctl("cost --since 20s -o json"))["groups"]
     assert 0 < before["unused"] < before["cost"]
     ctl("cost apply web --since 20s")
-    [after] = json.loads(ctl("cost -o json"))["groups"]
-    assert abs(before["cost"] - before["proposal"]["saving"] - after["cost"]) < 0.02
+    promised = before["cost"] - before["proposal"]["saving"]
+    eventually("the saving", lambda: abs(json.loads(ctl("cost -o json"))["groups"][0]["cost"] - promised) < 0.02)
 
 
 protocols = client("cloudwatch").meta.service_model.metadata.get("protocols", ["query"])

@@ -1,7 +1,11 @@
+use std::sync::Arc;
+
 use serde_json::{Value, json};
 
 use super::*;
 use crate::id::ServiceName;
+use crate::scheduler::Constraint;
+use crate::state::service::{Scheduling, ServiceSettings};
 
 fn apply(state: &mut ClusterState, command: Value) {
     state
@@ -105,6 +109,20 @@ fn a_host_can_go_only_if_the_rest_outlives_another_loss() {
         "without b, the loss of a would leave no place for service:web"
     );
     assert_eq!(spare(&[("10", 0), ("10", 0)]), NoSpare::TooFew.to_string());
+}
+
+#[test]
+fn constraints_keep_a_host_and_daemons_do_not() {
+    let mut state = cluster(&[("10", 1); 3]);
+    let mut can_go = |change: fn(&mut ServiceSettings)| {
+        change(&mut Arc::make_mut(&mut state.services[&web()]).spec.settings);
+        spare(&state, &default()).is_ok()
+    };
+    assert!(can_go(|_| {}));
+    assert!(!can_go(|settings| settings
+        .placement_constraints
+        .push(Constraint::DistinctInstance)));
+    assert!(can_go(|settings| settings.scheduling = Scheduling::Daemon));
 }
 
 fn definition() -> TaskDefinition {

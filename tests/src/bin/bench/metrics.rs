@@ -57,8 +57,9 @@ pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
         share * 100.0
     );
     println!(
-        "| most memory beyond that without tasks, RSS | {:.0} MiB |",
-        mebibytes(most - empty)
+        "| most memory, RSS | {:.0} MiB, and {:.0} before the tasks |",
+        mebibytes(most),
+        mebibytes(empty)
     );
     sessions.shutdown().await;
     cluster.finish().await
@@ -79,7 +80,10 @@ fn are_all_sampled(cluster: &Cluster) -> anyhow::Result<bool> {
 /// Returns what a simulated host with these tasks reports.
 pub(crate) fn usage(tasks: &[String]) -> anyhow::Result<InstanceUsage> {
     let now = i64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_micros())?;
-    let containers = tasks.iter().zip(2..).map(|(task, pace)| ContainerUsage {
+    let paces = tasks
+        .iter()
+        .map(|task| task.bytes().map(i64::from).sum::<i64>() % 50 + 2);
+    let containers = tasks.iter().zip(paces).map(|(task, pace)| ContainerUsage {
         task: Some(task.clone()),
         container: Some(web::WEB.to_owned()),
         cpu_microseconds: Some(now / pace),
