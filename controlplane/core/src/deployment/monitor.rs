@@ -23,15 +23,16 @@ pub fn monitor(
     now: Timestamp,
     reported: &mut impl Reported,
 ) -> Vec<Command> {
-    let ended = service
-        .history
-        .iter()
-        .take_while(|past| past.awaits_receipt);
-    let receipts = ended.map(|past| Command::RecordReceipt {
-        service: service.id.clone(),
-        deployment: past.deployment.id,
-        counts: reported.counts(past.deployment.id),
-        comparison: reported.compare(&past.deployment, past.spec.rollout.analysis),
+    let receipts = service.awaiting_receipts(now).filter_map(|past| {
+        let deployment = &past.deployment;
+        let comparison = reported.compare(deployment, past.spec.rollout.analysis);
+        // One that has completed has its counts already.
+        (comparison.is_some() || deployment.receipt.is_none()).then(|| Command::RecordReceipt {
+            service: service.id.clone(),
+            deployment: deployment.id,
+            counts: reported.counts(deployment.id),
+            comparison,
+        })
     });
     let mut commands: Vec<_> = receipts.collect();
     commands.extend(change(state, service, now, reported).map(|change| {

@@ -16,13 +16,17 @@ const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
 /// Of each service: every server has them in its memory.
 const MOST_KEPT: usize = 1000;
 
+/// Later, the counts are of other times. And a new leader that has replayed an old log must not write receipts while older
+/// servers, which cannot read them, are still being upgraded.
+const RECEIPT_WITHIN: Duration = Duration::from_secs(60);
+
 /// A deployment as it was at its end. One that was IN_PROGRESS then was replaced by a newer one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastDeployment {
     pub deployment: Deployment,
     pub spec: ServiceSpec,
     /// The leader has yet to add what the load balancers have counted.
-    pub awaits_receipt: bool,
+    awaits_receipt: bool,
 }
 
 impl Service {
@@ -38,6 +42,15 @@ impl Service {
         current
             .into_iter()
             .chain(kept.map(|one| (&one.deployment, &one.spec)))
+    }
+
+    /// Returns the deployments that have just ended, and have no receipt yet.
+    pub fn awaiting_receipts(&self, now: Timestamp) -> impl Iterator<Item = &Arc<PastDeployment>> {
+        let recent = self
+            .history
+            .iter()
+            .take_while(move |past| now.since(past.deployment.updated_at) < RECEIPT_WITHIN);
+        recent.filter(|past| past.awaits_receipt)
     }
 
     fn is_archived(&self) -> bool {

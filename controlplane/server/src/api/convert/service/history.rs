@@ -50,7 +50,7 @@ pub(crate) fn entries<'a>(
 }
 
 impl Entry<'_> {
-    fn is_under_way(self) -> bool {
+    pub(super) fn is_under_way(self) -> bool {
         self.service
             .deployment_under_way()
             .is_some_and(|one| one.id == self.deployment.id)

@@ -42,6 +42,10 @@ pub(crate) fn view(
         }
     };
     let reported = |one: Entry<'_>| {
+        let mut awaiting = service.awaiting_receipts(now);
+        if !one.is_under_way() && !awaiting.any(|past| past.deployment.id == one.deployment.id) {
+            return one.reported(None, None);
+        }
         let compared = presence.compare(one.deployment, one.spec.rollout.analysis);
         one.reported(Some(presence.counts(one.deployment.id)), compared)
     };
