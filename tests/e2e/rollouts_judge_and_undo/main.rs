@@ -132,6 +132,7 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
     assert_eq!(failed["status"], "ROLLBACK_SUCCESSFUL");
     assert!(failed["report"]["served"].as_u64() > Some(0));
     assert_eq!(failed["report"]["comparison"]["verdict"], "MORE_ERRORS");
+    assert!(!shop.ctl(0, "service rollback web")?.contains("bakes"));
     shop.cluster.finish().await
 }
 

@@ -128,7 +128,7 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
     let view = deployment::view(connection, &rollback.service).await?;
     if let Some(current) = deployment::under_way(&view).filter(|one| one.lifecycle_stage.is_some())
     {
-        // An update would take the old revision through the same hooks and bake times.
+        // Old tasks may still run, and are kept.
         deployment::roll_back(connection, current).await?;
         let service = Some(find(connection, &rollback.service).await?);
         return show(
@@ -151,6 +151,7 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
         cluster: connection.cluster.clone(),
         service: Some(rollback.service),
         task_definition: Some(target),
+        rollback: Some(true),
         ..UpdateServiceRequest::default()
     };
     send(connection, &before, request, patience).await

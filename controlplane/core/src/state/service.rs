@@ -160,6 +160,9 @@ pub struct ServiceUpdate {
     pub maximum_percent: Option<u32>,
     pub health_check_grace_period_seconds: Option<u32>,
     pub force_new_deployment: bool,
+    /// It undoes a deployment, and so waits for no hook and no bake time.
+    #[serde(default)]
+    pub rolls_back: bool,
     #[serde(default)]
     pub rollout: RolloutConfiguration,
     #[serde(default)]
@@ -228,7 +231,7 @@ pub struct Deployment {
     /// And when.
     #[serde(default)]
     pub failed_at: Option<Timestamp>,
-    /// It began because another one failed.
+    /// It undoes another one.
     #[serde(default)]
     pub rolls_back: bool,
     /// The deployment that served when this one began.
@@ -306,6 +309,14 @@ impl Service {
         primary.alternate != primary.progress.keeps_old_tasks()
     }
 
+    /// Returns a rolling deployment of the revision that the service names now.
+    fn next_deployment(&self, id: DeploymentId, replaces: u32, at: Timestamp) -> Deployment {
+        Deployment {
+            alternate: self.serves_from_alternate(),
+            ..Deployment::new(id, self.spec.task_definition.clone(), replaces, at)
+        }
+    }
+
     /// Returns whether a task is of the newest deployment.
     pub(crate) fn is_primary(&self, task: &Task) -> bool {
         let of = task.service.as_ref();
@@ -322,6 +333,18 @@ impl Service {
 }
 
 impl Deployment {
+    /// Returns it with the steps that the service asks for, and on the other side where they shift traffic.
+    fn with_steps(self, spec: &ServiceSpec, source: Option<DeploymentId>) -> Self {
+        let replaces = source.is_some() && self.replaces != Some(0);
+        let progress = Progress::plan(spec, replaces, self.created_at);
+        Self {
+            source,
+            alternate: self.alternate != progress.side_by_side,
+            progress,
+            ..self
+        }
+    }
+
     fn new(
         id: DeploymentId,
         task_definition: TaskDefinitionId,

@@ -86,7 +86,6 @@ fn a_plan_passes_hooks_and_waits_out_bake_times() {
         activities,
         [
             "waits at POST_SCALE_UP until it is continued",
-            "takes the test requests",
             "takes 100 % of the requests",
             "bakes for 600 s"
         ]
@@ -94,7 +93,7 @@ fn a_plan_passes_hooks_and_waits_out_bake_times() {
     assert_eq!(steps(&plan), ["+web@a1", "-web@a1"]);
     assert_eq!(
         (plan.moves[1].step, plan.moves[1].after.as_secs()),
-        (6, 600)
+        (5, 600)
     );
     assert_eq!(plan.services[&service("web")].unfinished, None);
 }

@@ -236,15 +236,14 @@ impl Service {
 
     /// A rollback has no steps: it waits for no hook and no bake time.
     fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
-        self.spec.task_definition = way_back.task_definition.clone();
+        self.spec.task_definition = way_back.task_definition;
         self.problem = None;
         self.forgive();
         self.older_starts = Attempts::default();
         self.deployments.push_front(Deployment {
             rolls_back: true,
             images: way_back.images,
-            alternate: self.serves_from_alternate(),
-            ..Deployment::new(id, way_back.task_definition, self.spec.desired_count, at)
+            ..self.next_deployment(id, self.spec.desired_count, at)
         });
     }
 }

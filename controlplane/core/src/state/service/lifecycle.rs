@@ -6,8 +6,8 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use super::{
-    Attempts, Counts, Deployment, DeploymentConfiguration, Progress, RolloutState, Service,
-    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, validate,
+    Attempts, Counts, Deployment, DeploymentConfiguration, RolloutState, Service, ServiceSettings,
+    ServiceSpec, ServiceStatus, ServiceUpdate, validate,
 };
 use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
@@ -86,10 +86,8 @@ impl ClusterState {
             Some((ServiceStatus::Inactive, _)) | None => {}
         }
         self.check_spec(&id, &spec)?;
-        let deployments = VecDeque::from([Deployment {
-            progress: Progress::plan(&spec.rollout, false, at),
-            ..Deployment::new(deployment, spec.task_definition.clone(), 0, at)
-        }]);
+        let first = Deployment::new(deployment, spec.task_definition.clone(), 0, at);
+        let deployments = VecDeque::from([first.with_steps(&spec, None)]);
         let service = Service {
             id: id.clone(),
             spec,
@@ -257,7 +255,15 @@ impl ClusterState {
             *replaces = (*replaces).max(Some(service.spec.desired_count));
         }
         if rolls {
-            let next = service.next_deployment(deployment, source, before.desired_count, at);
+            let next = service.next_deployment(deployment, before.desired_count, at);
+            let next = if update.rolls_back {
+                Deployment {
+                    rolls_back: true,
+                    ..next
+                }
+            } else {
+                next.with_steps(&service.spec, source)
+            };
             // One that completed stays also without tasks: it replaces those that it has just lost.
             service.deployments.retain(|one| {
                 with_tasks.contains(&one.id) || one.rollout_state == RolloutState::Completed
@@ -369,24 +375,5 @@ impl ClusterState {
         service.archive(at);
         self.note_completed(id, deployment, at);
         Ok(vec![Event::DeploymentCompleted(id.clone(), deployment)])
-    }
-}
-
-impl Service {
-    /// Plans a deployment of what the service says now.
-    fn next_deployment(
-        &self,
-        id: DeploymentId,
-        source: Option<DeploymentId>,
-        replaces: u32,
-        at: Timestamp,
-    ) -> Deployment {
-        let progress = Progress::plan(&self.spec.rollout, source.is_some() && replaces > 0, at);
-        Deployment {
-            source,
-            alternate: self.serves_from_alternate() != progress.side_by_side,
-            progress,
-            ..Deployment::new(id, self.spec.task_definition.clone(), replaces, at)
-        }
     }
 }

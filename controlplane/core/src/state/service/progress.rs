@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::ServiceSpec;
 use super::rollout::{
     ALL_TRAFFIC, DeploymentStrategy, Hook, RolloutConfiguration, Stage, TrafficStep,
 };
@@ -63,11 +64,10 @@ pub struct Progress {
 
 impl Progress {
     /// Plans a deployment. One that replaces nothing has nothing to shift or to compare: only its hooks are left.
-    pub(super) fn plan(
-        configuration: &RolloutConfiguration,
-        replaces: bool,
-        at: Timestamp,
-    ) -> Self {
+    pub(super) fn plan(spec: &ServiceSpec, replaces: bool, at: Timestamp) -> Self {
+        let configuration = &spec.rollout;
+        let mut advanced = spec.load_balancers.iter().flat_map(|one| &one.advanced);
+        let has_test_rule = advanced.any(|one| one.test_rule.is_some());
         let hooks = configuration.hooks.as_deref().unwrap_or_default();
         let side_by_side = replaces && configuration.shifts_traffic();
         let bake_seconds = if replaces {
@@ -92,7 +92,7 @@ impl Progress {
         steps.extend(hooks_at(Stage::PreScaleUp));
         steps.push((Stage::ScaleUp, Activity::ScaleUp));
         steps.extend(hooks_at(Stage::PostScaleUp));
-        steps.extend(shift(Stage::TestTrafficShift, Activity::ShiftTest));
+        steps.extend(shift(Stage::TestTrafficShift, Activity::ShiftTest).filter(|_| has_test_rule));
         steps.extend(hooks_at(Stage::TestTrafficShift));
         steps.extend(hooks_at(Stage::PostTestTrafficShift));
         let partial = partial_shifts(configuration)

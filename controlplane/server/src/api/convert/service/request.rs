@@ -68,6 +68,7 @@ pub(crate) fn update_from_request(
             "healthCheckGracePeriodSeconds",
         )?,
         force_new_deployment: request.force_new_deployment.unwrap_or(false),
+        rolls_back: request.rollback(),
         circuit_breaker: circuit_breaker(given)?,
         rollout: rollout(given)?,
         network_configuration: settings::network(request.network_configuration.as_ref())?,
