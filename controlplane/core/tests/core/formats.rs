@@ -6,11 +6,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::strategies::by;
 use crate::world::{Step, World};
-use roadstead_core::state::service::CircuitBreaker;
+use roadstead_core::deployment::analysis::Verdict;
+use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 7;
+const NEWEST: u32 = 8;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -20,7 +22,10 @@ fn path(version: u32, kind: &str) -> PathBuf {
 
 /// A state in which something of everything has happened.
 fn eventful() -> World {
-    let mut world = World::new(50, 200);
+    let mut world = World::deploying_by(by(DeploymentStrategy::Canary));
+    world.take(&Step::Update(0));
+    world.monitor(Verdict::MoreErrors);
+    world.monitor(Verdict::NotWorse);
     world.settle();
     for step in [
         Step::Update(0),
@@ -47,6 +52,7 @@ fn eventful() -> World {
     world.keep_logs_for_a_week();
     world.keep_secrets();
     world.keep_a_volume();
+    world.keep_a_schedule_and_a_daemon();
     world.keep_what_terraform_makes();
     let minute = std::time::Duration::from_secs(60);
     world
@@ -79,6 +85,9 @@ fn every_stored_state_and_log_still_loads() {
         assert_eq!(state.access_keys.is_empty(), version < 6);
         assert_eq!(state.roles.is_empty(), version < 6);
         assert_eq!(state.documents.is_empty(), version < 7);
+        assert_eq!(state.schedules.is_empty(), version < 8);
+        let mut services = state.services.values();
+        assert_eq!(services.all(|one| one.history.is_empty()), version < 8);
         assert!(!state.tasks.is_empty() && !state.services.is_empty() && !log.is_empty());
         let mut listeners = state.listeners.values();
         assert!(listeners.any(|one| !one.default.forwards().is_empty()));

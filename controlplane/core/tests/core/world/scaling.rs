@@ -1,12 +1,44 @@
-//! `web` scales by a metric that the test sets.
+//! What starts tasks without a user: scaling by a metric that the test sets, a schedule, a daemon.
 
+use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::scaling::Autoscaler;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::schedule::{Schedule, ScheduleId};
+use roadstead_core::state::service::{ManagedDaemon, Scheduling};
 use roadstead_core::{ClusterState, Command};
 
-use super::{Step, World, service_id};
+use super::{Step, World, cluster, revision, service_id};
 
 impl World {
+    pub(crate) fn keep_a_schedule_and_a_daemon(&mut self) {
+        self.must(&Command::PutSchedule {
+            id: ScheduleId {
+                cluster: cluster(),
+                name: "backup".to_owned(),
+            },
+            schedule: Schedule {
+                expression: "rate(1 day)".to_owned(),
+                ..Schedule::default()
+            },
+            before: None,
+        });
+        let mut spec = self.service(1).spec.clone();
+        spec.task_definition = revision("web", 1);
+        spec.deployment_configuration.maximum_percent = 100;
+        spec.settings.scheduling = Scheduling::Managed(ManagedDaemon::default());
+        let id = ServiceId {
+            cluster: cluster(),
+            service: ServiceName::new("collector"),
+        };
+        let (deployment, at) = (self.deployment(), self.now);
+        self.must(&Command::CreateService {
+            id,
+            spec,
+            deployment,
+            at,
+        });
+    }
+
     pub(crate) fn make_web_scalable(&mut self) {
         let id = DocumentId {
             kind: DocumentKind::ScalableTarget,
