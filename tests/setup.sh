@@ -165,7 +165,7 @@ install_packages() {
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons
     command -v systemctl >/dev/null || return 0
-    for unit in containerd docker-registry nginx haproxy; do
+    for unit in containerd docker-registry nginx haproxy prometheus; do
         if [[ " ${packages[*]} " == *" ${unit/%nginx/nginx-light} "* ]]; then
             systemctl --quiet disable "$unit"
         fi
