@@ -81,5 +81,8 @@ fn errors(traffic: RevisionTraffic) -> String {
 }
 
 fn p95(traffic: RevisionTraffic) -> String {
+    if traffic.requests() == 0 {
+        return ABSENT.to_owned();
+    }
     format!("{:.1} ms", traffic.p95_milliseconds())
 }

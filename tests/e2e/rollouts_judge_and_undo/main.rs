@@ -119,6 +119,10 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
     shop.ctl(0, "service update web --force-new-deployment --no-wait")?;
     shop.ctl(1, "service deployment continue web")?;
     shop.ctl(0, "service deployment pause web")?;
+    assert!(
+        shop.ctl(0, "why web")?
+            .contains("Its deployment is paused.")
+    );
     shop.ctl(0, "service deployment continue web --no-wait")?;
     shop.ctl(0, "service rollback web")?;
     shop.ctl(1, "service deployment pause web")?;

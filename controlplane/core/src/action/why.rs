@@ -100,6 +100,13 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         service.spec.task_definition,
         service.spec.desired_count
     );
+    match service.deployment_under_way().map(|one| &one.progress) {
+        Some(progress) if progress.paused => text.push_str(" Its deployment is paused."),
+        Some(progress) if progress.activity().is_some() => {
+            text.push_str(&format!(" Its deployment {}.", progress.describe()));
+        }
+        Some(_) | None => {}
+    }
     if let Some(problem) = &service.problem {
         text.push_str(&format!(" It {problem}"));
     }
