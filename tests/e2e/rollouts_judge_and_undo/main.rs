@@ -29,6 +29,7 @@ impl Shop {
         let web = Web::start_with(&cluster.client, 2, definition).await?;
         let shop = Self { cluster, web };
         shop.ctl(1, "service update web --strategy canary")?;
+        shop.ctl(1, "service update web --alarm mistyped")?;
         shop.ctl(
             0,
             "target-group create web-green --health-check-path /health",

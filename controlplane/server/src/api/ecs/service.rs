@@ -1,7 +1,8 @@
 //! Operations on services.
 
 use roadstead_core::id::{ServiceId, TaskDefinitionId};
-use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
 use roadstead_core::{ClusterState, Command, Rejection, arn};
 use roadstead_proto::ecs::{
     self, CreateServiceRequest, CreateServiceResponse, DeleteServiceRequest, DeleteServiceResponse,
@@ -29,6 +30,7 @@ pub(super) async fn create(
     let definition = state.task_definitions.get(&definition);
     let definition = definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
     let spec = convert::spec_from_request(&request, definition)?;
+    check_alarms(api, &state, &spec.rollout)?;
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);
     let command = Command::CreateService {
@@ -53,6 +55,7 @@ pub(super) async fn update(
     let named = request.task_definition.as_deref();
     let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
     let update = convert::update_from_request(&request, definition)?;
+    check_alarms(api, &state, &update.rollout)?;
     let command = Command::UpdateService {
         id: id.clone(),
         update,
@@ -63,6 +66,30 @@ pub(super) async fn update(
     Ok(UpdateServiceResponse {
         service: found(&state, &id),
     })
+}
+
+/// A mistyped alarm would guard nothing. AWS's tools may name one that they create after the service.
+fn check_alarms(
+    api: &Api,
+    state: &ClusterState,
+    rollout: &RolloutConfiguration,
+) -> Result<(), Rejection> {
+    let Some(alarms) = rollout.enabled_alarms().filter(|_| !api.speaks_as_aws()) else {
+        return Ok(());
+    };
+    let is_known = |name: &String| {
+        let id = DocumentId {
+            kind: DocumentKind::MetricAlarm,
+            name: name.clone(),
+        };
+        state.documents.contains_key(&id) || state.alarms.contains_key(name)
+    };
+    match alarms.names.iter().find(|name| !is_known(name)) {
+        Some(name) => Err(Rejection::invalid(format!(
+            "There is no alarm {name}. Create it first; `ctl alarm list` shows those that there are."
+        ))),
+        None => Ok(()),
+    }
 }
 
 pub(super) async fn delete(
