@@ -1,6 +1,8 @@
 //! One look at a service: which tasks stay, which go, and how many of each may move now.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod stops;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::health::{Fitness, judge};
@@ -9,7 +11,6 @@ use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
 use crate::id::TaskId;
 use crate::scheduler::daemon::Reach;
-use crate::scheduler::surplus;
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus, Stage};
@@ -231,153 +232,9 @@ impl<'a> Pass<'a> {
         format!("Scaling activity initiated by (deployment {deployment})")
     }
 
-    /// Returns the tasks to stop now, by the reason that they are given.
-    pub(super) fn may_stop(&self, unplaced: usize) -> BTreeMap<String, Vec<TaskId>> {
-        let mut stop: BTreeMap<String, Vec<TaskId>> = BTreeMap::new();
-        let mut add =
-            |reason: String, task: &Task| stop.entry(reason).or_default().push(task.id.clone());
-        let scaling = self.scaling_reason();
-
-        // Where something is about to leave, there will be room.
-        let unplaced = if self.leaving > 0 { 0 } else { unplaced };
-        // What is not healthy holds up no floor. Of the primary deployment's own, only as many go
-        // as are replaced already or can only be replaced in their own place: they may be all that
-        // still answers.
-        let healthy = self.healthy();
-        let mut replaced = self.replaced_unhealthy().max(unplaced);
-        let mut given_up = self.may_give_up();
-        let awaited = self.awaited_older();
-        let mut unhealthy_older = match healthy {
-            // They may be all that still answers: only what stands in another's way goes, one after the other.
-            0 if self.floor > 0 => {
-                let full = self.members.len() >= self.ceiling;
-                let awaits = self.awaits_newest() || !awaited.is_empty();
-                let unhealthy = |one: &Member<'_>| matches!(one.fitness, Fitness::Unhealthy(_));
-                let has_to_leave = self.members.iter().any(|one| one.drains && unhealthy(one));
-                let makes_room = full && !awaits && (replaced == 0 || has_to_leave);
-                if makes_room {
-                    // It goes in the place of one that is at home.
-                    replaced = replaced.saturating_sub(1);
-                }
-                unplaced.max(usize::from(makes_room))
-            }
-            _ => usize::MAX,
-        };
-        for member in &self.members {
-            match &member.fitness {
-                Fitness::Healthy => {}
-                Fitness::Pending if member.at_home || member.protected => {}
-                // It runs but is not checked yet: it may be what serves now.
-                Fitness::Pending if member.runs() && healthy < self.floor => {}
-                Fitness::Pending if awaited.contains(&member.task.id) => {}
-                Fitness::Pending => add(scaling.clone(), member.task),
-                Fitness::Unhealthy(_) if !member.at_home && unhealthy_older == 0 => {}
-                Fitness::Unhealthy(reason) if !member.at_home => {
-                    unhealthy_older -= 1;
-                    add(reason.clone(), member.task);
-                }
-                Fitness::Unhealthy(reason) if replaced > 0 => {
-                    replaced -= 1;
-                    add(reason.clone(), member.task);
-                }
-                Fitness::Unhealthy(_) => {}
-                Fitness::Lost(reason) if given_up > 0 => {
-                    given_up -= 1;
-                    add(reason.clone(), member.task);
-                }
-                Fitness::Lost(_) => {}
-            }
-        }
-        // The healthy ones that have no place here, down to the floor: first those that have to leave their instance,
-        // then the oldest.
-        let full = self.members.len() >= self.ceiling;
-        let held = self.is_held();
-        let spare = |member: &Member<'_>| {
-            // Beside a deployment that failed or is held they are what serves, and one goes only to be replaced in its own place.
-            let goes_first = member.drains && (full || self.incumbent.is_none());
-            let needed = if (self.failed() || held) && !goes_first {
-                self.desired
-            } else {
-                self.floor
-            };
-            healthy.saturating_sub(needed)
-        };
-        let mut outgoing: Vec<_> = self
-            .members
-            .iter()
-            .filter(|member| member.healthy() && !member.at_home)
-            .filter(|member| !member.protected)
-            .collect();
-        outgoing.sort_by_key(|one| (!one.drains, one.task.created_at, &one.task.id));
-        for (gone, member) in outgoing.into_iter().enumerate() {
-            if gone < spare(member) {
-                add(scaling.clone(), member.task);
-            }
-        }
-        for task in self.surplus() {
-            add(scaling.clone(), task);
-        }
-        stop
-    }
-
-    /// How many lost tasks may be told to stop. They may run on, and to stop them makes no room where it can be seen: so
-    /// only when as many as shall run are healthy without them, or when the ceiling lets no other be started first.
-    fn may_give_up(&self) -> usize {
-        let lost = self.members.iter().filter(|one| one.is_lost()).count();
-        let healthy_home = self.healthy_home();
-        if healthy_home >= self.desired {
-            lost
-        } else if self.members.len() >= self.ceiling && self.has_room {
-            lost.min(self.desired - healthy_home)
-        } else {
-            0
-        }
-    }
-
-    fn awaits_newest(&self) -> bool {
-        let mut newest = self.members.iter().filter(|one| one.newest);
-        newest.any(|one| one.fitness == Fitness::Pending)
-    }
-
     pub(super) fn healthy_home(&self) -> usize {
         let at_home = self.members.iter().filter(|one| one.at_home);
         at_home.filter(|one| one.healthy()).count()
-    }
-
-    /// How many unhealthy tasks of the primary deployment may go: those whose replacement is
-    /// healthy, and all when the ceiling leaves no room to start one first.
-    fn replaced_unhealthy(&self) -> usize {
-        let unhealthy = self
-            .members
-            .iter()
-            .filter(|one| one.at_home && !one.stays() && !one.is_lost())
-            .count();
-        if self.failed() {
-            // None of them will be replaced by its own kind; they may be all that still answers.
-            return if self.healthy() >= self.floor && self.healthy() > 0 {
-                unhealthy
-            } else {
-                0
-            };
-        }
-        let healthy_home = self.healthy_home();
-        if self.members.len() >= self.ceiling {
-            let missing = self.desired.saturating_sub(self.staying());
-            return unhealthy.min(missing.max(self.members.len().saturating_sub(self.ceiling)));
-        }
-        unhealthy.min((healthy_home + unhealthy).saturating_sub(self.desired))
-    }
-
-    /// The tasks that a lower desired count makes superfluous.
-    fn surplus(&self) -> Vec<&'a Task> {
-        let staying: Vec<&Member<'a>> = self.members.iter().filter(|one| one.stays()).collect();
-        let too_many = staying.len().saturating_sub(self.desired);
-        if too_many == 0 {
-            return Vec::new();
-        }
-        let free = staying.into_iter().filter(|one| !one.protected);
-        let candidates = free.map(|one| (one.task.as_ref(), one.healthy()));
-        surplus::choose(self.state, self.service, candidates, too_many)
     }
 
     /// Returns whether the service is as it shall be, with nothing on its way.
