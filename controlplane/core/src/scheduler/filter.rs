@@ -83,9 +83,11 @@ impl fmt::Display for Unfit {
             Self::OtherCapacityProvider => "is in none of the capacity providers of your task",
             Self::VolumeElsewhere => "does not have a volume that your task needs",
             Self::Draining => "is draining",
-Self::MemberOf => "does not satisfy a memberOf placement constraint",
-Self::DistinctInstance => "already has a task that the distinctInstance placement constraint keeps apart",
-Self::AwaitsDaemon => "is waiting for a critical daemon to run",
+            Self::MemberOf => "does not satisfy a memberOf placement constraint",
+            Self::DistinctInstance => {
+                "already has a task that the distinctInstance placement constraint keeps apart"
+            }
+            Self::AwaitsDaemon => "is waiting for a critical daemon to run",
             Self::AgentDisconnected => "encountered error \"AGENT\"",
             Self::MissingAttribute(_) => "is missing an attribute required by your task",
             Self::Lacks(Lack::Cpu) => "has insufficient CPU units available",
