@@ -75,6 +75,8 @@ impl Target {
         let service = state.services.get(id).filter(|one| one.is_scalable())?;
         let from = service.spec.desired_count;
         let situation = Situation {
+            state,
+            service: id,
             desired: from,
             started: state
                 .live_tasks_of(id)
@@ -126,6 +128,8 @@ struct Wish<'a> {
 }
 
 struct Situation<'a> {
+    state: &'a ClusterState,
+    service: &'a ServiceId,
     desired: u32,
     /// When each task started that has not stopped.
     started: Vec<Timestamp>,
@@ -155,7 +159,7 @@ impl<'a> Situation<'a> {
             });
             // A deployment runs more tasks than are desired, and not all of them have load.
             let base = self
-                .running_at(since)
+                .loaded_since(since)
                 .min(cooling.and_then(|last| last.base).unwrap_or(self.desired));
             Some(Wish {
                 count: policy.wanted(base, signal)?,
@@ -210,6 +214,23 @@ impl<'a> Situation<'a> {
                 settled < signal.evaluation.since
                     && self.now.since(last.change.at) >= policy.scale_in_cooldown()
             })
+    }
+
+    /// Returns how many tasks have shared the load since a time. One that was replaced meanwhile counts: overload kills
+    /// tasks, and the service has to grow just then.
+    fn loaded_since(&self, since: Timestamp) -> u32 {
+        let (lasting, running) = (self.running_at(since), self.running_at(Timestamp(i64::MAX)));
+        // Stopped tasks have no index, and all of the cluster's are searched.
+        if lasting == running {
+            return running;
+        }
+        let ended = self.state.tasks.values().map(|task| {
+            let ran_then = task.stopped()
+                && task.running_since.is_some_and(|at| at <= since)
+                && task.stopping_at > Some(since);
+            u32::from(ran_then && task.service_id().as_ref() == Some(self.service))
+        });
+        running.min(lasting + ended.sum::<u32>())
     }
 
     fn running_at(&self, time: Timestamp) -> u32 {

@@ -141,6 +141,19 @@ fn tracking_counts_the_tasks_that_are_on_their_way_and_keeps_the_maximum() {
 }
 
 #[test]
+fn a_service_grows_although_its_load_has_just_killed_a_task() {
+    let mut story = Story::new().stepping(30.0, 70.0);
+    for alarm in story.rules.alarms.values_mut() {
+        alarm.condition.as_mut().unwrap().period_seconds = 60;
+    }
+    story.world.take(&Step::Wait(600));
+    story.world.fail_a_task_of_web();
+    assert_eq!(story.live(50.0), [2, 2]);
+    assert_eq!(story.world.running(0, 1).len(), 2);
+    assert_eq!(story.pass(99.0), 3);
+}
+
+#[test]
 fn a_service_shrinks_only_when_every_tracking_policy_agrees() {
     let mut story = Story::new().tracking("loose", 80.0).tracking("tight", 10.0);
     assert_eq!(story.pass(9.5), 2);
