@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use roadstead_core::deployment::{Fitness, fitness, floor_and_ceiling};
 use roadstead_core::resources::Resources;
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::{DesiredStatus, StopCode};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
@@ -70,6 +72,25 @@ pub(crate) fn requirements_met(state: &ClusterState) {
     }
 }
 
+/// No instance has two tasks of a daemon, and none is kept draining by a daemon that is gone.
+pub(crate) fn daemons_keep_to_their_instances(state: &ClusterState) {
+    let services = state.services.values();
+    for daemon in services.filter(|one| one.spec.settings.is_daemon()) {
+        let (id, mut seen) = (&daemon.id, BTreeSet::new());
+        for task in state.live_tasks_of(id) {
+            let on = &task.container_instance;
+            assert!(seen.insert(on), "{id} has two tasks on {on}");
+        }
+        let drains = state.container_instances.values().any(|one| {
+            one.status == InstanceStatus::Draining && one.drained_by.contains(&id.service)
+        });
+        assert!(
+            !drains || daemon.status != ServiceStatus::Inactive,
+            "{id} is gone and still drains an instance"
+        );
+    }
+}
+
 /// A start keeps the ceiling, and a stop by the scheduler keeps the floor: of its side, where a service has two.
 pub(crate) fn floor_and_ceiling_kept(
     before: &ClusterState,
@@ -117,6 +138,10 @@ pub(crate) fn floor_and_ceiling_kept(
 
 fn bounds(state: &ClusterState, id: &roadstead_core::id::ServiceId) -> (usize, usize) {
     let spec = &state.services[id].spec;
+    if spec.settings.is_daemon() {
+        // Its count leaves out the tasks on draining and silent instances.
+        return (0, usize::MAX);
+    }
     floor_and_ceiling(spec.desired_count, spec.deployment_configuration)
 }
 

@@ -34,6 +34,16 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+fn step_with_scaling_and_a_daemon() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        40 => step(),
+        2 => (0_u32..9).prop_map(Step::PolicyScales),
+        1 => Just(Step::ScalingEnds),
+        2 => Just(Step::DeployDaemon),
+        1 => Just(Step::DeleteDaemon),
+    ]
+}
+
 /// So many cases, or as many as PROPTEST_CASES says.
 fn config(cases: u32) -> ProptestConfig {
     let asked = ProptestConfig::default();
@@ -89,6 +99,22 @@ proptest! {
             }
             // It is refused when the deployment is over; the world checks that nothing changes then.
             drop(stop.map(|rolls_back| world.stop_deployment(rolls_back)));
+        }
+        world.settle();
+        prop_assert!(world.replay_equals(), "the same log gave another state");
+        prop_assert!(world.restored_equals(), "a stored state came back different");
+    }
+
+    #[test]
+    fn scaling_and_a_critical_daemon_keep_the_invariants_and_settle(
+        steps in prop::collection::vec(step_with_scaling_and_a_daemon(), 1..160),
+    ) {
+        let mut world = World::new(50, 150);
+        world.make_web_scalable();
+        world.take(&Step::DeployDaemon);
+        world.settle();
+        for step in &steps {
+            world.take(step);
         }
         world.settle();
         prop_assert!(world.replay_equals(), "the same log gave another state");

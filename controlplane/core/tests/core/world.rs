@@ -2,6 +2,7 @@
 
 mod agents;
 mod aws;
+mod daemon;
 mod scaling;
 mod setup;
 mod steps;
@@ -102,6 +103,7 @@ impl World {
         }
         invariants::no_overcommit(&self.state);
         invariants::requirements_met(&self.state);
+        invariants::daemons_keep_to_their_instances(&self.state);
         invariants::drained_before_stopped(&self.state);
         result.map(|_| ())
     }

@@ -4,6 +4,7 @@ use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::scaling::Autoscaler;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
+use roadstead_core::state::service::scaling::ScalingChange;
 use roadstead_core::state::service::{ManagedDaemon, Scheduling};
 use roadstead_core::{ClusterState, Command};
 
@@ -49,6 +50,22 @@ impl World {
             before: None,
             after: Some("{}".into()),
         });
+    }
+
+    pub(super) fn scale_by_policy(&mut self, to: u32) {
+        let service = service_id(0);
+        let Some(seen) = self.old.services.get(&service) else {
+            return;
+        };
+        let from = seen.spec.desired_count;
+        let change = ScalingChange {
+            from,
+            to,
+            base: Some(from),
+            cause: "a policy".to_owned(),
+            at: self.now,
+        };
+        self.attempt(&Command::ScaleService { service, change });
     }
 
     /// Ten seconds pass, and the leader finds that every metric has had this value all along.

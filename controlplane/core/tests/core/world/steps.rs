@@ -29,6 +29,12 @@ pub(crate) enum Step {
     UserStopsTask(usize),
     Update(usize),
     Scale(usize, u32),
+    /// A policy wants this count for `web`, by the state that an old leader remembers.
+    PolicyScales(u32),
+    ScalingEnds,
+    /// A critical daemon is created, or rolled to its other revision.
+    DeployDaemon,
+    DeleteDaemon,
     Drain(usize, bool),
     Connect(usize, bool),
     /// A host is given up, and a new one takes its place.
@@ -99,6 +105,13 @@ impl World {
                     at: self.now,
                 });
             }
+            Step::PolicyScales(count) => self.scale_by_policy(count),
+            Step::ScalingEnds => self.attempt(&Command::EndScalingActivity {
+                service: service_id(0),
+                at: self.now,
+            }),
+            Step::DeployDaemon => self.deploy_daemon(),
+            Step::DeleteDaemon => self.delete_daemon(),
             Step::Drain(instance, draining) => {
                 let status = if draining {
                     InstanceStatus::Draining
@@ -272,6 +285,9 @@ impl World {
 
     fn settled(&self) -> bool {
         self.state.services.values().all(|service| {
+            if service.spec.settings.is_daemon() && service.status == ServiceStatus::Inactive {
+                return true;
+            }
             let tasks: Vec<_> = self.state.live_tasks_of(&service.id).collect();
             let all_new = tasks.iter().all(|task| {
                 task.last_status == LastStatus::Running
