@@ -73,12 +73,7 @@ pub(crate) fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(move |state, reign| reaper::decide(state, reign, settings.retention)),
     );
-    let mut passes = scaling::Passes::default();
-    start(
-        "scaling",
-        Wakes::Seldom,
-        Box::new(move |state, reign| passes.decide(state, reign)),
-    );
+    loops.spawn(scaling::run(Arc::clone(log), Arc::clone(reign)));
     start(
         "schedules",
         Wakes::Seldom,
@@ -122,18 +117,23 @@ async fn run<L: Log>(
         let snapshot = Arc::clone(&newest.borrow_and_update());
         reports.borrow_and_update();
         let commands = decide(&snapshot, &reign);
-        for some in commands.chunks(MOST_COMMANDS) {
-            match log.propose(some.to_vec()).await {
-                Ok(results) => {
-                    for rejection in results.into_iter().filter_map(Result::err) {
-                        tracing::debug!(name, %rejection, "came too late; the next pass decides afresh");
-                    }
+        propose(name, &*log, &commands).await;
+    }
+}
+
+/// Writes what a pass of the loop `name` has decided.
+async fn propose(name: &'static str, log: &impl Log, commands: &[Command]) {
+    for some in commands.chunks(MOST_COMMANDS) {
+        match log.propose(some.to_vec()).await {
+            Ok(results) => {
+                for rejection in results.into_iter().filter_map(Result::err) {
+                    tracing::debug!(name, %rejection, "came too late; the next pass decides afresh");
                 }
-                Err(error) => {
-                    let error: &dyn std::error::Error = &error;
-                    warn!(name, error, "proposal failed; the next pass decides afresh");
-                    break;
-                }
+            }
+            Err(error) => {
+                let error: &dyn std::error::Error = &error;
+                warn!(name, error, "proposal failed; the next pass decides afresh");
+                break;
             }
         }
     }

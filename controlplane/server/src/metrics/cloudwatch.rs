@@ -87,6 +87,20 @@ impl Reader {
         Self(Some(Arc::clone(store)))
     }
 
+    /// Does work that reads metrics on another thread. Without a store it stays on this one, so a simulation can be repeated.
+    pub(crate) async fn aside<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        if self.0.is_none() {
+            return work(self);
+        }
+        let reader = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&reader));
+        done.await
+            .expect("work on the store neither panics nor is aborted")
+    }
+
     /// Returns a point for each period that has samples, oldest first. It may wait for the disk.
     pub(crate) fn datapoints(&self, query: &MetricQuery) -> Result<Vec<Datapoint>, MetricsError> {
         let read = |store| Ok(read(store, query, None)?.0);

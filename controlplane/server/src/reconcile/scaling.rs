@@ -1,19 +1,55 @@
 //! Keeps alarms true to their metrics, and desired counts to their policies and scheduled actions.
+//!
+//! A pass may read a week of points for each of its alarms. It runs on another thread, so that raft and the API do not wait.
+
+use std::sync::Arc;
 
 use roadstead_core::alarm::{Metric, Series, Window};
 use roadstead_core::scaling::{Autoscaler, Rules};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
+use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
+use super::{SELDOM, propose};
 use crate::api::application_autoscaling::{self, Timetable};
 use crate::api::cloudwatch;
 use crate::clock;
 use crate::leader::Reign;
+use crate::log::Log;
 use crate::metrics::{MetricQuery, Reader};
+
+pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+    tokio::select! {
+        biased;
+        () = reign.ended.cancelled() => {}
+        () = repeat(&*log, &reign.metrics) => {}
+    }
+}
+
+async fn repeat(log: &impl Log, metrics: &Reader) {
+    let (mut passes, mut tick) = (Box::<Passes>::default(), interval(SELDOM));
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tick.tick().await;
+        let state = log.newest();
+        let pass = metrics.aside(move |metrics| (passes.decide(&state, metrics), passes));
+        let mut commands;
+        (commands, passes) = pass.await;
+        // A user may have changed bounds or suspended scaling meanwhile, which `apply` cannot see.
+        if !passes.seen.documents.ptr_eq(&log.newest().documents) {
+            commands.retain(|one| !is_of_a_policy(one));
+        }
+        propose("scaling", log, &commands).await;
+    }
+}
+
+fn is_of_a_policy(command: &Command) -> bool {
+    matches!(command, Command::ScaleService { change, .. } if change.base.is_some())
+}
 
 /// What lasts from one pass to the next.
 #[derive(Debug, Default)]
-pub(super) struct Passes {
+struct Passes {
     /// The documents of this state are those that the rules were read from.
     seen: ClusterState,
     autoscaler: Autoscaler,
@@ -22,8 +58,8 @@ pub(super) struct Passes {
 }
 
 impl Passes {
-    pub(super) fn decide(&mut self, state: &ClusterState, reign: &Reign) -> Vec<Command> {
-        let decided = self.pass(state, &reign.metrics, clock::now());
+    fn decide(&mut self, state: &ClusterState, metrics: &Reader) -> Vec<Command> {
+        let decided = self.pass(state, metrics, clock::now());
         let trouble = decided.as_ref().err();
         if let Some(rejection) = trouble
             && trouble != self.trouble.as_ref()
@@ -61,7 +97,7 @@ impl Passes {
         commands.extend(
             decided
                 .into_iter()
-                .filter(|one| !(bounds_change && matches!(one, Command::ScaleService { .. }))),
+                .filter(|one| !(bounds_change && is_of_a_policy(one))),
         );
         Ok(commands)
     }
