@@ -4,7 +4,6 @@
 mod activity;
 mod policy;
 mod scheduled_action;
-mod tags;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +18,7 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::convert::seconds;
+use crate::api::document::tags::{self, Pairs, Tagged};
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
 use crate::api::{Api, calls};
@@ -39,9 +39,9 @@ calls! {
         DescribeScheduledActions: scheduled_action::describe,
         DeleteScheduledAction: scheduled_action::delete,
         DescribeScalingActivities: activity::describe,
-        ListTagsForResource: tags::list_tags,
-        TagResource: tags::add_tags,
-        UntagResource: tags::remove_tags,
+        ListTagsForResource: tags::list::<ScalableTarget>,
+        TagResource: tags::add::<ScalableTarget>,
+        UntagResource: tags::remove::<ScalableTarget>,
     }
 }
 
@@ -100,6 +100,31 @@ pub(crate) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target
 
 impl Document for ScalableTarget {
     const KIND: DocumentKind = DocumentKind::ScalableTarget;
+}
+
+impl Tagged for ScalableTarget {
+    type Tags = BTreeMap<String, String>;
+
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+        let mut targets = document::all::<Self>(state)?.into_iter();
+        let Some(found) = targets.find(|one| arn(state, &one.resource) == wanted) else {
+            let text = format!("No scalable target has the ARN {wanted}");
+            return Err(Fault::new("ResourceNotFoundException", text).into());
+        };
+        Ok((found.resource.clone(), found))
+    }
+
+    fn tags(&mut self) -> &mut Pairs {
+        &mut self.tags
+    }
+
+    fn read(tags: Self::Tags) -> Pairs {
+        tags.into_iter().collect()
+    }
+
+    fn write(tags: &[(String, String)]) -> Self::Tags {
+        tags.iter().cloned().collect()
+    }
 }
 
 #[derive(Debug, Serialize)]

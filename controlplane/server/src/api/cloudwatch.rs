@@ -2,7 +2,6 @@
 
 mod rule;
 mod state;
-mod tags;
 
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::{ClusterState, Rejection, Timestamp};
@@ -11,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::application_autoscaling::{TRACKING_PREFIX, tracking_alarms};
 use crate::api::convert::seconds;
-use crate::api::convert::tag::{Tag, pairs};
+use crate::api::convert::tag::{Tag, pairs, told};
+use crate::api::document::tags::{self, Pairs, Tagged};
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
 use crate::api::{Api, calls, within};
@@ -31,9 +31,9 @@ calls! {
         DescribeAlarmHistory: state::history,
         EnableAlarmActions: state::enable_actions,
         DisableAlarmActions: state::disable_actions,
-        ListTagsForResource: tags::list_tags,
-        TagResource: tags::add_tags,
-        UntagResource: tags::remove_tags,
+        ListTagsForResource: tags::list::<Alarm>,
+        TagResource: tags::add::<Alarm>,
+        UntagResource: tags::remove::<Alarm>,
     }
 }
 
@@ -141,6 +141,29 @@ struct Alarm {
 
 impl Document for Alarm {
     const KIND: DocumentKind = DocumentKind::MetricAlarm;
+}
+
+impl Tagged for Alarm {
+    type Tags = Vec<Tag>;
+
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+        let name = wanted
+            .split_once(":alarm:")
+            .map_or(wanted, |(_, name)| name);
+        Ok((name.to_owned(), find(state, name)?))
+    }
+
+    fn tags(&mut self) -> &mut Pairs {
+        &mut self.tags
+    }
+
+    fn read(tags: Self::Tags) -> Pairs {
+        pairs(tags)
+    }
+
+    fn write(tags: &[(String, String)]) -> Self::Tags {
+        told(tags)
+    }
 }
 
 #[derive(Debug, Serialize)]

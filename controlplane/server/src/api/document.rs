@@ -1,5 +1,7 @@
 //! Objects of AWS's API that the state keeps as documents: read, and changed only from what was read.
 
+pub(super) mod tags;
+
 use std::sync::Arc;
 
 use roadstead_core::state::document::{DocumentId, DocumentKind};
