@@ -65,6 +65,7 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
     let again = story.ctl("apply -f -", "")?;
     ensure!(!again.contains("placement"), "{again}");
     story.ctl("plan update web --image sample:v2", "app:2")?;
+    story.refused("plan update web --no-wait", "unexpected argument")?;
     story.refused("task-definition describe app:2", "not registered")?;
     story.runs("web", [1, 1]).await?;
 

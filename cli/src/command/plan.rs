@@ -4,7 +4,7 @@ use clap::Subcommand;
 use roadstead_client::proto::ecs::PlanRequest;
 use roadstead_client::proto::ecs::placement_client::PlacementClient;
 
-use super::service::update::{self, Update};
+use super::service::update::{self, Change};
 use super::short_id;
 use crate::connection::{Connection, MOST_BYTES};
 use crate::error::Error;
@@ -13,7 +13,7 @@ use crate::output;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Say what `ctl service update` would do with the same flags.
-    Update(Box<Update>),
+    Update(Box<Change>),
     /// Say what draining container instances would do.
     Drain {
         /// Ids or ARNs of container instances.

@@ -19,6 +19,15 @@ const CONFLICT: &str = "ConflictException";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Update {
+    #[command(flatten)]
+    change: Change,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+// The flags that `ctl plan update` takes too.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Change {
     /// Name or ARN of the service.
     service: String,
     /// Family with or without a revision, or ARN.
@@ -36,8 +45,6 @@ pub(crate) struct Update {
     #[command(flatten)]
     rollout: Rollout,
     #[command(flatten)]
-    follow: Follow,
-    #[command(flatten)]
     placement: placement::OfUpdate,
 }
 
@@ -50,17 +57,21 @@ pub(crate) struct Rollback {
 }
 
 pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), Error> {
-    match attempt(connection, &update).await {
+    let patience = update.follow.patience()?;
+    match attempt(connection, &update.change, patience).await {
         // Somebody else has just changed the revision that was copied: theirs is copied now, so that both changes are there.
         Err(Error::Refused { exception, .. }) if exception == CONFLICT => {
-            attempt(connection, &update).await
+            attempt(connection, &update.change, patience).await
         }
         ended => ended,
     }
 }
 
-async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> {
-    let patience = update.follow.patience()?;
+async fn attempt(
+    connection: &Connection,
+    update: &Change,
+    patience: Option<Duration>,
+) -> Result<(), Error> {
     let before = find(connection, &update.service).await?;
     let request = request(connection, update, &before).await?;
     let given = update.task_definition.clone();
@@ -84,7 +95,7 @@ async fn attempt(connection: &Connection, update: &Update) -> Result<(), Error> 
 /// Returns the same update as a question, for which nothing is registered.
 pub(crate) async fn planned(
     connection: &Connection,
-    update: &Update,
+    update: &Change,
 ) -> Result<PlanRequest, Error> {
     let given = update.task_definition.clone();
     let before = find(connection, &update.service).await?;
@@ -102,7 +113,7 @@ pub(crate) async fn planned(
 
 async fn request(
     connection: &Connection,
-    update: &Update,
+    update: &Change,
     before: &Service,
 ) -> Result<UpdateServiceRequest, Error> {
     let load_balancers = update
