@@ -67,18 +67,20 @@ pub(crate) struct Settings {
     /// How long a rollout waits after each step [default: 0].
     #[arg(long, value_name = "MINUTES")]
     bake_minutes: Option<i32>,
-    /// Roll back when this alarm goes off during a rollout. Can be repeated.
+    /// Roll back when this alarm goes off during a rollout. Can be repeated; `none` removes all.
     #[arg(long = "alarm", value_name = "NAME")]
     alarms: Vec<String>,
 }
 
 impl Settings {
     fn rollout(&self) -> DaemonDeploymentConfiguration {
+        let named = self.alarms.iter().filter(|name| *name != "none");
+        let alarm_names: Vec<_> = named.cloned().collect();
         DaemonDeploymentConfiguration {
             drain_percent: self.drain_percent,
-            alarms: (!self.alarms.is_empty()).then(|| DaemonAlarmConfiguration {
-                alarm_names: self.alarms.clone(),
-                enable: Some(true),
+            alarms: (!self.alarms.is_empty()).then_some(DaemonAlarmConfiguration {
+                enable: Some(!alarm_names.is_empty()),
+                alarm_names,
             }),
             bake_time_in_minutes: self.bake_minutes,
         }
