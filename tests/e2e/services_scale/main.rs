@@ -1,5 +1,6 @@
 //! Alarms, policies and schedules act on real containers.
 
+mod on_several_hosts;
 mod under_load;
 
 use std::time::{Duration, SystemTime};
@@ -9,16 +10,20 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Cluster, binaries, eventually, sample};
 use serde_json::Value;
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 const DEADLINE: Duration = Duration::from_secs(40);
 
-/// Runs a line of `ctl`, in which single quotes keep words together.
-fn ctl(cluster: &Cluster, line: &str) -> anyhow::Result<String> {
+/// Splits a line of `ctl`, in which single quotes keep words together.
+fn words(line: &str) -> Vec<&str> {
     let parts = line.split('\'').zip([false, true].into_iter().cycle());
     let words = parts.flat_map(|(part, quoted)| part.split(move |letter| letter == ' ' && !quoted));
-    let output = cluster.ctl(&Vec::from_iter(words.filter(|word| !word.is_empty())))?;
+    words.filter(|word| !word.is_empty()).collect()
+}
+
+fn ctl(cluster: &Cluster, line: &str) -> anyhow::Result<String> {
+    let output = cluster.ctl(&words(line))?;
     ensure!(
         output.status.success(),
         "{}",
@@ -58,17 +63,21 @@ fn soon() -> String {
     format!("at({})", time.to_string().trim_end_matches('Z'))
 }
 
-/// Takes a call of an alarm, and leaves it unanswered.
+/// Takes a call of an alarm or a hook, and leaves it unanswered.
 async fn called(listener: &TcpListener) -> anyhow::Result<(Value, TcpStream)> {
     let (mut stream, _) = tokio::time::timeout(DEADLINE, listener.accept()).await??;
     let mut request = Vec::new();
-    BufReader::new(&mut stream)
-        .read_until(b'}', &mut request)
-        .await?;
-    let (_, body) = str::from_utf8(&request)?
-        .split_once("\r\n\r\n")
-        .context("the call has no body")?;
-    Ok((serde_json::from_str(body)?, stream))
+    loop {
+        ensure!(
+            stream.read_buf(&mut request).await? > 0,
+            "the call ends before its JSON"
+        );
+        if let Some((_, body)) = str::from_utf8(&request)?.split_once("\r\n\r\n")
+            && let Ok(body) = serde_json::from_str(body)
+        {
+            return Ok((body, stream));
+        }
+    }
 }
 
 #[tokio::test]
