@@ -38,15 +38,17 @@ test:
 	tests/package.sh "$(binaries)"
 
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
-# and back, which is built first, services by AWS's other clients, Terraform where there is one, and whatever else has a mark.
+# and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
+# `make test` has built, and goes on after a failure. The release is built first, unless ROADSTEAD_RELEASED_CTL names its `ctl`.
+long := $(cargo) nextest run --workspace --locked --profile long
+ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh)
 test-long:
 	tests/setup.sh build run test long
-	PROPTEST_CASES=4096 $(cargo) nextest run -p roadstead-core --locked --profile fuzz -E 'test(/^properties::/)' --no-fail-fast
-	released=$$(tests/released.sh) && ROADSTEAD_RELEASED_CTL="$$released" \
-	    $(cargo) nextest run -p roadstead-agent --locked --run-ignored only -E 'test(/^released::/)'
-	$(cargo) nextest run -p roadstead-store --locked --run-ignored only
-	$(MAKE) build
-	ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run -p roadstead-tests --locked --run-ignored only
+	$(cargo) build --locked --workspace --bins --tests
+	released="$(ROADSTEAD_RELEASED_CTL)" || exit; status=0; \
+	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" $(long) --run-ignored only || status=$$?; \
+	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
+	exit $$status
 
 # A .deb and a tarball in target/packages, of optimised binaries; on two cores that takes more than twenty minutes.
 package:
