@@ -1,4 +1,4 @@
-"""Constraints, DAEMON services and managed daemons as an SDK sees them; each answer is held against AWS's own model."""
+"""Constraints, daemons, and the tags of scaling as an SDK sees them; each answer is held against AWS's own model."""
 
 import json
 import os
@@ -39,6 +39,33 @@ def services():
     refused("maximumPercent", ecs.create_service, **logs, deploymentConfiguration={"maximumPercent": 200})
     arn = ecs.create_service(**logs)["service"]["serviceArn"]
     assert ecs.list_services(schedulingStrategy="DAEMON")["serviceArns"] == [arn]
+
+
+def tags_of_a_target_and_an_alarm():
+    scaling, cloudwatch = client("application-autoscaling"), client("cloudwatch")
+    web = dict(ServiceNamespace="ecs", ScalableDimension="ecs:service:DesiredCount", ResourceId="service/default/web")
+    target = scaling.register_scalable_target(**web, MinCapacity=0, MaxCapacity=2)
+    if hasattr(scaling, "tag_resource"):
+        arn = target["ScalableTargetARN"]
+        scaling.tag_resource(ResourceARN=arn, Tags={"team": "shop", "old": "yes"})
+        scaling.untag_resource(ResourceARN=arn, TagKeys=["old"])
+        assert scaling.list_tags_for_resource(ResourceARN=arn)["Tags"] == {"team": "shop"}
+        refused("ResourceNotFoundException", scaling.untag_resource, ResourceARN=arn + "0", TagKeys=["old"])
+    else:
+        print("skipped: this boto3 is older than the tags of scalable targets")
+
+    cpu = {"TargetValue": 60, "PredefinedMetricSpecification": {"PredefinedMetricType": "ECSServiceAverageCPUUtilization"}}
+    scaling.put_scaling_policy(**web, PolicyName="cpu", PolicyType="TargetTrackingScaling", TargetTrackingScalingPolicyConfiguration=cpu)
+    cloudwatch.put_metric_alarm(
+        AlarmName="queue", Namespace="shop", MetricName="queue", Statistic="Sum",
+        Period=60, EvaluationPeriods=1, Threshold=1, ComparisonOperator="GreaterThanThreshold",
+    )
+    of_policy, _, arn = sorted(one["AlarmArn"] for one in cloudwatch.describe_alarms()["MetricAlarms"])
+    tags = [{"Key": "team", "Value": "shop"}, {"Key": "old", "Value": "yes"}]
+    cloudwatch.tag_resource(ResourceARN=arn, Tags=tags)
+    cloudwatch.untag_resource(ResourceARN=arn, TagKeys=["old"])
+    assert cloudwatch.list_tags_for_resource(ResourceARN=arn)["Tags"] == tags[:1]
+    refused("takes no tags", cloudwatch.tag_resource, ResourceARN=of_policy, Tags=tags)
 
 
 def daemons():
@@ -99,6 +126,7 @@ def user_with(*statements):
 ecs = client("ecs")
 ecs.create_cluster()
 services()
+tags_of_a_target_and_an_alarm()
 if hasattr(ecs, "create_daemon") and "critical" in ecs.meta.service_model.shape_for("CreateDaemonRequest").members:
     daemons()
 else:
