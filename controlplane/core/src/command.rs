@@ -21,6 +21,7 @@ use crate::state::join::{JoinToken, Server};
 use crate::state::load_balancer::{
     Action, Condition, ListenerAttribute, ListenerProtocol, LoadBalancerSettings, Rule, action,
 };
+use crate::state::network::NetworkChange;
 use crate::state::parameter::NewParameter;
 use crate::state::role::{Role, RoleChange};
 use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
@@ -474,6 +475,9 @@ pub enum Command {
     DeleteEnvironmentFile {
         object: String,
     },
+
+    // The task network
+    ChangeNetwork(NetworkChange),
 
     // Log groups
     CreateLogGroup {

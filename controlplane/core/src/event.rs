@@ -39,6 +39,7 @@ pub enum Event {
     ContainerInstanceDeregistered(ContainerInstanceId),
     ContainerInstanceForgotten(ContainerInstanceId),
     RoutingChanged,
+    NetworkChanged,
     LoadBalancerNodeRegistered(NodeId),
     LoadBalancerNodeForgotten(NodeId),
     JoinTokenCreated(JoinTokenId),

@@ -15,6 +15,7 @@ pub mod cost;
 pub mod deployment;
 pub mod event;
 pub mod id;
+pub mod network;
 pub mod plan;
 pub mod policy;
 pub mod rejection;

@@ -14,6 +14,7 @@ mod forget;
 pub mod join;
 pub mod load_balancer;
 pub mod log_group;
+pub mod network;
 pub mod node;
 pub mod parameter;
 pub mod role;
@@ -50,6 +51,7 @@ use environment_file::EnvironmentFile;
 use join::{Authority, JoinToken, Server};
 use load_balancer::{Listener, ListenerChange, LoadBalancer};
 use log_group::LogGroup;
+use network::Network;
 use node::LoadBalancerNode;
 use parameter::Parameter;
 use role::Role;
@@ -120,6 +122,8 @@ pub struct ClusterState {
     pub schedules: OrdMap<ScheduleId, Arc<Schedule>>,
     #[serde(default)]
     pub documents: OrdMap<DocumentId, Arc<str>>,
+    #[serde(default)]
+    pub network: Network,
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
     #[serde(skip)]
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
@@ -289,6 +293,8 @@ impl ClusterState {
                 at,
             } => self.set_target_health(&task, &target_group, &health, at),
             Command::FinishDrain { task } => self.finish_drain(&task),
+
+            Command::ChangeNetwork(change) => self.change_network(change),
 
             Command::SetAlarmState { name, change } => self.set_alarm_state(name, change),
             Command::FinishAlarmCall {

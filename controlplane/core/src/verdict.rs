@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::id::{NodeId, TargetGroupName, TaskId};
+use crate::network::names;
 use crate::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
 use crate::{ClusterState, Command, Timestamp, targets};
 
@@ -35,6 +36,8 @@ pub struct Reports {
     pub views: BTreeMap<NodeId, Arc<NodeView>>,
     /// Those that have not said anything for a while.
     pub silent: BTreeSet<NodeId>,
+    /// Every host answers with the names of this time, or with newer ones.
+    pub names_in_force: Timestamp,
 }
 
 /// Returns the changes of verdict that the reports call for.
@@ -56,9 +59,11 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
                     state.target_groups.contains_key(group)
                         && targets.any(|target| target.task == task.id)
                 };
-                if groups.all(|group| {
-                    drained(state, reports, group, task, overdue) || (overdue && !named(group))
-                }) {
+                if names::has_left(state, task, reports.names_in_force, now)
+                    && groups.all(|group| {
+                        drained(state, reports, group, task, overdue) || (overdue && !named(group))
+                    })
+                {
                     commands.push(Command::FinishDrain {
                         task: task.id.clone(),
                     });

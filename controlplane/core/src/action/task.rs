@@ -82,7 +82,12 @@ fn stop(old: &Task, new: &Task) -> Option<String> {
             because(new.stopped_reason.as_deref())
         ))
     } else if old.draining_until.is_some() && new.draining_until.is_none() {
-        Some("left the load balancers, so its containers may stop.".to_owned())
+        let left = if new.target_health.is_empty() && new.assigned_address.is_some() {
+            "the names of its service"
+        } else {
+            "the load balancers"
+        };
+        Some(format!("left {left}, so its containers may stop."))
     } else {
         None
     }

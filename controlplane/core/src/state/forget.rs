@@ -34,6 +34,8 @@ impl ClusterState {
             let instance = self.container_instances.get(id);
             if instance.is_some_and(|one| ended(one.status)) {
                 self.container_instances.remove(id);
+                self.network.forget_host(id);
+                self.assign_subnets();
                 self.forget_removed_volumes(|volume, _| volume.container_instance == *id);
                 events.push(Event::ContainerInstanceForgotten(id.clone()));
             }

@@ -1,5 +1,6 @@
 //! Load balancer nodes: the processes that balance load. A drain waits for each of them.
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,19 @@ pub struct LoadBalancerNode {
     /// Who has the same one shares the listeners' ports; empty when the node does not tell.
     #[serde(default)]
     pub network_namespace: String,
+    #[serde(default)]
+    pub location: Location,
+}
+
+/// Where a load balancer node is, as it says itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Location {
+    /// The addresses of its host. Its requests to host ports come from one of them.
+    pub addresses: Vec<Ipv4Addr>,
+    /// The only address that its listeners bind.
+    pub bind: Option<Ipv4Addr>,
+    /// Its availability zone; empty when it has none.
+    pub zone: String,
 }
 
 impl ClusterState {
@@ -34,6 +48,7 @@ impl ClusterState {
         let node = LoadBalancerNode {
             id: id.clone(),
             registered_at: at,
+            location: Location::default(),
             network_namespace,
         };
         self.load_balancer_nodes.insert(id.clone(), Arc::new(node));
@@ -42,7 +57,12 @@ impl ClusterState {
 
     pub(super) fn forget_node(&mut self, id: &NodeId) -> Result<Vec<Event>, Rejection> {
         match self.load_balancer_nodes.remove(id) {
-            Some(_) => Ok(vec![Event::LoadBalancerNodeForgotten(id.clone())]),
+            Some(node) => {
+                if node.location != Location::default() {
+                    self.network.former_nodes.insert(id.clone(), node);
+                }
+                Ok(vec![Event::LoadBalancerNodeForgotten(id.clone())])
+            }
             None => Err(Rejection::stale(format!("load balancer node {id} is gone"))),
         }
     }

@@ -174,7 +174,7 @@ pub struct Task {
     pub stop_code: Option<StopCode>,
     pub stopped_reason: Option<String>,
     pub target_health: BTreeMap<TargetGroupName, TargetHealth>,
-    /// Set while load balancers may still have requests there: the agent is told to stop the task
+    /// Set while load balancers may still have requests there, or names lead there: the agent is told to stop the task
     /// only when this is gone. Holds the end of the deregistration delay.
     pub draining_until: Option<Timestamp>,
     /// When the control plane heard that it is RUNNING; what its health is measured from.
@@ -185,6 +185,10 @@ pub struct Task {
     /// Its own address, in network mode `awsvpc` once its agent has told it.
     #[serde(default)]
     pub address: Option<Ipv4Addr>,
+    /// The address in the task network that it got with its placement. Without one, its agent chooses an address that only its
+    /// host reaches.
+    #[serde(default)]
+    pub assigned_address: Option<Ipv4Addr>,
     /// Whether it ever was healthy.
     #[serde(default)]
     pub was_healthy: bool,
@@ -272,6 +276,7 @@ impl Task {
             version,
             settings: new.settings,
             address: None,
+            assigned_address: None,
             was_healthy: false,
             protected_until: None,
         }

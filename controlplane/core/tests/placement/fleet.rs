@@ -69,14 +69,23 @@ impl Fleet {
             id: ContainerInstanceId::new(name),
             cluster: cluster(),
             host_name: name.to_owned(),
-            address: "10.0.0.1".to_owned(),
+            address: std::net::Ipv4Addr::from_bits(
+                0x0a00_0001
+                    + u32::try_from(self.state.container_instances.len()).expect("there are few"),
+            )
+            .to_string(),
             agent_version: "1".to_owned(),
             registered: Resources {
                 memory_mib: MEMORY_MIB,
                 ..Resources::default()
             },
             attributes: BTreeMap::from(
-                ["ecs.availability-zone", "capacity-provider"].map(attribute),
+                [
+                    "ecs.availability-zone",
+                    "capacity-provider",
+                    "ecs.capability.task-eni",
+                ]
+                .map(attribute),
             ),
             network_namespace: String::new(),
         };

@@ -3,6 +3,7 @@
 mod constraints;
 mod daemons;
 mod fleet;
+mod network;
 mod plans;
 mod rebalancing;
 mod stories;

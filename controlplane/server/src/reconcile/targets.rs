@@ -19,6 +19,7 @@ pub(super) fn decide(state: &ClusterState, reign: &Reign) -> Vec<Command> {
     let reports = Reports {
         views: presence.views(),
         silent: silent.cloned().collect(),
+        ..Reports::default()
     };
     verdict::judge(state, &reports, clock::now())
 }

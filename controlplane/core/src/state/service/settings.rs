@@ -96,6 +96,13 @@ impl ServiceSettings {
         }
     }
 
+    /// Returns the security groups that the user has named.
+    #[must_use]
+    pub fn security_groups(&self) -> &[String] {
+        let network = self.network_configuration.as_ref();
+        network.map_or(&[], |network| &network.security_groups)
+    }
+
     /// Returns the settings after an update.
     pub(super) fn updated(mut self, update: SettingsUpdate) -> Self {
         if let Some(providers) = update.capacity_providers {
@@ -134,6 +141,7 @@ impl ServiceSettings {
                 || self
                     .placement_constraints
                     .contains(&Constraint::DistinctInstance),
+            security_groups: self.security_groups().to_vec(),
             ..TaskSettings::default()
         }
     }

@@ -36,6 +36,8 @@ pub struct TaskSettings {
     pub distinct_instance: bool,
     /// The task whose place it takes, when rebalancing has started it.
     pub replaces: Option<TaskId>,
+    /// Empty stands for the default group.
+    pub security_groups: Vec<String>,
 }
 
 impl ClusterState {

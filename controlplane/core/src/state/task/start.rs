@@ -32,13 +32,16 @@ impl ClusterState {
         self.check_token(&tasks, at)?;
         self.check_distinct(&tasks)?;
         crate::deployment::check_ceiling(self, &tasks)?;
+        let addresses = self.assign_addresses(&tasks, &definitions, at)?;
         let mut events = Vec::new();
         let started: Vec<_> = tasks
             .iter()
             .map(|task| (task.service.clone(), task.id.clone()))
             .collect();
         let cluster = tasks.first().map(|task| task.cluster.clone());
-        for (new, definition) in tasks.into_iter().zip(definitions) {
+        for ((new, definition), assigned_address) in
+            tasks.into_iter().zip(definitions).zip(addresses)
+        {
             let reserved = new.reservation(&definition);
             let volumes = definition.shared_volumes(&new.cluster);
             self.place_volumes(volumes, &new.container_instance, at);
@@ -53,7 +56,10 @@ impl ClusterState {
                 new.id.clone(),
                 new.container_instance.clone(),
             ));
-            let task = Task::placed(new, reserved, at, self.version);
+            let task = Task {
+                assigned_address,
+                ..Task::placed(new, reserved, at, self.version)
+            };
             self.index_task(&task);
             self.tasks.insert(task.id.clone(), Arc::new(task));
         }

@@ -140,6 +140,7 @@ impl ClusterState {
         }
         if task.stopped() {
             self.release(&task);
+            self.release_address(&task, at);
             self.note_ended(&task, before, at);
         }
         self.drain_if_critical(&task, at);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{DesiredStatus, LastStatus, StopCode, Task};
 use crate::deployment::{Fitness, fitness};
 use crate::id::{ContainerInstanceId, TaskId};
+use crate::network::names;
 use crate::state::ClusterState;
 use crate::{Event, Rejection, Timestamp};
 
@@ -63,7 +64,11 @@ impl ClusterState {
 
     /// Returns whether the task was still wanted.
     fn request_stop(&mut self, id: &TaskId, code: StopCode, reason: &str, at: Timestamp) -> bool {
-        let drain_until = self.drain_deadline(id, at);
+        let drain_until = self.drain_deadline(id, at).or_else(|| {
+            let task = self.tasks.get(id)?;
+            (task.last_status == LastStatus::Running && names::leaves_first(self, task))
+                .then_some(at)
+        });
         let Some(task) = self.tasks.get_mut(id).map(Arc::make_mut) else {
             return false;
         };

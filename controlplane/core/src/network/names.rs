@@ -1,0 +1,76 @@
+//! Which tasks the names of a service lead to, and when a task that has left them may stop.
+
+use std::time::Duration;
+
+use crate::deployment::{Fitness, fitness};
+use crate::state::service::{ALL_TRAFFIC, Service};
+use crate::state::task::Task;
+use crate::{ClusterState, Command, Timestamp, weights};
+
+/// How long a client may keep an answer.
+pub const TTL: Duration = Duration::from_secs(1);
+/// For the answer that was on its way, and the request that follows it.
+const MARGIN: Duration = Duration::from_millis(500);
+/// A host that does not take new names holds up a stop for so long at most.
+const LONGEST_WAIT: Duration = Duration::from_secs(10);
+
+/// Returns the tasks that the names of a service lead to: those that run, pass their checks, and whose host is heard from. Of
+/// two revisions side by side, one that gets no production traffic is left out.
+pub fn named_tasks<'a>(
+    state: &'a ClusterState,
+    service: &'a Service,
+) -> impl Iterator<Item = &'a Task> {
+    let side_by_side = service.primary().progress.keeps_old_tasks();
+    let share = side_by_side.then(|| weights::shares(state, service).production);
+    state
+        .live_tasks_of(&service.id)
+        .map(AsRef::as_ref)
+        .filter(move |task| {
+            let idle_at = if service.is_primary(task) {
+                0
+            } else {
+                ALL_TRAFFIC
+            };
+            let instance = state.container_instances.get(&task.container_instance);
+            // Judged as after any probation: a task without checks is named as soon as it runs.
+            fitness(state, service, task, Timestamp(i64::MAX)) == Fitness::Healthy
+                && instance.is_some_and(|instance| instance.agent_connected)
+                && share != Some(idle_at)
+        })
+}
+
+/// Tells whether a task leaves the answers of resolvers before it is told to stop.
+pub(crate) fn leaves_first(state: &ClusterState, task: &Task) -> bool {
+    task.assigned_address.is_some() && state.service_of(task).is_some()
+}
+
+/// Tells whether no client has an answer with this draining task any more. Every host answers with the names of `in_force`, or
+/// with newer ones.
+pub(crate) fn has_left(
+    state: &ClusterState,
+    task: &Task,
+    in_force: Timestamp,
+    now: Timestamp,
+) -> bool {
+    let since = task.stopping_at.filter(|_| leaves_first(state, task));
+    since.is_none_or(|since| {
+        in_force.since(since) >= TTL + MARGIN || now.since(since) >= LONGEST_WAIT
+    })
+}
+
+/// Lets the tasks stop that have waited for nothing but their names. `verdict` looks after those in a target group.
+#[must_use]
+pub fn finish_drains(state: &ClusterState, in_force: Timestamp, now: Timestamp) -> Vec<Command> {
+    let draining = state
+        .tasks
+        .values()
+        .filter(|task| task.draining_until.is_some());
+    draining
+        .filter(|task| {
+            state.target_groups_of(task).next().is_none() && has_left(state, task, in_force, now)
+        })
+        .map(|task| Command::FinishDrain {
+            task: task.id.clone(),
+        })
+        .collect()
+}

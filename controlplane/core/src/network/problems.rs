@@ -1,0 +1,92 @@
+//! Says in words what is wrong with the task network, and what to do about it.
+
+use super::Member;
+use crate::ClusterState;
+use crate::id::ContainerInstanceId;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::network::{Link, MOST_HOSTS, Mode};
+
+/// Returns the problems that concern any of the hosts that `wanted` selects.
+pub fn of_hosts(
+    state: &ClusterState,
+    wanted: impl Fn(&ContainerInstanceId) -> bool,
+) -> Vec<String> {
+    let members: Vec<Member> = state.members().collect();
+    let instances = state.container_instances.values();
+    let instances =
+        instances.filter(|one| one.status != InstanceStatus::Inactive && wanted(&one.id));
+    let mut problems: Vec<String> = instances
+        .filter_map(|one| of_host(state, one, &members))
+        .collect();
+    for (index, one) in members.iter().enumerate() {
+        let others = members[..index]
+            .iter()
+            .filter(|other| wanted(&one.instance.id) || wanted(&other.instance.id));
+        problems.extend(others.filter_map(|other| between(state, other, one)));
+    }
+    problems
+}
+
+fn of_host(
+    state: &ClusterState,
+    instance: &ContainerInstance,
+    members: &[Member],
+) -> Option<String> {
+    let name = name(instance);
+    let Some(member) = state.member(&instance.id) else {
+        let host = state.network.hosts.get(&instance.id);
+        if host.is_some_and(|host| host.facts.is_some()) {
+            return Some(format!(
+                "Host {name} has no subnet, so security groups do not guard its tasks: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network set --range`, or deregister hosts that are gone."
+            ));
+        }
+        return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so security groups do not guard its tasks: upgrade its agent."));
+    };
+    if let Some(trouble) = &member.facts.trouble {
+        return Some(format!(
+            "Host {name} cannot set up its part of the task network: {trouble}."
+        ));
+    }
+    let has_peers = members.iter().any(|other| !member.shares_host_with(other));
+    (has_peers && member.address().is_none())
+        .then(|| format!("Host {name} has no IPv4 address that other hosts reach: give its agent one with --address."))
+}
+
+fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String> {
+    let meanwhile = match state.network.settings.mode {
+        Mode::Auto | Mode::Vxlan => {
+            "they reach each other's tasks only by host ports, where no rule for the client's security group holds"
+        }
+        Mode::WireGuard => "they do not reach each other's tasks",
+    };
+    for (one, other) in [(one, other), (other, one)] {
+        if let Some(network) = one.overlap_with(other) {
+            return Some(format!(
+                "Host {} has a route to {network}, which overlaps subnet {} of host {}. Until that route is gone, {meanwhile}.",
+                name(one.instance),
+                other.subnet,
+                name(other.instance)
+            ));
+        }
+    }
+    let Link::Down { dropped_at } = state.link(one, other)? else {
+        return None;
+    };
+    let settings = state.network.settings;
+    let (transport, port) = settings.tunnel();
+    let (first, second) = (name(one.instance), name(other.instance));
+    let what = match dropped_at {
+        Some(id) if *id == one.instance.id => {
+            format!("Host {first} drops UDP {port} from host {second}")
+        }
+        Some(_) => format!("Host {second} drops UDP {port} from host {first}"),
+        None => format!("UDP {port} does not pass between hosts {first} and {second}"),
+    };
+    Some(format!(
+        "{what}. Open that port for {transport}, or choose another with `ctl network set`; until then {meanwhile}."
+    ))
+}
+
+fn name(instance: &ContainerInstance) -> String {
+    format!("{} ({})", instance.host_name, instance.address)
+}

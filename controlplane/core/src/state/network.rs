@@ -1,0 +1,250 @@
+//! The task network: a subnet for each host, an address for each task in network mode `awsvpc`, and a link between each two hosts.
+//!
+//! A host keeps its subnet until it is forgotten, so no setting renumbers a task.
+
+mod address;
+mod subnet;
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::node::{LoadBalancerNode, Location};
+use crate::id::{ContainerInstanceId, NodeId};
+use crate::{Event, Rejection, Timestamp};
+pub use subnet::Subnet;
+
+/// Each host probes every other one, and the state has a link for each pair.
+pub const MOST_HOSTS: usize = 256;
+
+/// The task network of all clusters of this control plane.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Network {
+    pub settings: NetworkSettings,
+    pub hosts: OrdMap<ContainerInstanceId, Arc<Host>>,
+    /// By the two hosts, the smaller id first. A pair that is not here is still being probed.
+    links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
+    /// Load balancer nodes that have fallen silent. One may still serve by its last table, so security groups let it in for a while.
+    pub former_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
+}
+
+/// What the operator chooses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NetworkSettings {
+    pub mode: Mode,
+    /// Where the subnets of new hosts come from; without one, a range that no host has a route to.
+    pub range: Option<Ipv4Net>,
+    pub vxlan_port: u16,
+    pub wireguard_port: u16,
+    /// Whether VXLAN leaves checksums to the network card, which some kernels and drivers get wrong.
+    pub checksum_offload: bool,
+}
+
+impl Default for NetworkSettings {
+    fn default() -> Self {
+        Self {
+            mode: Mode::Auto,
+            range: None,
+            vxlan_port: 8472,
+            wireguard_port: 51820,
+            checksum_offload: false,
+        }
+    }
+}
+
+impl NetworkSettings {
+    /// Returns the tunnel between hosts and its UDP port.
+    #[must_use]
+    pub fn tunnel(&self) -> (Transport, u16) {
+        match self.mode {
+            Mode::Auto | Mode::Vxlan => (Transport::Vxlan, self.vxlan_port),
+            Mode::WireGuard => (Transport::WireGuard, self.wireguard_port),
+        }
+    }
+}
+
+/// Which transports hosts may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mode {
+    /// Routes where they work, else VXLAN.
+    Auto,
+    Vxlan,
+    WireGuard,
+}
+
+/// How packets of tasks get from one host to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Transport {
+    Routes,
+    Vxlan,
+    WireGuard,
+}
+
+impl fmt::Display for Transport {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Routes => "routes",
+            Self::Vxlan => "VXLAN",
+            Self::WireGuard => "WireGuard",
+        })
+    }
+}
+
+/// What the probes between two hosts have shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Link {
+    Up {
+        transport: Transport,
+        mtu: u32,
+    },
+    /// The host that receives nothing through the tunnel; `None` when neither does.
+    Down {
+        dropped_at: Option<ContainerInstanceId>,
+    },
+}
+
+/// What an agent says of its host's network.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostFacts {
+    /// The destinations of its routes, without those that the agent has made.
+    pub networks: Vec<Ipv4Net>,
+    /// Of the interface towards other hosts.
+    pub mtu: u32,
+    /// Its public key, once WireGuard is asked for.
+    pub wireguard_key: Option<String>,
+    /// What the agent could not set up.
+    pub trouble: Option<String>,
+}
+
+/// A container instance in the task network.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Host {
+    /// `None` while its agent is of a version without the task network.
+    pub facts: Option<HostFacts>,
+    /// `None` while none is free.
+    pub subnet: Option<Subnet>,
+    /// Addresses that no new task gets, and until when; `None` while their task lives.
+    taken: OrdMap<Ipv4Addr, Option<Timestamp>>,
+    last_assigned: Option<Ipv4Addr>,
+}
+
+/// One change of the task network.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NetworkChange {
+    /// `before` is what the writer has read.
+    Configure {
+        before: NetworkSettings,
+        after: NetworkSettings,
+    },
+    ReportHost {
+        id: ContainerInstanceId,
+        facts: Option<HostFacts>,
+    },
+    LocateNode {
+        id: NodeId,
+        location: Location,
+    },
+    ForgetFormerNode(NodeId),
+    /// `settings` are those under which it was probed.
+    SetLink {
+        hosts: (ContainerInstanceId, ContainerInstanceId),
+        link: Link,
+        settings: NetworkSettings,
+    },
+}
+
+impl Network {
+    /// Returns the link between two hosts; `None` while it is being probed.
+    #[must_use]
+    pub fn link(&self, one: &ContainerInstanceId, other: &ContainerInstanceId) -> Option<&Link> {
+        self.links.get(&pair(one, other))
+    }
+
+    pub(super) fn forget_host(&mut self, id: &ContainerInstanceId) {
+        self.hosts.remove(id);
+        for other in self.hosts.keys() {
+            self.links.remove(&pair(id, other));
+        }
+    }
+
+    fn configure(&mut self, settings: NetworkSettings) -> Result<(), Rejection> {
+        settings.range.map(subnet::check_range).transpose()?;
+        let has_same_tunnel = settings.tunnel() == self.settings.tunnel();
+        let holds = |link: &Link| match link {
+            Link::Up {
+                transport: Transport::Routes,
+                ..
+            } => settings.mode == Mode::Auto,
+            Link::Up { .. } | Link::Down { .. } => has_same_tunnel,
+        };
+        let links = std::mem::take(&mut self.links).into_iter();
+        self.links = links.filter(|(_, link)| holds(link)).collect();
+        self.settings = settings;
+        Ok(())
+    }
+}
+
+fn pair(
+    one: &ContainerInstanceId,
+    other: &ContainerInstanceId,
+) -> (ContainerInstanceId, ContainerInstanceId) {
+    (one.min(other).clone(), one.max(other).clone())
+}
+
+impl ClusterState {
+    pub(super) fn change_network(
+        &mut self,
+        change: NetworkChange,
+    ) -> Result<Vec<Event>, Rejection> {
+        let network = &mut self.network;
+        match change {
+            NetworkChange::Configure { before, after } => {
+                if before != network.settings {
+                    return Err(Rejection::stale(
+                        "the network's settings have changed meanwhile",
+                    ));
+                }
+                network.configure(after)?;
+            }
+            NetworkChange::ReportHost { id, facts } => {
+                if !self.container_instances.contains_key(&id) {
+                    return Err(Rejection::stale(format!("container instance {id} is gone")));
+                }
+                Arc::make_mut(network.hosts.entry(id).or_default()).facts = facts;
+            }
+            NetworkChange::LocateNode { id, location } => {
+                let Some(node) = self.load_balancer_nodes.get_mut(&id) else {
+                    return Err(Rejection::stale(format!("load balancer node {id} is gone")));
+                };
+                Arc::make_mut(node).location = location;
+                network.former_nodes.remove(&id);
+            }
+            NetworkChange::ForgetFormerNode(id) => drop(network.former_nodes.remove(&id)),
+            NetworkChange::SetLink {
+                hosts: (one, other),
+                link,
+                settings,
+            } => {
+                let are_known = [&one, &other]
+                    .into_iter()
+                    .all(|id| network.hosts.contains_key(id));
+                if !are_known || settings != network.settings {
+                    return Err(Rejection::stale(
+                        "the network has changed since it was probed",
+                    ));
+                }
+                network.links.insert(pair(&one, &other), link);
+            }
+        }
+        self.assign_subnets();
+        // Load balancers reach a task at its address or by a host port, as the links allow.
+        self.routing_version = self.version;
+        Ok(vec![Event::NetworkChanged])
+    }
+}

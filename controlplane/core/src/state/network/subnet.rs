@@ -1,0 +1,166 @@
+//! The subnet of a host: which one it gets, and what its first addresses are for.
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use ipnet::{IpAdd as _, IpSub as _, Ipv4AddrRange, Ipv4Net};
+use serde::{Deserialize, Serialize};
+
+use super::{MOST_HOSTS, Network};
+use crate::{ClusterState, Rejection};
+
+const PREFIX: u8 = 22;
+/// None of them has the default of Docker, of a default VPC, or of an agent's bridge.
+const RANGES: [Ipv4Net; 5] = [
+    range(10, 208),
+    range(10, 204),
+    range(10, 200),
+    range(100, 80),
+    range(100, 84),
+];
+
+const fn range(first: u8, second: u8) -> Ipv4Net {
+    Ipv4Net::new_assert(Ipv4Addr::new(first, second, 0, 0), 14)
+}
+
+/// The addresses of one host in the task network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Subnet(pub Ipv4Net);
+
+impl Subnet {
+    /// Returns the host's own address, which its tasks send through.
+    #[must_use]
+    pub fn gateway(self) -> Ipv4Addr {
+        self.nth(1)
+    }
+
+    /// Returns the address from which the host's containers in network mode `bridge` come.
+    #[must_use]
+    pub fn bridge(self) -> Ipv4Addr {
+        self.nth(2)
+    }
+
+    /// Returns where the host's containers ask for names.
+    #[must_use]
+    pub fn resolver(self) -> Ipv4Addr {
+        self.nth(3)
+    }
+
+    /// Returns where the host's containers reach the listeners.
+    #[must_use]
+    pub fn listeners(self) -> Ipv4Addr {
+        self.nth(4)
+    }
+
+    /// Returns where probes arrive: by routes, and through the tunnel.
+    #[must_use]
+    pub fn probes(self) -> [Ipv4Addr; 2] {
+        [self.nth(5), self.nth(6)]
+    }
+
+    /// Tells whether an address is in both.
+    #[must_use]
+    pub fn overlaps(self, other: Ipv4Net) -> bool {
+        self.0.contains(&other) || other.contains(&self.0)
+    }
+
+    pub(super) fn task_addresses(self) -> Ipv4AddrRange {
+        Ipv4AddrRange::new(self.nth(16), self.0.broadcast().saturating_sub(1))
+    }
+
+    fn nth(self, number: u32) -> Ipv4Addr {
+        self.0.network().saturating_add(number)
+    }
+}
+
+impl fmt::Display for Subnet {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(formatter)
+    }
+}
+
+pub(super) fn check_range(range: Ipv4Net) -> Result<(), Rejection> {
+    let first = range.addr();
+    let is_unicast =
+        (1..224).contains(&first.octets()[0]) && !first.is_loopback() && !first.is_link_local();
+    if is_unicast && range == range.trunc() && (8..=PREFIX).contains(&range.prefix_len()) {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "The range {range} cannot be used: give a network of /8 to /{PREFIX} such as {}. Each host takes a /{PREFIX} of it.",
+        RANGES[0]
+    )))
+}
+
+impl ClusterState {
+    /// Gives a subnet to each host that lacks one, as far as any is free.
+    pub(in crate::state) fn assign_subnets(&mut self) {
+        let waiting = self
+            .network
+            .hosts
+            .iter()
+            .filter(|(_, host)| host.subnet.is_none() && host.facts.is_some());
+        let waiting: Vec<_> = waiting.map(|(id, _)| id.clone()).collect();
+        for id in waiting {
+            let Some(subnet) = self.network.free_subnet(self.host_addresses()) else {
+                return;
+            };
+            Arc::make_mut(&mut self.network.hosts[&id]).subnet = Some(subnet);
+        }
+    }
+
+    /// Returns the addresses of all hosts of any role. A host may reach them by its default route, which it does not report.
+    fn host_addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let servers = self
+            .servers
+            .values()
+            .flat_map(|one| one.endpoint.split(['/', ':']));
+        let instances = self
+            .container_instances
+            .values()
+            .map(|one| one.address.as_str());
+        let nodes = self
+            .load_balancer_nodes
+            .values()
+            .flat_map(|one| one.location.addresses.iter().copied());
+        servers
+            .chain(instances)
+            .filter_map(|text| text.parse().ok())
+            .chain(nodes)
+    }
+}
+
+impl Network {
+    fn free_subnet(&self, hosts: impl Iterator<Item = Ipv4Addr>) -> Option<Subnet> {
+        let assigned: Vec<Subnet> = self.hosts.values().filter_map(|host| host.subnet).collect();
+        if assigned.len() >= MOST_HOSTS {
+            return None;
+        }
+        let facts = self.hosts.values().flat_map(|host| &host.facts);
+        let networks = facts.flat_map(|facts| facts.networks.iter().copied());
+        // Agents that share a machine see each other's subnets.
+        let mut foreign: Vec<Ipv4Net> = networks
+            .filter(|one| !assigned.contains(&Subnet(*one)))
+            .collect();
+        foreign.extend(
+            hosts
+                .map(Ipv4Net::from)
+                .filter(|host| !assigned.iter().any(|one| one.overlaps(*host))),
+        );
+        let range = match self.settings.range {
+            Some(range) => {
+                // The operator may mean a part of what a VPN claims as a whole.
+                foreign.retain(|one| one.prefix_len() >= range.prefix_len());
+                range
+            }
+            None => RANGES
+                .into_iter()
+                .find(|range| !foreign.iter().any(|one| Subnet(*range).overlaps(*one)))?,
+        };
+        let mut subnets = range.subnets(PREFIX).ok()?.map(Subnet);
+        subnets.find(|subnet| {
+            !assigned.contains(subnet) && !foreign.iter().any(|one| subnet.overlaps(*one))
+        })
+    }
+}

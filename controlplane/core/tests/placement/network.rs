@@ -1,0 +1,299 @@
+//! Subnets, addresses, links and names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use roadstead_core::id::{ContainerInstanceId, NodeId, TaskId};
+use roadstead_core::network::links::{Judge, Received};
+use roadstead_core::network::{names, nodes, problems};
+use roadstead_core::state::network::{HostFacts, Link, NetworkChange, NetworkSettings, Transport};
+use roadstead_core::state::node::Location;
+use roadstead_core::state::task::{
+    DesiredStatus, HealthStatus, LastStatus, NewTask, StopCode, TaskSettings,
+};
+use roadstead_core::state::task_definition::NetworkMode;
+use roadstead_core::{Command, Rejection};
+
+use crate::fleet::{Fleet, cluster, service};
+
+fn id(name: &str) -> ContainerInstanceId {
+    ContainerInstanceId::new(name)
+}
+
+impl Fleet {
+    /// Returns hosts that each have a route to one network.
+    fn networked(hosts: &[(&str, &str)]) -> Self {
+        let mut fleet = Self::new(&[]);
+        for (name, network) in hosts {
+            fleet.join(name);
+            let networks = vec![network.parse().expect("it is a network")];
+            let facts = Some(HostFacts {
+                networks,
+                mtu: 1500,
+                ..HostFacts::default()
+            });
+            fleet.apply(Command::ChangeNetwork(NetworkChange::ReportHost {
+                id: id(name),
+                facts,
+            }));
+        }
+        fleet
+    }
+
+    fn of_two() -> Self {
+        Self::networked(&[("a", "10.0.0.0/24"), ("b", "10.0.0.0/24")])
+    }
+
+    fn subnets(&self) -> Vec<String> {
+        self.state
+            .members()
+            .map(|one| one.subnet.to_string())
+            .collect()
+    }
+
+    fn problems(&self) -> String {
+        problems::of_hosts(&self.state, |_| true).join("\n")
+    }
+
+    /// Lets so many seconds pass in which a and b receive these probes from each other.
+    fn probe(
+        &mut self,
+        seconds: u32,
+        at_a: &[(Transport, u32)],
+        at_b: &[(Transport, u32)],
+    ) -> Option<Link> {
+        let received = |from, sizes: &[(Transport, u32)]| -> Received {
+            sizes
+                .iter()
+                .map(|(by, size)| ((id(from), *by), *size))
+                .collect()
+        };
+        let reports = BTreeMap::from([
+            (id("a"), received("b", at_a)),
+            (id("b"), received("a", at_b)),
+        ]);
+        let mut judge = Judge::default();
+        for _ in 0..seconds {
+            self.now = self.now.after(Duration::from_secs(1));
+            for command in judge.decide(&self.state, &reports, self.now) {
+                self.apply(command);
+            }
+        }
+        self.state.network.link(&id("a"), &id("b")).cloned()
+    }
+
+    fn named(&self) -> Vec<TaskId> {
+        let tasks = names::named_tasks(&self.state, &self.state.services[&service("db")]);
+        tasks.map(|task| task.id.clone()).collect()
+    }
+}
+
+#[test]
+fn subnets_come_from_a_range_that_no_host_has_a_route_to() {
+    assert_eq!(
+        Fleet::of_two().subnets(),
+        ["10.208.0.0/22", "10.208.4.0/22"]
+    );
+    let fleet = Fleet::networked(&[("a", "10.0.0.0/8"), ("b", "192.168.0.0/24")]);
+    assert_eq!(fleet.subnets(), ["100.80.0.0/22", "100.80.4.0/22"]);
+}
+
+#[test]
+fn a_later_host_whose_network_overlaps_a_subnet_is_named_and_not_linked() {
+    let mut fleet = Fleet::networked(&[("a", "10.0.0.0/24"), ("b", "10.208.1.0/24")]);
+    assert_eq!(fleet.subnets(), ["10.208.0.0/22", "10.204.0.0/22"]);
+    assert!(
+        fleet
+            .problems()
+            .starts_with("Host b (10.0.0.2) has a route to 10.208.1.0/24, which overlaps")
+    );
+    assert_eq!(fleet.probe(9, &[], &[]), None);
+}
+
+#[test]
+fn a_host_without_a_free_range_gets_its_subnet_when_the_operator_names_one() {
+    let mut fleet = Fleet::networked(&[("a", "10.0.0.0/8"), ("b", "100.64.0.0/10")]);
+    assert!(fleet.problems().contains("Host b (10.0.0.2) has no subnet"));
+    let before = NetworkSettings::default();
+    let range = |text: &str| {
+        let after = NetworkSettings {
+            range: text.parse().ok(),
+            ..before
+        };
+        Command::ChangeNetwork(NetworkChange::Configure { before, after })
+    };
+    for wrong in ["10.9.0.0/24", "10.9.0.1/16", "127.0.0.0/8", "0.0.0.0/0"] {
+        assert!(fleet.state.apply(range(wrong)).is_err(), "{wrong}");
+    }
+    fleet.apply(range("10.0.0.0/16"));
+    // The hosts themselves are in the first subnet of that range.
+    assert_eq!(fleet.subnets(), ["100.80.0.0/22", "10.0.4.0/22"]);
+}
+
+#[test]
+fn a_better_link_counts_at_once_and_a_worse_one_when_it_lasts() {
+    use Transport::{Routes, Vxlan};
+    let up = |transport, mtu| Some(Link::Up { transport, mtu });
+    let all = [(Routes, 1500), (Vxlan, 1450)];
+    let mut fleet = Fleet::of_two();
+    assert_eq!(fleet.probe(1, &all, &all), up(Routes, 1500));
+    assert_eq!(fleet.probe(4, &[], &[]), up(Routes, 1500));
+    assert_eq!(fleet.probe(5, &all, &[(Vxlan, 1350)]), up(Vxlan, 1350));
+    assert_eq!(fleet.problems(), "");
+    fleet.probe(5, &all, &[]);
+    assert!(
+        fleet
+            .problems()
+            .starts_with("Host b (10.0.0.2) drops UDP 8472 from host a (10.0.0.1).")
+    );
+    assert_eq!(fleet.probe(1, &all, &all), up(Routes, 1500));
+
+    fleet.apply(Command::SetAgentConnected {
+        id: id("b"),
+        connected: false,
+        at: fleet.now,
+    });
+    assert_eq!(fleet.probe(60, &[], &[]), up(Routes, 1500));
+}
+
+#[test]
+fn no_task_gets_an_address_within_two_minutes_of_its_last_use() {
+    let mut fleet = Fleet::of_two();
+    let definition = fleet.register("job", |one| one.network_mode = NetworkMode::Awsvpc);
+    let run = |fleet: &mut Fleet, number: u32| -> Result<Option<Ipv4Addr>, Rejection> {
+        let task = TaskId::new(number.to_string());
+        let tasks = vec![NewTask {
+            id: task.clone(),
+            cluster: cluster(),
+            task_definition: definition.clone(),
+            container_instance: id("a"),
+            service: None,
+            group: None,
+            started_by: None,
+            overrides: Vec::new(),
+            settings: TaskSettings::default(),
+        }];
+        fleet.state.apply(Command::StartTasks {
+            tasks,
+            at: fleet.now,
+        })?;
+        // The first one goes on running.
+        if number > 0 {
+            fleet.report(&task, LastStatus::Stopped, HealthStatus::Unknown);
+        }
+        Ok(fleet.state.tasks[&task].assigned_address)
+    };
+    let given: BTreeSet<_> = (0..1007)
+        .flat_map(|number| run(&mut fleet, number).unwrap())
+        .collect();
+    assert_eq!(given.len(), 1007);
+
+    fleet.now = fleet.now.after(Duration::from_secs(119));
+    let before = fleet.state.clone();
+    assert!(
+        run(&mut fleet, 2000)
+            .unwrap_err()
+            .message
+            .contains("held back")
+    );
+    assert!(fleet.state == before);
+    fleet.now = fleet.now.after(Duration::from_secs(1));
+    assert_eq!(
+        run(&mut fleet, 2000).unwrap(),
+        Some(Ipv4Addr::new(10, 208, 0, 17))
+    );
+}
+
+#[test]
+fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
+    let mut fleet = Fleet::of_two();
+    let definition = fleet.register("own", |one| one.network_mode = NetworkMode::Awsvpc);
+    fleet.create("db", 1, |spec| spec.task_definition = definition);
+    for command in fleet.decide() {
+        fleet.apply(command);
+    }
+    let task = fleet.state.tasks.values().next().unwrap().clone();
+    for (health, named) in [
+        (HealthStatus::Unknown, 0),
+        (HealthStatus::Unhealthy, 0),
+        (HealthStatus::Healthy, 1),
+    ] {
+        fleet.report(&task.id, LastStatus::Running, health);
+        assert_eq!(fleet.named().len(), named, "{health:?}");
+    }
+    let at = fleet.now;
+    for connected in [false, true] {
+        fleet.apply(Command::SetAgentConnected {
+            id: task.container_instance.clone(),
+            connected,
+            at,
+        });
+        assert_eq!(fleet.named().len(), usize::from(connected));
+    }
+
+    fleet.apply(Command::StopTasks {
+        tasks: vec![task.id.clone()],
+        code: StopCode::UserInitiated,
+        reason: String::new(),
+        at,
+    });
+    assert_eq!(fleet.named(), []);
+    assert_eq!(
+        fleet.state.tasks[&task.id].instruction(),
+        DesiredStatus::Running
+    );
+    let after = |seconds| at.after(Duration::from_secs(seconds));
+    for (in_force, now, stops) in [(1, 1, 0), (2, 2, 1), (0, 9, 0), (0, 10, 1)] {
+        assert_eq!(
+            names::finish_drains(&fleet.state, after(in_force), after(now)).len(),
+            stops,
+            "{in_force} {now}"
+        );
+    }
+}
+
+#[test]
+fn containers_use_a_load_balancer_of_their_zone_unless_it_is_silent() {
+    let mut fleet = Fleet::of_two();
+    let address = |last| Ipv4Addr::new(10, 0, 0, last);
+    for (zone, last) in [("a", 8), ("b", 9)] {
+        let node = NodeId::new(zone);
+        fleet.apply(Command::RegisterLoadBalancerNode {
+            node: node.clone(),
+            network_namespace: String::new(),
+            at: fleet.now,
+        });
+        let location = Location {
+            addresses: vec![Ipv4Addr::new(172, 17, 0, 1), address(last)],
+            bind: None,
+            zone: zone.to_owned(),
+        };
+        fleet.apply(Command::ChangeNetwork(NetworkChange::LocateNode {
+            id: node,
+            location,
+        }));
+    }
+    let nearest = |silent: &BTreeSet<NodeId>| -> Vec<_> {
+        fleet
+            .state
+            .members()
+            .flat_map(|host| nodes::Nodes::of(&fleet.state, silent).nearest(&host))
+            .collect()
+    };
+    assert_eq!(nearest(&BTreeSet::new()), [address(8), address(9)]);
+    assert_eq!(
+        nearest(&BTreeSet::from([NodeId::new("a")])),
+        [address(9), address(9)]
+    );
+
+    // One that is only cut off from the control plane must still reach its targets.
+    fleet.apply(Command::ForgetLoadBalancerNode {
+        node: NodeId::new("a"),
+    });
+    assert!(nodes::sources(&fleet.state).contains(&address(8)));
+    fleet.apply(Command::ChangeNetwork(NetworkChange::ForgetFormerNode(
+        NodeId::new("a"),
+    )));
+    assert!(!nodes::sources(&fleet.state).contains(&address(8)));
+}
