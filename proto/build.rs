@@ -19,6 +19,7 @@ const FILES: &[&str] = &[
     "v1/scaling.proto",
     "v1/console.proto",
     "v1/agent.proto",
+    "v1/network_view.proto",
     "v1/lb.proto",
     "v1/raft.proto",
     "v1/metrics.proto",

@@ -60,6 +60,7 @@ Section: admin
 Priority: optional
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$deb/usr" | cut -f1)
 Depends: containerd | containerd.io, nftables
+Suggests: wireguard-tools, wireguard-go
 Description: Amazon ECS on hosts of your own
  One static binary, ctl, with three roles: a control plane that agrees by raft, an agent that runs containers through
  containerd, and a load balancer that shifts traffic. "ctl demo" shows a rollout, "roadstead-provision" makes this host

@@ -23,7 +23,7 @@ use crate::identity::{Identity, IdentityError, lock};
 use crate::image_retention::ImageRetention;
 use crate::machine;
 use crate::name::{self, NameError};
-use crate::network::{Network, NetworkError};
+use crate::network::{Network, NetworkError, TaskNetwork};
 use crate::plan;
 use crate::records::{RecordError, Records};
 use crate::runtime::containerd::{
@@ -118,6 +118,11 @@ pub async fn run(
     }
     let network = Arc::new(Network::new(&config)?);
     tokio::spawn(keep_network(Arc::clone(&network), stop.clone()));
+    let task_network = TaskNetwork::new(&config, Arc::clone(&network)).await?;
+    tokio::spawn(
+        stop.clone()
+            .run_until_cancelled_owned(Box::pin(task_network.run())),
+    );
     let Some(runtime) = until(&ending.asked, connect(&config, &network)).await else {
         return Ok(());
     };
@@ -133,7 +138,15 @@ pub async fn run(
         data_dir: config.data_dir.clone(),
     };
     tokio::spawn(keep_images(images, stop.clone()));
-    serve(&config, identity, runtime, control_plane, &ending).await
+    serve(
+        &config,
+        identity,
+        runtime,
+        Some(network),
+        control_plane,
+        &ending,
+    )
+    .await
 }
 
 /// Runs an agent on any runtime, such as the fake one, until it is stopped.
@@ -149,7 +162,7 @@ pub async fn run_on<R: Runtime>(
     config.check()?;
     let identity = Identity::load(&config.data_dir)?;
     let ending = Ending::at(&stop);
-    serve(&config, identity, runtime, control_plane, &ending).await
+    serve(&config, identity, runtime, None, control_plane, &ending).await
 }
 
 async fn keep_images(images: ImageRetention, stop: CancellationToken) {
@@ -173,6 +186,7 @@ async fn serve<R: Runtime>(
     config: &Config,
     identity: Identity,
     runtime: Arc<R>,
+    network: Option<Arc<Network>>,
     control_plane: ControlPlane,
     ending: &Ending,
 ) -> Result<(), AgentError> {
@@ -219,6 +233,7 @@ async fn serve<R: Runtime>(
         end_notice,
         streams: open_stream,
         usage: ask_usage,
+        network,
         revision: 0,
     };
     info!(

@@ -4,7 +4,7 @@
 //! share one machine and `remove` can find what belongs to which.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -38,6 +38,8 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// Where others reach the ports of this instance's tasks.
     pub address: IpAddr,
+    /// The addresses of this host on which host ports are open; all of them when empty.
+    pub publish_addresses: Vec<Ipv4Addr>,
     pub containerd: Containerd,
     /// Where containers get their addresses; chosen by the routes of this host when absent.
     pub subnet: Option<Subnet>,
@@ -66,7 +68,8 @@ pub struct Config {
     /// Another OCI runtime in place of `runc`.
     pub oci_runtime: Option<PathBuf>,
     /// Run as `LOGGER container-logger DIRECTORY` beside each container; see
-    /// [`container_logger`](crate::container_logger).
+    /// [`container_logger`](crate::container_logger). Also run as `LOGGER agent resolver DIRECTORY`; see
+    /// [`resolver`](crate::resolver()).
     pub logger: PathBuf,
 }
 
@@ -94,6 +97,7 @@ impl Config {
             cluster,
             data_dir,
             address,
+            publish_addresses: Vec::new(),
             containerd: Containerd::Own,
             subnet: None,
             dynamic_ports: 49153..=65535,

@@ -3,7 +3,7 @@
 //! `session` brings the tasks that the control plane wants and takes reports back; `engine` owns the
 //! tasks and loops over `plan`, which decides; `runtime` carries out, with containerd or a fake. `task`
 //! is a task's state and its transitions, `records` keeps it, `report` tells it. `network`, `allocation`,
-//! `health`, `volumes` and `image_retention` do what their names say, and `names` lets tasks find each other.
+//! `health`, `volumes` and `image_retention` do what their names say, and `names` and `resolver` let tasks find each other.
 //! `logger` is the process beside each container, and `init` the first one in those that ask for it.
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
@@ -30,6 +30,7 @@ mod plan;
 mod reason;
 mod records;
 mod report;
+mod resolver;
 pub mod runtime;
 mod secrets;
 mod session;
@@ -51,5 +52,6 @@ pub use init::container_init;
 pub use logger::{LoggerError, container_logger};
 pub use name::NameError;
 pub use oci_runtime::{OciRuntimeError, is_oci_runtime, oci_runtime};
+pub use resolver::resolver;
 pub use runtime::containerd::StoredImage;
 pub use subnet::{Subnet, SubnetError, SubnetTaken};

@@ -40,6 +40,8 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
             .collect(),
         attributes: attributes.into_iter().collect(),
         network_namespace: roadstead_client::network_namespace(),
+        // Each session adds the newest.
+        network: None,
     }
 }
 

@@ -1,14 +1,43 @@
 //! Whom containers ask for names.
 //!
-//! They ask the servers of this host. One on its loopback interface cannot be reached from a container: if there is no other,
-//! the bridge's address takes its place, and the firewall passes on what comes there.
+//! In the task network they ask the agent's resolver, which passes on to the servers of this host. Outside it they ask those servers
+//! themselves. One on the loopback interface cannot be reached from a container: if there is no other, the bridge's address takes its
+//! place, and the firewall passes on what comes there.
 
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use nix::net::if_::if_nametoindex;
+
+pub(crate) const PORT: u16 = 53;
 const MACHINE: &str = "/etc/resolv.conf";
 /// Where systemd-resolved keeps the servers behind its stub on 127.0.0.53.
 const RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
+
+/// The agent's resolver, as containers are told of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Resolver {
+    pub(crate) address: Ipv4Addr,
+    pub(crate) search_domain: String,
+}
+
+/// Returns the servers that this host asks. Without any, the C library asks the host itself.
+pub(crate) fn of_host() -> Vec<SocketAddr> {
+    let named: Vec<SocketAddr> = sockets(&read(MACHINE)).collect();
+    if named.is_empty() {
+        vec![(Ipv4Addr::LOCALHOST, PORT).into()]
+    } else {
+        named
+    }
+}
+
+/// Returns the domains that a `resolv.conf` puts behind short names. Its last such line counts.
+pub(crate) fn search_domains(text: &str) -> impl Iterator<Item = &str> {
+    let mut lines = text.lines().rev().map(str::split_whitespace);
+    let line = lines
+        .find_map(|mut words| matches!(words.next(), Some("search" | "domain")).then_some(words));
+    line.into_iter().flatten()
+}
 
 /// Returns the `resolv.conf` of a container that reaches this host at `gateway`.
 pub(crate) fn resolv_conf(gateway: Ipv4Addr) -> String {
@@ -60,15 +89,41 @@ fn reachable(text: &str) -> String {
 }
 
 fn servers(text: &str) -> impl Iterator<Item = IpAddr> {
+    sockets(text).map(|server| server.ip())
+}
+
+/// Reads as the C library does: anything may follow an address, and one of IPv6 may name its interface.
+fn sockets(text: &str) -> impl Iterator<Item = SocketAddr> {
     text.lines().filter_map(|line| {
-        let server = line.trim().strip_prefix("nameserver")?;
-        server.trim().parse().ok()
+        let word = line
+            .trim()
+            .strip_prefix("nameserver")?
+            .split_whitespace()
+            .next()?;
+        let (address, interface) = word.split_once('%').unwrap_or((word, "0"));
+        let mut server = SocketAddr::new(address.parse().ok()?, PORT);
+        if let SocketAddr::V6(server) = &mut server {
+            server.set_scope_id(
+                interface
+                    .parse()
+                    .ok()
+                    .or_else(|| if_nametoindex(interface).ok())?,
+            );
+        }
+        Some(server)
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_server_may_have_a_comment_or_an_interface() {
+        let text = "nameserver 10.0.0.2 # office\r\nnameserver fe80::1%lo\n";
+        let found: Vec<_> = sockets(text).map(|one| one.to_string()).collect();
+        assert_eq!(found, ["10.0.0.2:53", "[fe80::1%1]:53"]);
+    }
 
     const GATEWAY: Ipv4Addr = Ipv4Addr::new(172, 28, 0, 1);
 

@@ -1,7 +1,5 @@
-//! How tasks find each other: the name of a service stands for its healthy tasks on this host, in the `/etc/hosts` of
-//! every container.
-//!
-//! A file holds while the agent is away, and no program needs a setting to read it.
+//! How containers find the tasks on their host's bridge: the name of a service stands for its healthy tasks there, in the
+//! `/etc/hosts` of every container. Only this host knows their addresses; `resolver` answers for all other tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
@@ -36,7 +34,10 @@ impl Names {
     #[must_use]
     pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut names = Self::default();
-        for task in tasks.values().filter(|task| !task.is_ending()) {
+        let on_bridge = tasks
+            .values()
+            .filter(|task| task.definition.assigned_address.is_none());
+        for task in on_bridge.filter(|task| !task.is_ending()) {
             let Some(service) = task.definition.group.strip_prefix(OF_SERVICE) else {
                 continue;
             };

@@ -3,12 +3,16 @@
 //!
 //! Netlink and one `nft` per change, no CNI plugins: those cost more than starting the container does.
 //! Everything is named after the agent or the container, so attaching again or detaching twice is fine.
+//!
+//! A task with an address in the task network is not on the bridge: the host routes to it. `task_network` has that part.
 
 mod firewall;
 mod flows;
 mod link;
 mod mtu;
-mod namespace;
+pub(crate) mod namespace;
+mod program;
+mod task_network;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,11 +24,14 @@ use tracing::warn;
 
 use crate::config::Config;
 use crate::name_servers;
+use crate::resolver;
 use crate::runtime::ContainerId;
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Protocol};
 use firewall::Firewall;
 use link::Links;
+pub(crate) use task_network::TaskNetwork;
+use task_network::{Interfaces, Views};
 
 /// Why the network is not as it should be.
 #[derive(Debug, thiserror::Error)]
@@ -44,16 +51,22 @@ pub enum NetworkError {
         #[source]
         cause: io::Error,
     },
-    #[error("cannot run nft")]
-    Nft(#[source] io::Error),
-    #[error("nft refused: {0}")]
-    NftRefused(String),
-    #[error("nft did not answer in time")]
-    NftSilent,
+    #[error("cannot run {0}; is it installed?")]
+    Run(&'static str, #[source] io::Error),
+    #[error("{0} refused: {1}")]
+    Refused(&'static str, String),
+    #[error("{0} did not answer in time")]
+    Silent(&'static str),
+    #[error("cannot {0}")]
+    System(&'static str, #[source] io::Error),
+    #[error(
+        "the security groups of address {0} are not in force on this host; `ctl status` says why"
+    )]
+    Unguarded(Ipv4Addr),
     #[error("cannot read what nft lists")]
     NftListing(#[source] serde_json::Error),
-    #[error("bridge {0} is not there")]
-    NoBridge(String),
+    #[error("interface {0} is not there")]
+    NoInterface(String),
 }
 
 /// The bridge network of one agent.
@@ -64,6 +77,9 @@ pub struct Network {
     namespaces: PathBuf,
     links: Links,
     firewall: Firewall,
+    interfaces: Interfaces,
+    resolver: resolver::Files,
+    pub(crate) views: Views,
 }
 
 impl Network {
@@ -78,6 +94,9 @@ impl Network {
             namespaces: config.run_dir().join("netns"),
             links: Links::new()?,
             firewall: Firewall::new(config),
+            interfaces: Interfaces::of(&config.name),
+            resolver: resolver::Files(config.run_dir().join("network")),
+            views: Views::default(),
         })
     }
 
@@ -131,7 +150,8 @@ impl Network {
         self.namespaces.join(id.to_string())
     }
 
-    /// Gives a container a namespace with its address, and opens its host ports.
+    /// Gives a container a namespace with its address, and opens its host ports. `gateway` is the host's address in the task
+    /// network, for a task that is in it.
     ///
     /// # Errors
     /// Fails when the kernel refuses something; `detach` clears what is left.
@@ -139,6 +159,7 @@ impl Network {
         &self,
         id: &ContainerId,
         address: Ipv4Addr,
+        gateway: Option<Ipv4Addr>,
         attachment: &Attachment,
     ) -> Result<(), NetworkError> {
         let path = self.path(id);
@@ -152,6 +173,20 @@ impl Network {
                 .await?;
             self.firewall.open(address, &attachment.bindings).await
         })?;
+        if let Some(gateway) = gateway {
+            let host_end = self.interfaces.of_task(id);
+            let mtu = self.links.mtu_of_the_way_out().await;
+            return self
+                .links
+                .route_to(
+                    &host_end,
+                    &namespace,
+                    &[address],
+                    (gateway, address.into()),
+                    mtu,
+                )
+                .await;
+        }
         let host_end = link::host_end(&self.bridge, id);
         self.links
             .connect(&self.bridge, &host_end, &namespace, address, self.subnet)
@@ -181,7 +216,7 @@ impl Network {
     ) -> Result<(), NetworkError> {
         // Ports first: a client is then refused, instead of waiting for an address that is gone.
         self.firewall.close(&attachment.bindings).await?;
-        self.links.delete(&link::host_end(&self.bridge, id)).await?;
+        self.disconnect(id).await?;
         namespace::remove(&self.path(id))
     }
 
@@ -191,15 +226,21 @@ impl Network {
     /// Fails when the kernel refuses something.
     pub async fn remove(&self) -> Result<(), NetworkError> {
         self.firewall.remove().await?;
+        task_network::remove(self).await?;
         for name in self.namespace_names()? {
             self.remove_namespace(&name).await;
         }
         self.links.delete(&self.bridge).await
     }
 
+    async fn disconnect(&self, id: &ContainerId) -> Result<(), NetworkError> {
+        self.links.delete(&link::host_end(&self.bridge, id)).await?;
+        self.links.delete(&self.interfaces.of_task(id)).await
+    }
+
     async fn remove_namespace(&self, name: &str) {
         if let Some(id) = ContainerId::parse(name)
-            && let Err(error) = self.links.delete(&link::host_end(&self.bridge, &id)).await
+            && let Err(error) = self.disconnect(&id).await
         {
             warn!(
                 container = name,

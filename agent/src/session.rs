@@ -14,7 +14,7 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTasks, Heartbeat, OpenStream, Register, TaskReport,
+    AgentMessage, DesiredTasks, Heartbeat, NetworkView, OpenStream, Register, TaskReport,
 };
 use roadstead_client::{Backoff, ConnectError, ControlPlane, with_causes};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -27,6 +27,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::engine::Desired;
 use crate::identity::{Identity, IdentityError};
+use crate::network::Network;
 use crate::records::Records;
 use crate::secrets::Secrets;
 use crate::usage;
@@ -77,6 +78,8 @@ pub(crate) struct Session {
     pub(crate) streams: mpsc::Sender<OpenStream>,
     /// Questions about what this host uses.
     pub(crate) usage: mpsc::Sender<usage::Asked>,
+    /// Absent with a runtime that has no network.
+    pub(crate) network: Option<Arc<Network>>,
     /// The newest revision that was taken in.
     pub(crate) revision: u64,
 }
@@ -113,8 +116,13 @@ impl Session {
     async fn once(&mut self, backoff: &mut Backoff) -> Result<(), SessionError> {
         let channel = self.control_plane.connect().await?;
         let (send, receive) = mpsc::channel(QUEUE);
-        let register = Message::Register(self.register.clone());
-        say(&send, register).await?;
+        let mut reports = self.network.as_ref().map(|network| network.views.reports());
+        let network = reports.as_mut().map(|one| one.borrow_and_update().clone());
+        let register = Register {
+            network,
+            ..self.register.clone()
+        };
+        say(&send, Message::Register(register)).await?;
         self.report.mark_changed();
         let mut client =
             AgentSessionClient::new(channel.clone()).max_decoding_message_size(LARGEST_MESSAGE);
@@ -146,7 +154,9 @@ impl Session {
                             _ = heartbeat.tick() => {
                                 let leaving = self.leaving.is_cancelled();
             let end_notice = self.end_notice.borrow().clone();
-            let heartbeat = Heartbeat { leaving, end_notice };
+            let changed = reports.as_mut().filter(|one| one.has_changed().unwrap_or(false));
+                    let network = changed.map(|one| one.borrow_and_update().clone());
+                    let heartbeat = Heartbeat { leaving, end_notice, network };
                                 say(&send, Message::Heartbeat(heartbeat)).await?;
                             }
                             received = instructions.message() => {
@@ -154,6 +164,7 @@ impl Session {
                                 backoff.reset();
                                 match instruction.instruction {
                                     Some(Instruction::Desired(set)) => self.take(set)?,
+                        Some(Instruction::Network(view)) => self.take_view(view)?,
                                     Some(Instruction::OpenLogs(request)) => {
                                         let window = windows.open(&request);
                                         self.open_logs(&channel, &logs, &over, request, window);
@@ -209,6 +220,16 @@ impl Session {
         }
         self.secrets.take(&mut set.tasks);
         self.desired.send_replace(Some(Arc::new(set.tasks)));
+        Ok(())
+    }
+
+    /// Takes in a view of the task network, unless it is another control plane's; the set of tasks that follows says so.
+    fn take_view(&mut self, view: NetworkView) -> Result<(), IdentityError> {
+        if let Some(network) = &self.network
+            && self.identity.belongs_to(&view.control_plane_id)?
+        {
+            network.views.want(view);
+        }
         Ok(())
     }
 

@@ -62,6 +62,12 @@ impl Default for Subnet {
     }
 }
 
+impl From<Subnet> for Ipv4Net {
+    fn from(subnet: Subnet) -> Self {
+        subnet.0
+    }
+}
+
 impl FromStr for Subnet {
     type Err = SubnetError;
 

@@ -23,6 +23,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
+/// Where Amazon ECS tells containers of their tasks.
+pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
 /// Amazon ECS's own port for it; containers see 80.
 pub(crate) const PORT: u16 = 51679;
 const LARGEST_BODY: usize = 1 << 20;

@@ -159,7 +159,7 @@ impl<R: Runtime> Engine<R> {
             // An earlier launch came to nothing.
             Some(network) => Ok(network),
             None => {
-                let shared = task.address();
+                let shared = task.address().or(task.definition.assigned_address);
                 self.pool.attach(mode, mappings, shared, &taken, is_free)
             }
         };

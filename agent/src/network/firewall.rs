@@ -12,29 +12,27 @@
 mod changes;
 mod ruleset;
 mod script;
+mod table;
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
-use std::process::Stdio;
 use std::time::Duration;
 
 use roadstead_client::with_causes;
-use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::NetworkError;
 use super::flows::{self, Routes};
+use super::{Interfaces, NetworkError, program};
 use crate::config::Config;
 use crate::name_servers;
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, Protocol};
 use changes::Changes;
 use script::{Ports, closing, deletion, guard, leading_to, names, opening, passage, rules};
+pub(super) use table::Table;
 
-const DEADLINE: Duration = Duration::from_secs(10);
 /// Who changes rules mostly changes several; so long after the first one the rest has come.
 const SETTLE: Duration = Duration::from_millis(200);
 /// After this it is tried again to put the rules right.
@@ -45,6 +43,10 @@ pub(super) struct Firewall {
     table: String,
     bridge: String,
     gateway: Ipv4Addr,
+    published: Vec<Ipv4Addr>,
+    /// The table of the task network, and the pattern of the names of its tasks' interfaces.
+    network_table: String,
+    tasks: String,
     /// Held while `nft` runs: two of them would only wait for each other in the kernel.
     state: Mutex<State>,
 }
@@ -53,6 +55,8 @@ pub(super) struct Firewall {
 struct State {
     /// The ports that shall be open; `None` before the first restore.
     ports: Option<Ports>,
+    /// The table of the task network, as the kernel has it.
+    network: Option<Table>,
     /// The name server on loopback that containers reach by the bridge's address.
     name_server: Option<Ipv4Addr>,
     /// Those of the bridge, whose containers reach others by this host's address.
@@ -69,6 +73,9 @@ impl Firewall {
             // Not the name alone: that could be a keyword of nft.
             table: format!("{}-agent", config.name),
             bridge: config.bridge(),
+            published: config.publish_addresses.clone(),
+            network_table: format!("{}-network", config.name),
+            tasks: Interfaces::of(&config.name).of_tasks(),
             gateway: config.subnet.unwrap_or_default().gateway(),
             state: Mutex::default(),
         }
@@ -97,6 +104,33 @@ impl Firewall {
         Ok(())
     }
 
+    /// Makes the table of the task network be this one, in one transaction.
+    pub(super) async fn set_network(&self, table: Table) -> Result<(), NetworkError> {
+        let mut state = self.state.lock().await;
+        if state.network.as_ref() == Some(&table) {
+            return Ok(());
+        }
+        let name = &self.network_table;
+        let changed = match &state.network {
+            Some(before) => {
+                let changed = self.apply(&table.changes(name, before)).await;
+                changed
+                    .inspect_err(
+                        |error| info!(%error, "the table of the task network is made anew"),
+                    )
+                    .is_ok()
+            }
+            None => false,
+        };
+        if !changed {
+            self.apply(&table.whole(name)).await?;
+        }
+        if state.network.replace(table).is_none() {
+            self.mend(&mut state).await;
+        }
+        Ok(())
+    }
+
     /// Lets containers ask a name server on loopback, at the bridge's address.
     pub(super) async fn pass_on_names(&self, to: Option<Ipv4Addr>) -> Result<(), NetworkError> {
         let mut state = self.state.lock().await;
@@ -121,7 +155,7 @@ impl Firewall {
         state.ports.get_or_insert_default().extend(&opened);
         match self.apply(&opening(&self.table, &opened)).await {
             // Somebody has flushed the table a moment ago.
-            Err(NetworkError::NftRefused(_)) => self.apply(&self.whole(&state)).await?,
+            Err(NetworkError::Refused(..)) => self.apply(&self.whole(&state)).await?,
             other => other?,
         }
         // Who sent before the port was open would not get through it.
@@ -146,12 +180,12 @@ impl Firewall {
         Ok(())
     }
 
-    /// Removes the table, and the agent's rules in those of others as far as they allow it.
+    /// Removes the tables, and the agent's rules in those of others as far as they allow it.
     pub(super) async fn remove(&self) -> Result<(), NetworkError> {
         let _turn = self.state.lock().await;
         match self.look().await {
             Ok(seen) => {
-                for rule in &seen.rules {
+                for rule in seen.iter().flat_map(|seen| &seen.rules) {
                     if let Err(error) = self.apply(&deletion(rule)).await {
                         let place = format!("{} {} {}", rule.family, rule.table, rule.chain);
                         warn!(
@@ -167,9 +201,7 @@ impl Firewall {
                 "cannot read the firewall of this host; rules in chains of others may stay behind"
             ),
         }
-        // Added first, so that deleting it cannot fail.
-        let table = &self.table;
-        self.apply(&format!("add table ip {table}\ndelete table ip {table}\n"))
+        self.apply(&(table::removal(&self.table) + &table::removal(&self.network_table)))
             .await
     }
 
@@ -197,7 +229,7 @@ impl Firewall {
         }
         let mended = async {
             self.bring_back(state).await?;
-            self.let_through(&mut state.refused).await
+            self.let_through(state).await
         };
         let trouble = mended.await.err().map(|error| with_causes(&error));
         if let Some(error) = trouble.as_ref().filter(|_| trouble != state.trouble) {
@@ -210,75 +242,93 @@ impl Firewall {
         state.trouble.is_none()
     }
 
-    /// Makes the agent's own table again when somebody has removed it. Nothing of others is read for that.
+    /// Makes the agent's own tables again when somebody has removed them. Nothing of others is read for that.
     async fn bring_back(&self, state: &State) -> Result<(), NetworkError> {
-        let ports = state.ports.iter().flatten();
-        let ports: Ports = ports.map(|(from, to)| (*from, *to)).collect();
-        let list = ["--terse", "list", "table", "ip", &self.table];
-        match nft(&list, "").await {
-            Err(error) if is_absence(&error) => {
-                info!(
-                    ports = ports.len(),
-                    "the host's firewall was loaded anew; opening the ports of tasks again"
-                );
-                self.apply(&self.whole(state)).await?;
-                forget_flows(routes(&ports)).await;
-                Ok(())
-            }
-            other => other.map(drop),
+        if let Some(table) = &state.network
+            && is_gone(&self.network_table).await?
+        {
+            self.apply(&table.whole(&self.network_table)).await?;
         }
+        if let Some(ports) = &state.ports
+            && is_gone(&self.table).await?
+        {
+            info!(
+                ports = ports.len(),
+                "the host's firewall was loaded anew; opening the ports of tasks again"
+            );
+            self.apply(&self.whole(state)).await?;
+            forget_flows(routes(ports)).await;
+        }
+        Ok(())
     }
 
     /// Lets tasks through the chains of others that drop what is forwarded: each in a transaction of its own, because one
-    /// that refuses says nothing about the next. `refused` has those of which people know.
-    async fn let_through(&self, refused: &mut BTreeSet<String>) -> Result<(), NetworkError> {
-        let seen = self.look().await?;
+    /// that refuses says nothing about the next.
+    async fn let_through(&self, state: &mut State) -> Result<(), NetworkError> {
+        let [seen, of_tasks] = self.look().await?;
         let any = !seen.closed.is_empty() || !seen.rules.is_empty();
-        if any && !seen.guarded {
-            self.apply(&guard(&self.table, &self.bridge)).await?;
+        let for_tasks = of_tasks.closed.iter().filter(|_| state.network.is_some());
+        let is_new = |chain: &ruleset::Chain| !state.refused.contains(&chain.to_string());
+        // A guard from before the task network does not know its interfaces.
+        if any && (!seen.guarded || for_tasks.clone().any(is_new)) {
+            self.apply(&guard(&self.table, &self.bridge, &self.tasks))
+                .await?;
         }
-        let known = std::mem::take(refused);
-        for closed in &seen.closed {
+        let for_tasks =
+            for_tasks.map(|chain| (chain, passage(&self.network_table, &self.tasks, chain)));
+        let for_bridge = seen
+            .closed
+            .iter()
+            .map(|chain| (chain, passage(&self.table, &self.bridge, chain)));
+        let passages: Vec<_> = for_bridge.chain(for_tasks).collect();
+        let known = std::mem::take(&mut state.refused);
+        for (closed, passage) in passages {
             let name = closed.to_string();
-            match self
-                .apply(&passage(&self.table, &self.bridge, closed))
-                .await
-            {
+            match self.apply(&passage).await {
                 Ok(()) => info!(
                     chain = name,
                     "the host drops what it forwards; letting in what is for tasks"
                 ),
                 Err(error) => {
-                    if !known.contains(&name) {
+                    if state.refused.insert(name.clone()) && !known.contains(&name) {
                         warn!(
                             chain = name,
                             bridge = self.bridge,
+                            tasks = self.tasks,
                             error = with_causes(&error),
-                            "a chain drops what is forwarded and cannot be changed; unless it lets the bridge through, \
+                            "a chain drops what is forwarded and cannot be changed; unless it lets these interfaces through, \
                              tasks may not be reached and may not reach others"
                         );
                     }
-                    refused.insert(name);
                 }
             }
         }
         Ok(())
     }
 
-    async fn look(&self) -> Result<ruleset::Seen, NetworkError> {
-        let listing = nft(&["--terse", "--json", "list", "ruleset"], "").await?;
-        ruleset::read(&listing, &self.table, &self.bridge).map_err(NetworkError::NftListing)
+    /// Returns what the host's rules mean for the bridge, and for the interfaces of the task network.
+    async fn look(&self) -> Result<[ruleset::Seen; 2], NetworkError> {
+        let listing = program::run("nft", &["--terse", "--json", "list", "ruleset"], "").await?;
+        let read = |table, interface| {
+            ruleset::read(&listing, table, interface).map_err(NetworkError::NftListing)
+        };
+        Ok([
+            read(&self.table, &self.bridge)?,
+            read(&self.network_table, &self.tasks)?,
+        ])
     }
 
     async fn apply(&self, script: &str) -> Result<(), NetworkError> {
-        nft(&["--file", "-"], script).await.map(drop)
+        program::run("nft", &["--file", "-"], script)
+            .await
+            .map(drop)
     }
 
     /// Returns the script that makes the table as it shall be.
     fn whole(&self, state: &State) -> String {
         let (table, bridge, subnets) = (&self.table, &self.bridge, &state.subnets);
         let ports = state.ports.iter().map(|ports| opening(table, ports));
-        rules(table, bridge, subnets, self.gateway)
+        rules(table, bridge, subnets, self.gateway, &self.published)
             + &names(table, bridge, subnets, state.name_server)
             + &ports.collect::<String>()
     }
@@ -308,57 +358,14 @@ async fn forget_flows(routes: Routes) {
     }
 }
 
-/// Runs `nft` and returns what it prints.
-async fn nft(arguments: &[&str], input: &str) -> Result<Vec<u8>, NetworkError> {
-    let mut nft = Command::new("nft")
-        .args(arguments)
-        // Its refusals are told apart by their text.
-        .env("LC_ALL", "C")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(NetworkError::Nft)?;
-    let run = async {
-        if let Some(mut stdin) = nft.stdin.take() {
-            stdin.write_all(input.as_bytes()).await?;
-        }
-        nft.wait_with_output().await
-    };
-    let output = timeout(DEADLINE, run)
-        .await
-        .map_err(|_| NetworkError::NftSilent)?
-        .map_err(NetworkError::Nft)?;
-    if output.status.success() {
-        return Ok(output.stdout);
+async fn is_gone(table: &str) -> Result<bool, NetworkError> {
+    match program::run("nft", &["--terse", "list", "table", "ip", table], "").await {
+        Err(error) if is_absence(&error) => Ok(true),
+        other => other.map(|_| false),
     }
-    let text = String::from_utf8_lossy(&output.stderr);
-    Err(NetworkError::NftRefused(refusal(&text).to_owned()))
-}
-
-/// Returns why `nft` refused: its first error, before which it may warn of tables that `iptables` looks after.
-fn refusal(text: &str) -> &str {
-    let error = text.lines().find(|line| line.contains("Error: "));
-    error.or_else(|| text.lines().next()).unwrap_or_default()
 }
 
 /// Tells whether `nft` refused because what it was asked about is not there.
 fn is_absence(error: &NetworkError) -> bool {
-    matches!(error, NetworkError::NftRefused(text) if text.contains("No such file"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_nft_refuses_is_found_behind_its_warnings() {
-        let text = "# Warning: table ip nat is managed by iptables-nft, do not touch!
-/dev/stdin:1:19-19: Error: No such file or directory
-delete element ip x tcp_ports { 80 }
-";
-        let error = NetworkError::NftRefused(refusal(text).to_owned());
-        assert!(is_absence(&error), "{error}");
-    }
+    matches!(error, NetworkError::Refused(_, text) if text.contains("No such file"))
 }

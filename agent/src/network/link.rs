@@ -6,8 +6,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
 
 use futures_util::{StreamExt, TryStreamExt};
+use ipnet::Ipv4Net;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
-use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute};
+use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
 use rtnetlink::{
     Error, Handle, LinkBridge, LinkBridgePort, LinkMessageBuilder, LinkUnspec, LinkVeth,
     RouteMessageBuilder,
@@ -16,18 +17,18 @@ use sha2::{Digest, Sha256};
 
 use super::NetworkError;
 use super::mtu;
-use super::namespace::Namespace;
+use super::namespace::{self, Namespace};
 use crate::runtime::ContainerId;
 use crate::subnet::Subnet;
 
 /// What a container sees.
 const CONTAINER_END: &str = "eth0";
 const USUAL_MTU: u32 = 1500;
-const LARGEST_MTU: u32 = 65_535;
+pub(super) const LARGEST_MTU: u32 = 65_535;
 
 /// A netlink socket in the machine's own namespace.
 pub(super) struct Links {
-    handle: Handle,
+    pub(super) handle: Handle,
 }
 
 impl fmt::Debug for Links {
@@ -47,16 +48,16 @@ pub(super) fn host_end(bridge: &str, id: &ContainerId) -> String {
 
 /// Returns the hardware address for an IP address, so that a neighbour's old entry stays true when an
 /// address is used again. The first byte says that it is administered locally.
-fn hardware_address(address: Ipv4Addr) -> Vec<u8> {
+pub(super) fn hardware_address(address: Ipv4Addr) -> Vec<u8> {
     let [a, b, c, d] = address.octets();
     vec![0x02, 0x52, a, b, c, d]
 }
 
-fn failed(operation: &'static str) -> impl FnOnce(Error) -> NetworkError {
+pub(super) fn failed(operation: &'static str) -> impl FnOnce(Error) -> NetworkError {
     move |cause| NetworkError::Netlink { operation, cause }
 }
 
-fn has_errno(error: &Error, errno: nix::errno::Errno) -> bool {
+pub(super) fn has_errno(error: &Error, errno: nix::errno::Errno) -> bool {
     matches!(error, Error::NetlinkError(message) if message.raw_code() == -(errno as i32))
 }
 
@@ -88,8 +89,7 @@ impl Links {
             }
             other => other.map_err(failed("create the bridge"))?,
         }
-        let index = self.index(name).await?;
-        let index = index.ok_or_else(|| NetworkError::NoBridge(name.to_owned()))?;
+        let index = self.existing(name).await?;
         self.handle
             .address()
             .add(index, subnet.gateway().into(), subnet.prefix())
@@ -114,29 +114,84 @@ impl Links {
         address: Ipv4Addr,
         subnet: Subnet,
     ) -> Result<(), NetworkError> {
-        let bridge_index = self.index(bridge).await?;
-        let bridge_index = bridge_index.ok_or_else(|| NetworkError::NoBridge(bridge.to_owned()))?;
-        let mtu = self.mtu_of_the_way_out().await;
-        let peer = LinkMessageBuilder::<LinkUnspec>::default()
-            .name(CONTAINER_END)
-            .mtu(mtu)
-            .address(hardware_address(address))
-            .append_extra_attribute(LinkAttribute::NetNsFd(namespace.file.as_raw_fd()))
-            .build();
-        let pair = LinkMessageBuilder::<LinkVeth>::new(host_end, CONTAINER_END)
-            .controller(bridge_index)
-            .mtu(mtu)
-            .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
-            .up()
-            .build();
-        self.handle
-            .link()
-            .add(pair)
+        let pair = pair(
+            host_end,
+            namespace,
+            address,
+            self.mtu_of_the_way_out().await,
+        );
+        self.add_pair(pair.controller(self.existing(bridge).await?))
+            .await?;
+        self.reflect(host_end).await?;
+        configure(
+            &namespace.inside,
+            &[address],
+            subnet.prefix(),
+            subnet.gateway(),
+        )
+        .await
+    }
+
+    /// Connects a namespace to this host alone, so that each of its packets passes the firewall. The host sends `destination` there;
+    /// that route comes last, and so tells that all is done.
+    pub(super) async fn route_to(
+        &self,
+        host_end: &str,
+        namespace: &Namespace,
+        addresses: &[Ipv4Addr],
+        (gateway, destination): (Ipv4Addr, Ipv4Net),
+        mtu: u32,
+    ) -> Result<(), NetworkError> {
+        let pair = pair(host_end, namespace, destination.addr(), mtu);
+        self.add_pair(pair.address(hardware_address(gateway)))
+            .await?;
+        namespace::disable_ipv6(host_end)?;
+        // As on the bridge, for host ports on 127.0.0.1.
+        super::write(
+            &format!("/proc/sys/net/ipv4/conf/{host_end}/route_localnet"),
+            "1",
+        )?;
+        configure(&namespace.inside, addresses, 32, gateway).await?;
+        self.add_address(self.existing(host_end).await?, gateway, destination)
+            .await
+    }
+
+    /// Gives an interface an address with a peer. The kernel makes the route to the peer, and network managers leave those alone.
+    pub(super) async fn add_address(
+        &self,
+        index: u32,
+        address: Ipv4Addr,
+        peer: Ipv4Net,
+    ) -> Result<(), NetworkError> {
+        let mut request = self
+            .handle
+            .address()
+            .add(index, address.into(), peer.prefix_len());
+        request.message_mut().attributes = vec![
+            AddressAttribute::Local(address.into()),
+            AddressAttribute::Address(peer.addr().into()),
+        ];
+        request
+            .replace()
             .execute()
             .await
-            .map_err(failed("create a veth pair"))?;
-        self.reflect(host_end).await?;
-        configure(&namespace.inside, address, subnet).await
+            .map_err(failed("give an interface its address"))
+    }
+
+    async fn add_pair(&self, pair: LinkMessageBuilder<LinkVeth>) -> Result<(), NetworkError> {
+        let added = self.handle.link().add(pair.build()).execute().await;
+        added.map_err(failed("create a veth pair"))
+    }
+
+    /// Sets an interface up, with this MTU.
+    pub(super) async fn raise(&self, index: u32, mtu: u32) -> Result<(), NetworkError> {
+        let up = LinkUnspec::new_with_index(index).mtu(mtu).up().build();
+        self.handle
+            .link()
+            .set(up)
+            .execute()
+            .await
+            .map_err(failed("raise an interface"))
     }
 
     /// Deletes an interface; one that is not there is a success.
@@ -159,35 +214,68 @@ impl Links {
         set.map_err(failed("set up a port of the bridge"))
     }
 
-    /// A host that reaches nobody else has the usual one.
-    async fn mtu_of_the_way_out(&self) -> u32 {
-        let Some(name) = mtu::way_out() else {
-            return USUAL_MTU;
-        };
-        let mut links = self.handle.link().get().match_name(name).execute().boxed();
-        let link = links.try_next().await.ok().flatten();
-        let attributes = link.map(|link| link.attributes).unwrap_or_default();
-        let mut attributes = attributes.into_iter();
-        let found = attributes.find_map(|one| match one {
-            LinkAttribute::Mtu(mtu) => Some(mtu),
-            _ => None,
-        });
+    pub(super) async fn mtu_of_the_way_out(&self) -> u32 {
+        self.mtu(mtu::way_out().as_deref()).await
+    }
+
+    /// Returns the MTU of an interface; the usual one without any.
+    pub(super) async fn mtu(&self, name: Option<&str>) -> u32 {
+        let Some(name) = name else { return USUAL_MTU };
+        let link = self.find(name).await.ok().flatten();
+        let found = link
+            .into_iter()
+            .flat_map(|link| link.attributes)
+            .find_map(|one| match one {
+                LinkAttribute::Mtu(mtu) => Some(mtu),
+                _ => None,
+            });
         // The kernel takes no more than this for a veth pair; a loopback interface has it.
         found.map_or(USUAL_MTU, |mtu| mtu.min(LARGEST_MTU))
     }
 
-    async fn index(&self, name: &str) -> Result<Option<u32>, NetworkError> {
-        index(&self.handle, name).await
+    pub(super) async fn find(&self, name: &str) -> Result<Option<LinkMessage>, NetworkError> {
+        find(&self.handle, name).await
+    }
+
+    pub(super) async fn index(&self, name: &str) -> Result<Option<u32>, NetworkError> {
+        Ok(self.find(name).await?.map(|link| link.header.index))
+    }
+
+    /// Returns the index of an interface that must be there.
+    pub(super) async fn existing(&self, name: &str) -> Result<u32, NetworkError> {
+        existing(&self.handle, name).await
     }
 }
 
-async fn index(handle: &Handle, name: &str) -> Result<Option<u32>, NetworkError> {
+async fn find(handle: &Handle, name: &str) -> Result<Option<LinkMessage>, NetworkError> {
     let mut links = handle.link().get().match_name(name).execute().boxed();
     match links.try_next().await {
-        Ok(link) => Ok(link.map(|link| link.header.index)),
         Err(error) if has_errno(&error, nix::errno::Errno::ENODEV) => Ok(None),
-        Err(error) => Err(failed("look up an interface")(error)),
+        other => other.map_err(failed("look up an interface")),
     }
+}
+
+async fn existing(handle: &Handle, name: &str) -> Result<u32, NetworkError> {
+    let index = find(handle, name).await?.map(|link| link.header.index);
+    index.ok_or_else(|| NetworkError::NoInterface(name.to_owned()))
+}
+
+fn pair(
+    host_end: &str,
+    namespace: &Namespace,
+    address: Ipv4Addr,
+    mtu: u32,
+) -> LinkMessageBuilder<LinkVeth> {
+    let peer = LinkMessageBuilder::<LinkUnspec>::default()
+        .name(CONTAINER_END)
+        .mtu(mtu)
+        .address(hardware_address(address))
+        .append_extra_attribute(LinkAttribute::NetNsFd(namespace.file.as_raw_fd()))
+        .build();
+    LinkMessageBuilder::<LinkVeth>::new(host_end, CONTAINER_END)
+        .mtu(mtu)
+        .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
+        .up()
 }
 
 /// Returns the subnet that an interface has with an address of IPv4.
@@ -200,24 +288,31 @@ fn subnet_of(address: &AddressMessage) -> Option<Subnet> {
 }
 
 /// Sets up a new namespace from inside.
-async fn configure(inside: &Handle, address: Ipv4Addr, subnet: Subnet) -> Result<(), NetworkError> {
+async fn configure(
+    inside: &Handle,
+    addresses: &[Ipv4Addr],
+    prefix: u8,
+    gateway: Ipv4Addr,
+) -> Result<(), NetworkError> {
     let loopback = LinkUnspec::new_with_name("lo").up().build();
     let loopback = inside.link().set(loopback).execute().await;
     loopback.map_err(failed("raise the loopback interface"))?;
-    let index = index(inside, CONTAINER_END).await?;
-    let index = index.ok_or_else(|| NetworkError::NoBridge(CONTAINER_END.to_owned()))?;
+    let index = existing(inside, CONTAINER_END).await?;
     // Not at its creation: a veth interface cannot be up before it knows its peer.
     let up = LinkUnspec::new_with_index(index).up().build();
     let up = inside.link().set(up).execute().await;
     up.map_err(failed("raise a container's interface"))?;
-    inside
-        .address()
-        .add(index, address.into(), subnet.prefix())
-        .execute()
-        .await
-        .map_err(failed("give a container its address"))?;
+    for address in addresses {
+        let added = inside.address().add(index, (*address).into(), prefix);
+        added
+            .execute()
+            .await
+            .map_err(failed("give a container its address"))?;
+    }
     let route = RouteMessageBuilder::<Ipv4Addr>::new()
-        .gateway(subnet.gateway())
+        .gateway(gateway)
+        .output_interface(index)
+        .onlink()
         .build();
     let route = inside.route().add(route).execute().await;
     route.map_err(failed("give a container its route"))

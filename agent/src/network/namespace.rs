@@ -6,7 +6,7 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, setns, unshare};
 use rtnetlink::Handle;
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
@@ -79,17 +79,40 @@ fn create_here(path: &Path, runtime: &tokio::runtime::Handle) -> Result<Namespac
     })
 }
 
+/// Opens sockets in the namespace at `path`; they stay in it.
+pub(crate) fn open_in<T: Send>(
+    path: &Path,
+    open: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, || {
+            setns(File::open(path)?, CloneFlags::CLONE_NEWNET)?;
+            open()
+        })?;
+        thread
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
 /// Lets an interface of the thread's namespace take no router that only announces itself (IPv6); `default` is every later one.
 pub(super) fn refuse_routers(interface: &str) -> Result<(), NetworkError> {
-    let path = format!("/proc/sys/net/ipv6/conf/{interface}/accept_ra");
-    match fs::write(&path, "0") {
-        // Without IPv6 there is nobody to listen to.
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(NetworkError::File {
-            operation: "write",
-            path: path.into(),
-            cause,
-        }),
-        Ok(()) | Err(_) => Ok(()),
+    set_ipv6(interface, "accept_ra", "0")
+}
+
+/// Security groups know only IPv4, so a link-local address must not lead around them.
+pub(super) fn disable_ipv6(interface: &str) -> Result<(), NetworkError> {
+    set_ipv6(interface, "disable_ipv6", "1")
+}
+
+fn set_ipv6(interface: &str, setting: &str, value: &str) -> Result<(), NetworkError> {
+    match super::write(
+        &format!("/proc/sys/net/ipv6/conf/{interface}/{setting}"),
+        value,
+    ) {
+        // The kernel has no IPv6.
+        Err(NetworkError::File { cause, .. }) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
+        other => other,
     }
 }
 

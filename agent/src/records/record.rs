@@ -5,6 +5,7 @@
 //! records of running containers lack it. `VERSION` grows when an older agent would misunderstand the rest.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
@@ -67,6 +68,8 @@ struct Definition {
     pid_mode: Sharing,
     #[serde(default, skip_serializing_if = "is_own")]
     ipc_mode: Sharing,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    assigned_address: Option<Ipv4Addr>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde wants a reference")]
@@ -118,6 +121,7 @@ impl Record {
         self.definition.volume_generations.clear();
         self.definition.pid_mode = Sharing::Own;
         self.definition.ipc_mode = Sharing::Own;
+        self.definition.assigned_address = None;
         self.beside = Some(beside.to_owned());
         for container in &mut self.containers {
             container.definition.forget_news();
@@ -209,6 +213,7 @@ impl From<task::Definition> for Definition {
             volume_generations,
             pid_mode,
             ipc_mode,
+            assigned_address,
         } = definition;
         Self {
             id,
@@ -224,6 +229,7 @@ impl From<task::Definition> for Definition {
             volume_generations,
             pid_mode,
             ipc_mode,
+            assigned_address,
         }
     }
 }
@@ -244,6 +250,7 @@ impl From<Definition> for task::Definition {
             volume_generations,
             pid_mode,
             ipc_mode,
+            assigned_address,
         } = definition;
         Self {
             id,
@@ -259,6 +266,7 @@ impl From<Definition> for task::Definition {
             volume_generations,
             pid_mode,
             ipc_mode,
+            assigned_address,
         }
     }
 }

@@ -23,6 +23,7 @@ fn session(directory: &std::path::Path) -> Session {
         streams: mpsc::channel(1).0,
         usage: mpsc::channel(1).0,
         revision: 0,
+        network: None,
     }
 }
 

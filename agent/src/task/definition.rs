@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::Ipv4Addr;
 
 use roadstead_client::proto::agent::DesiredTask;
 use roadstead_client::proto::ecs::{ContainerDefinition, Volume};
@@ -96,6 +97,8 @@ pub struct Definition {
     pub revision: u32,
     pub group: String,
     pub network_mode: NetworkMode,
+    /// Its address in the task network.
+    pub assigned_address: Option<Ipv4Addr>,
     /// Hard limits of the whole task; 0 for none.
     pub cpu_units: u32,
     pub memory_mib: u32,
@@ -158,6 +161,7 @@ impl Definition {
             pid_mode,
             ipc_mode,
             volume_generations,
+            assigned_address,
             // `Secrets::take` has them.
             secrets: _,
             secrets_error,
@@ -190,6 +194,7 @@ impl Definition {
             revision: *revision,
             group: group.clone(),
             network_mode: mode.unwrap_or(NetworkMode::Bridge),
+            assigned_address: assigned_address.map(Ipv4Addr::from_bits),
             cpu_units: *cpu_units,
             memory_mib: *memory_mib,
             volumes: volumes.clone(),

@@ -55,6 +55,12 @@ enum Command {
         #[arg(long)]
         with_volumes: bool,
     },
+    /// Answer containers that ask for names; started by the agent, which it outlives.
+    #[command(hide = true)]
+    Resolver {
+        /// Directory with the agent's view of the task network.
+        directory: PathBuf,
+    },
 }
 
 /// Runs the agent until it is told to stop; its containers live on.
@@ -70,6 +76,12 @@ pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> R
             name,
             with_volumes,
         }) => return remove(&data_dir, name, with_volumes),
+        Some(Command::Resolver { directory }) => {
+            let resolver = roadstead_agent::resolver(&directory);
+            return runtime::block_on(async {
+                resolver.await.map_err(|error| Error::Daemon(error.into()))
+            });
+        }
         None => {}
     }
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;

@@ -7,10 +7,7 @@ use std::net::Ipv4Addr;
 use super::ruleset::{Chain, Rule, WAYS};
 use crate::subnet::Subnet;
 use crate::task::{Binding, Protocol};
-use crate::task_endpoint::PORT;
-
-/// Where Amazon ECS tells containers of their tasks.
-const TASK_ENDPOINT: &str = "169.254.170.2";
+use crate::task_endpoint::{ADDRESS as TASK_ENDPOINT, PORT};
 
 /// Where a host port leads.
 pub(super) type Ports = BTreeMap<(Protocol, u16), (Ipv4Addr, u16)>;
@@ -30,7 +27,13 @@ pub(super) fn leading_to(
 ///
 /// Older agents masquerade one subnet, in a chain `outgoing`. One that is put back makes that again and leaves `leaving` as
 /// it is, so containers of other subnets still reach the world.
-pub(super) fn rules(table: &str, bridge: &str, subnets: &[Subnet], gateway: Ipv4Addr) -> String {
+pub(super) fn rules(
+    table: &str,
+    bridge: &str,
+    subnets: &[Subnet],
+    gateway: Ipv4Addr,
+    published: &[Ipv4Addr],
+) -> String {
     let masquerade = subnets.iter().map(|subnet| {
         format!(
             "
@@ -39,8 +42,16 @@ pub(super) fn rules(table: &str, bridge: &str, subnets: &[Subnet], gateway: Ipv4
         )
     });
     let masquerade: String = masquerade.collect();
-    let translate = "fib daddr type local dnat ip to tcp dport map @tcp_ports
-        fib daddr type local dnat ip to udp dport map @udp_ports";
+    let here = if published.is_empty() || published.contains(&Ipv4Addr::UNSPECIFIED) {
+        "fib daddr type local".to_owned()
+    } else {
+        let addresses: Vec<String> = published.iter().map(ToString::to_string).collect();
+        format!("ip daddr {{ {} }}", addresses.join(", "))
+    };
+    let translate = format!(
+        "{here} dnat ip to tcp dport map @tcp_ports
+        {here} dnat ip to udp dport map @udp_ports"
+    );
     // Tasks ask there who they are, also those in the host's own network.
     let endpoint = format!("ip daddr {TASK_ENDPOINT} tcp dport 80 dnat to {gateway}:{PORT}");
     format!(
@@ -128,12 +139,12 @@ pub(super) fn opening(table: &str, ports: &Ports) -> String {
 
 /// Where others' chains let everything through to the bridge, only what came for a host port is meant. The chain runs
 /// before theirs, and what it accepts they still see. nft before 0.9.9 cannot say `ct status ! dnat`, hence two rules.
-pub(super) fn guard(table: &str, bridge: &str) -> String {
+pub(super) fn guard(table: &str, bridge: &str, tasks: &str) -> String {
     format!(
         "add chain ip {table} forwarded {{ type filter hook forward priority filter - 1; }}
 flush chain ip {table} forwarded
 add rule ip {table} forwarded ct status dnat accept comment \"{table}\"
-add rule ip {table} forwarded iifname != \"{bridge}\" oifname \"{bridge}\" ct state new drop comment \"{table}\"
+add rule ip {table} forwarded iifname != \"{bridge}\" iifname != \"{tasks}\" oifname \"{bridge}\" ct state new drop comment \"{table}\"
 "
     )
 }
@@ -177,7 +188,7 @@ mod tests {
     #[test]
     fn every_subnet_of_the_bridge_reaches_the_world() {
         let subnets = ["10.213.0.0/16", "10.220.0.0/16"].map(|subnet| subnet.parse().unwrap());
-        let rules = rules("x", "dev0", &subnets, Ipv4Addr::new(10, 220, 0, 1));
+        let rules = rules("x", "dev0", &subnets, Ipv4Addr::new(10, 220, 0, 1), &[]);
         for subnet in subnets {
             let rule = format!("ip saddr {subnet} oifname != \"dev0\" masquerade");
             assert!(rules.contains(&rule), "{rules}");

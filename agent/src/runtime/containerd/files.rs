@@ -10,7 +10,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use roadstead_client::proto::ecs::HostEntry;
 
-use crate::name_servers;
+use crate::name_servers::{self, Resolver};
 
 /// A small file cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +29,7 @@ pub(super) struct Names<'a> {
     pub(super) address: Option<Ipv4Addr>,
     /// Where a container with one reaches the machine.
     pub(super) gateway: Ipv4Addr,
+    pub(super) resolver: Option<&'a Resolver>,
     pub(super) hosts: &'a [HostEntry],
     /// Lines with the names of services.
     pub(super) services: &'a str,
@@ -54,6 +55,20 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
     }
     hosts.push_str(names.services);
     let resolv_conf = own_resolv_conf(&resolv_conf, names.dns_servers, names.dns_search_domains);
+    let resolv_conf = match names.resolver.filter(|_| names.dns_servers.is_empty()) {
+        Some(resolver) => {
+            let mut domains: Vec<_> = name_servers::search_domains(&resolv_conf)
+                .map(str::to_owned)
+                .collect();
+            // Behind those of the definition, and before those of the host.
+            domains.insert(
+                names.dns_search_domains.len().min(domains.len()),
+                resolver.search_domain.clone(),
+            );
+            own_resolv_conf(&resolv_conf, &[resolver.address.to_string()], &domains)
+        }
+        None => resolv_conf,
+    };
     let create = |path: &Path, cause| FileError {
         path: path.to_owned(),
         cause,

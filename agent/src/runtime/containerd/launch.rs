@@ -70,7 +70,11 @@ impl Containerd {
         };
         let hostname = definition.hostname.clone();
         let hostname = hostname.unwrap_or_else(|| hostname_of(id, network != Network::Host));
+        let assigned = launch.task.assigned_address;
+        let in_force = self.network.views.in_force_for(assigned).await;
+        let in_force = in_force.map_err(|error| at(Step::Network)(error.into()))?;
         let names = Names {
+            resolver: in_force.as_ref().and_then(|one| one.resolver.as_ref()),
             hostname: &hostname,
             address: launch.network.address,
             gateway: self.network.gateway(),
@@ -157,7 +161,10 @@ impl Containerd {
                 let attached = if launch.joins {
                     network.join(address, place).await
                 } else {
-                    network.attach(&launch.namespace, address, place).await
+                    let gateway = assigned.and(in_force.as_ref()).map(|one| one.gateway);
+                    network
+                        .attach(&launch.namespace, address, gateway, place)
+                        .await
                 };
                 attached.map_err(|error| at(Step::Network)(error.into()))?;
             }

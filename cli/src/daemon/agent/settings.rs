@@ -37,10 +37,19 @@ pub(crate) struct Settings {
     /// Where others reach the ports of this host's tasks [default: 127.0.0.1].
     #[arg(long, env = "ROADSTEAD_ADDRESS")]
     pub(crate) address: Option<String>,
+    /// An address of this host on which host ports are open; load balancers need that of --address [default: all].
+    #[arg(
+        long = "publish-address",
+        env = "ROADSTEAD_PUBLISH_ADDRESSES",
+        value_delimiter = ',',
+        value_name = "ADDRESS"
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) publish_addresses: Vec<String>,
     /// Socket of a containerd that runs already; without it the agent starts its own.
     #[arg(long, env = "ROADSTEAD_CONTAINERD", value_name = "SOCKET")]
     pub(crate) containerd: Option<PathBuf>,
-    /// Where containers get their addresses, such as 10.213.0.0/16 [default: one to which this host has no route].
+    /// Where containers in network mode bridge get their addresses, such as 10.213.0.0/16 [default: one to which this host has no route].
     #[arg(long, env = "ROADSTEAD_SUBNET")]
     pub(crate) subnet: Option<String>,
     /// Where dynamic host ports come from [default: 49153-65535].
@@ -175,6 +184,11 @@ impl Settings {
             .clone_from(&self.insecure_registries);
         config.oci_runtime.clone_from(&self.oci_runtime);
         config.cpu_units = self.cpu_units;
+        let published = self
+            .publish_addresses
+            .iter()
+            .map(|text| config::parse("publish_addresses", text));
+        config.publish_addresses = published.collect::<Result<_, _>>()?;
         config.end_notices = self.end_notices()?;
         config.attributes = attributes(&self.attributes)?;
         config.check().map_err(ConfigError::Agent)?;

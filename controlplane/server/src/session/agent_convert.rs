@@ -139,6 +139,7 @@ fn desired_task(
         memory_mib: content.memory_mib.unwrap_or(0),
         containers: containers.collect(),
         group: task.group.clone(),
+        assigned_address: task.assigned_address.map(Ipv4Addr::to_bits),
         volumes: content.volumes.iter().map(volume_to_proto).collect(),
         pid_mode: content.pid_mode.map_or("", pid_mode_name).to_owned(),
         ipc_mode: content.ipc_mode.map_or("", ipc_mode_name).to_owned(),

@@ -1,0 +1,195 @@
+//! A table of nftables as a value, and the script that leads from one to the next.
+//!
+//! What stays the same is not touched, so a packet never finds a set half filled.
+
+use std::collections::BTreeMap;
+
+/// A table of the family `ip`. The declaration of a set or a chain of one name never changes.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(in crate::network) struct Table {
+    sets: BTreeMap<String, Set>,
+    chains: BTreeMap<String, Chain>,
+}
+
+/// A set, or a map.
+#[derive(Debug, PartialEq, Eq)]
+struct Set {
+    kind: &'static str,
+    declaration: &'static str,
+    /// By its key, each as it is written.
+    elements: BTreeMap<String, String>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct Chain {
+    /// Empty unless it is a base chain.
+    declaration: &'static str,
+    rules: Vec<String>,
+}
+
+impl Table {
+    pub(in crate::network) fn set(
+        &mut self,
+        name: &str,
+        declaration: &'static str,
+        keys: impl Iterator<Item = impl ToString>,
+    ) {
+        let elements = keys.map(|key| (key.to_string(), key.to_string())).collect();
+        self.sets.insert(
+            name.to_owned(),
+            Set {
+                kind: "set",
+                declaration,
+                elements,
+            },
+        );
+    }
+
+    pub(in crate::network) fn map(
+        &mut self,
+        name: &str,
+        declaration: &'static str,
+        pairs: impl Iterator<Item = (String, String)>,
+    ) {
+        let elements = pairs
+            .map(|(key, value)| (key.clone(), format!("{key} : {value}")))
+            .collect();
+        self.sets.insert(
+            name.to_owned(),
+            Set {
+                kind: "map",
+                declaration,
+                elements,
+            },
+        );
+    }
+
+    /// Adds a chain with a rule for each line that is no comment.
+    pub(in crate::network) fn chain(&mut self, name: &str, declaration: &'static str, rules: &str) {
+        let lines = rules.lines().map(str::trim);
+        let rules = lines
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+            .map(str::to_owned)
+            .collect();
+        self.chains
+            .insert(name.to_owned(), Chain { declaration, rules });
+    }
+
+    /// Returns the script that makes this table, whatever has its name now.
+    pub(in crate::network) fn whole(&self, table: &str) -> String {
+        format!(
+            "{}add table ip {table}\n{}",
+            removal(table),
+            self.changes(table, &Self::default())
+        )
+    }
+
+    /// Returns the script that turns `before` into this table. Nothing is named before it is there, or deleted while it is named.
+    pub(in crate::network) fn changes(&self, table: &str, before: &Self) -> String {
+        let mut lines = Vec::new();
+        for (name, Chain { declaration, .. }) in only_in(&self.chains, &before.chains) {
+            lines.push(format!("add chain ip {table} {name} {{ {declaration} }}"));
+        }
+        for (
+            name,
+            Set {
+                kind, declaration, ..
+            },
+        ) in only_in(&self.sets, &before.sets)
+        {
+            lines.push(format!("add {kind} ip {table} {name} {{ {declaration} }}"));
+        }
+        let none = BTreeMap::new();
+        for (name, set) in &self.sets {
+            let old = before.sets.get(name).map_or(&none, |set| &set.elements);
+            let deleted: Vec<&str> = differing(old, &set.elements)
+                .map(|(key, _)| key.as_str())
+                .collect();
+            let added = differing(&set.elements, old)
+                .map(|(_, element)| element.as_str())
+                .collect();
+            for (verb, elements) in [("delete", deleted), ("add", added)] {
+                if !elements.is_empty() {
+                    lines.push(format!(
+                        "{verb} element ip {table} {name} {{ {} }}",
+                        elements.join(", ")
+                    ));
+                }
+            }
+        }
+        for (name, _) in differing(&before.chains, &self.chains) {
+            lines.push(format!("flush chain ip {table} {name}"));
+        }
+        for (name, chain) in differing(&self.chains, &before.chains) {
+            lines.extend(
+                chain
+                    .rules
+                    .iter()
+                    .map(|rule| format!("add rule ip {table} {name} {rule}")),
+            );
+        }
+        for (name, set) in only_in(&before.sets, &self.sets) {
+            lines.push(format!("delete {} ip {table} {name}", set.kind));
+        }
+        for (name, _) in only_in(&before.chains, &self.chains) {
+            lines.push(format!("delete chain ip {table} {name}"));
+        }
+        lines.join("\n") + "\n"
+    }
+}
+
+/// Returns the script that removes a table. It is added first, so that deleting it cannot fail.
+pub(super) fn removal(table: &str) -> String {
+    format!("add table ip {table}\ndelete table ip {table}\n")
+}
+
+fn only_in<'a, T>(
+    one: &'a BTreeMap<String, T>,
+    other: &BTreeMap<String, T>,
+) -> impl Iterator<Item = (&'a String, &'a T)> {
+    one.iter().filter(|(key, _)| !other.contains_key(*key))
+}
+
+/// Returns the entries of `one` that `other` lacks or has otherwise.
+fn differing<'a, T: PartialEq>(
+    one: &'a BTreeMap<String, T>,
+    other: &BTreeMap<String, T>,
+) -> impl Iterator<Item = (&'a String, &'a T)> {
+    one.iter()
+        .filter(|(key, value)| other.get(*key) != Some(*value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_touches_only_what_differs_and_deletes_a_chain_after_its_last_use() {
+        let table = |chain: &str, members: [u8; 2]| {
+            let mut table = Table::default();
+            table.chain("same", "", "accept");
+            table.chain(chain, "", "# Why.\n drop");
+            table.set("members", "type mark;", members.iter());
+            table.map(
+                "tasks",
+                "type mark : verdict;",
+                [("7".to_owned(), format!("goto {chain}"))].into_iter(),
+            );
+            table
+        };
+        let expected = "\
+add chain ip t new {  }
+delete element ip t members { 1 }
+add element ip t members { 3 }
+delete element ip t tasks { 7 }
+add element ip t tasks { 7 : goto new }
+flush chain ip t old
+add rule ip t new drop
+delete chain ip t old
+";
+        assert_eq!(
+            table("new", [2, 3]).changes("t", &table("old", [1, 2])),
+            expected
+        );
+    }
+}

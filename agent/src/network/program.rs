@@ -1,0 +1,66 @@
+//! Runs the programs by which the agent changes the network: `nft` and `wg`.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::NetworkError;
+
+pub(super) const DEADLINE: Duration = Duration::from_secs(10);
+
+/// Runs a program and returns what it prints.
+pub(super) async fn run(
+    program: &'static str,
+    arguments: &[&str],
+    input: &str,
+) -> Result<Vec<u8>, NetworkError> {
+    let failed = |cause| NetworkError::Run(program, cause);
+    let mut child = Command::new(program)
+        .args(arguments)
+        // Its refusals are told apart by their text.
+        .env("LC_ALL", "C")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed)?;
+    let run = async {
+        if let Some(mut stdin) = child.stdin.take() {
+            stdin.write_all(input.as_bytes()).await?;
+        }
+        child.wait_with_output().await
+    };
+    let output = timeout(DEADLINE, run)
+        .await
+        .map_err(|_| NetworkError::Silent(program))?
+        .map_err(failed)?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let text = String::from_utf8_lossy(&output.stderr);
+    Err(NetworkError::Refused(program, refusal(&text).to_owned()))
+}
+
+/// Returns why a program refused: its first error, before which `nft` may warn of tables that `iptables` looks after.
+fn refusal(text: &str) -> &str {
+    let error = text.lines().find(|line| line.contains("Error: "));
+    error.or_else(|| text.lines().next()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_nft_refuses_is_found_behind_its_warnings() {
+        let text = "# Warning: table ip nat is managed by iptables-nft, do not touch!
+/dev/stdin:1:19-19: Error: No such file or directory
+delete element ip x tcp_ports { 80 }
+";
+        assert!(refusal(text).ends_with("No such file or directory"));
+    }
+}

@@ -1,0 +1,303 @@
+//! This host's part of the task network: makes the kernel and the resolver be as the control plane's view says.
+//!
+//!     task ── veth ──┐                        ┌── route to the peer's address
+//!     task ── veth ──┼── host: `rules` ───────┼── `vxlan`
+//!     agent ─ veth ──┘   and `routes`         └── `wireguard`
+//!
+//! The agent has a namespace like a task's, with the sockets of the resolver and of the probes. So probes take the way of tasks, and
+//! no rule of the host's own input holds either back. Each pass compares all routes, neighbours and forwarding entries with the
+//! view, so none goes stale. Everything keeps working while the agent is away.
+
+mod interfaces;
+mod probes;
+mod routes;
+mod rules;
+mod security_groups;
+mod topology;
+mod views;
+mod vxlan;
+mod wireguard;
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_client::proto::agent::{NetworkView, Transport};
+use roadstead_client::with_causes;
+use tokio::time::{MissedTickBehavior, interval};
+use tracing::{info, warn};
+
+use super::{Network, NetworkError, link, mtu, namespace};
+use crate::config::Config;
+use crate::name_servers::Resolver;
+use crate::resolver;
+pub(super) use interfaces::Interfaces;
+use probes::Probes;
+use routes::Routes;
+use topology::{Host, Topology};
+use views::InForce;
+pub(super) use views::Views;
+use wireguard::WireGuard;
+
+/// Others change routes too, and an interface that goes down takes its routes along.
+const RESYNC: Duration = Duration::from_secs(2);
+
+/// The loop that carries out views.
+#[derive(Debug)]
+pub(crate) struct TaskNetwork {
+    network: Arc<Network>,
+    /// Where other hosts reach this one.
+    address: IpAddr,
+    resolver: resolver::Process,
+    wireguard: WireGuard,
+    probes: Option<Probes>,
+    /// The view that is in force as a whole.
+    done: Option<Arc<NetworkView>>,
+}
+
+impl TaskNetwork {
+    /// Prepares the first report, and goes on with the view of the last agent.
+    pub(crate) async fn new(config: &Config, network: Arc<Network>) -> Result<Self, NetworkError> {
+        match network.resolver.read_view() {
+            Ok(view) => network.views.want(view),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            Err(error) => {
+                warn!(%error, "cannot read the last view of the task network; waiting for the next");
+            }
+        }
+        let this = Self {
+            address: config.address,
+            resolver: resolver::Process::new(config.logger.clone(), network.resolver.clone()),
+            wireguard: WireGuard::new(&config.data_dir),
+            probes: None,
+            done: None,
+            network,
+        };
+        this.survey().await?;
+        Ok(this)
+    }
+
+    pub(crate) async fn run(mut self) {
+        let mut views = self.network.views.wanted();
+        let mut resync = interval(RESYNC);
+        resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = resync.tick() => {}
+                Ok(()) = views.changed() => {}
+            }
+            let view = views.borrow_and_update().clone();
+            let outcome = Box::pin(self.pass(view.as_ref())).await;
+            if view.is_some() {
+                self.network.views.note_attempt();
+            }
+            let trouble = outcome
+                .err()
+                .map(|error| with_causes(&error))
+                .unwrap_or_default();
+            self.network.views.report(|report| {
+                if report.trouble != trouble && !trouble.is_empty() {
+                    warn!(
+                        error = trouble,
+                        "cannot set up the task network; trying again"
+                    );
+                }
+                report.trouble = trouble;
+            });
+        }
+    }
+
+    async fn pass(&mut self, view: Option<&Arc<NetworkView>>) -> Result<(), NetworkError> {
+        let underlay = self.survey().await?;
+        let Some(view) = view else { return Ok(()) };
+        let topology = Topology::of(view);
+        let network = Arc::clone(&self.network);
+        if !self
+            .done
+            .as_ref()
+            .is_some_and(|done| Arc::ptr_eq(done, view))
+        {
+            let table = rules::table(
+                view,
+                &topology,
+                &network.interfaces,
+                &network.bridge,
+                network.subnet,
+            );
+            network.firewall.set_network(table).await?;
+            let written = network.resolver.write_view(view);
+            written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
+            self.done = Some(Arc::clone(view));
+        }
+        let own_interface = self.keep_namespace(topology.own, &underlay.routes).await?;
+
+        // Tasks start and the other links work, whichever of these fails.
+        let resolver = self.resolver.ensure().await;
+        let tunnel = Box::pin(self.keep_tunnel(&topology, &underlay)).await;
+        let tunnel_interface = tunnel.as_ref().ok().copied().flatten();
+        let wanted = routes::wanted(
+            &topology,
+            &underlay.routes.on_link(),
+            own_interface,
+            tunnel_interface,
+        );
+        let routed = underlay
+            .routes
+            .make(&network.links, &wanted, topology.own.gateway)
+            .await;
+
+        let names = view.names.as_ref().filter(|_| resolver.is_ok());
+        network.views.put_in_force(InForce {
+            gateway: topology.own.gateway,
+            resolver: names.map(|names| Resolver {
+                address: topology.own.resolver,
+                search_domain: names.search_domain.clone(),
+            }),
+            view: Arc::clone(view),
+        });
+        if let Some(probes) = &self.probes {
+            probes.follow(topology);
+        }
+        resolver.map_err(|cause| NetworkError::System("start the resolver", cause))?;
+        tunnel.and(routed)
+    }
+
+    /// Looks at the host's own network, and reports it.
+    async fn survey(&self) -> Result<Underlay, NetworkError> {
+        let Network {
+            links,
+            interfaces,
+            views,
+            ..
+        } = &*self.network;
+        let routes = Routes::read(links, interfaces).await?;
+        let holder = routes::holder(links, self.address).await?;
+        let (source, interface) = holder.unzip();
+        let mtu = links.mtu(interface.or_else(mtu::way_out).as_deref()).await;
+        let networks = routes.foreign(
+            links.index(&interfaces.of_agent()).await?,
+            self.network.subnet.into(),
+        );
+        views.report(|report| {
+            report.networks = networks.into_iter().map(topology::cidr).collect();
+            report.mtu = mtu;
+            report.wireguard_key = self.wireguard.public_key().to_owned();
+        });
+        Ok(Underlay {
+            routes,
+            source,
+            mtu,
+        })
+    }
+
+    /// Makes the agent's namespace be there, with the probes in it; returns the host's end of its veth pair.
+    async fn keep_namespace(&mut self, own: Host, routes: &Routes) -> Result<u32, NetworkError> {
+        let Network {
+            links,
+            interfaces,
+            resolver,
+            ..
+        } = &*self.network;
+        let (name, path) = (interfaces.of_agent(), resolver.namespace());
+        let is_whole = |index| routes.on_link().contains(&(own.subnet, index));
+        if !path.exists() || !links.index(&name).await?.is_some_and(is_whole) {
+            self.probes = None;
+            self.resolver.replace();
+            links.delete(&name).await?;
+            namespace::remove(&path)?;
+            let namespace = namespace::create(&path).await?;
+            let addresses = [own.resolver, own.routes_probe, own.tunnel_probe];
+            links
+                .route_to(
+                    &name,
+                    &namespace,
+                    &addresses,
+                    (own.gateway, own.subnet),
+                    link::LARGEST_MTU,
+                )
+                .await?;
+            info!(subnet = %own.subnet, "this host is in the task network");
+        }
+        if self.probes.is_none() {
+            let probes = Probes::start(&self.network, own);
+            self.probes = Some(
+                probes
+                    .map_err(|cause| NetworkError::System("open the sockets of probes", cause))?,
+            );
+        }
+        links.existing(&name).await
+    }
+
+    /// Returns the interface of the tunnel; a host without peers has none.
+    async fn keep_tunnel(
+        &mut self,
+        topology: &Topology,
+        underlay: &Underlay,
+    ) -> Result<Option<u32>, NetworkError> {
+        let Network {
+            links, interfaces, ..
+        } = &*self.network;
+        let wanted = (!topology.peers.is_empty()).then_some(topology.tunnel);
+        remove_tunnels(&self.network, wanted).await?;
+        let Some(transport) = wanted else {
+            return Ok(None);
+        };
+        let name = interfaces.of_tunnel(transport);
+        let index = if transport == Transport::Wireguard {
+            self.wireguard.keep(links, &name, topology).await?
+        } else {
+            vxlan::keep(links, &name, topology, underlay.source).await?
+        };
+        let mtu = underlay.mtu.saturating_sub(topology.overhead());
+        let gateway = topology.own.gateway;
+        if !underlay.routes.uses(index) || links.mtu(Some(&name)).await != mtu {
+            namespace::disable_ipv6(&name)?;
+            links.add_address(index, gateway, gateway.into()).await?;
+            links.raise(index, mtu).await?;
+        }
+        if transport == Transport::Vxlan {
+            vxlan::keep_peers(links, index, topology).await?;
+        }
+        Ok(Some(index))
+    }
+}
+
+/// The network between hosts, as this one has it.
+struct Underlay {
+    routes: Routes,
+    /// The agent's address, unless the host is behind NAT.
+    source: Option<Ipv4Addr>,
+    mtu: u32,
+}
+
+async fn remove_tunnels(network: &Network, but: Option<Transport>) -> Result<(), NetworkError> {
+    for transport in [Transport::Vxlan, Transport::Wireguard] {
+        if Some(transport) != but {
+            network
+                .links
+                .delete(&network.interfaces.of_tunnel(transport))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes what an agent has made for the task network.
+pub(super) async fn remove(network: &Network) -> Result<(), NetworkError> {
+    let Network {
+        links,
+        interfaces,
+        resolver,
+        ..
+    } = network;
+    resolver::stop(resolver)
+        .await
+        .map_err(|cause| NetworkError::System("stop the resolver", cause))?;
+    Routes::read(links, interfaces)
+        .await?
+        .make(links, &[], Ipv4Addr::UNSPECIFIED)
+        .await?;
+    remove_tunnels(network, None).await?;
+    links.delete(&interfaces.of_agent()).await?;
+    namespace::remove(&resolver.namespace())
+}

@@ -1,0 +1,182 @@
+//! Sends probes to every peer, by routes and through the tunnel, and reports the largest ones that have come from each.
+//!
+//! A probe is a datagram of zeros that must not be fragmented. Its source says who sent it and which way, and nobody answers it.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use roadstead_client::proto::agent::{ReceivedProbe, Transport};
+use rustix::net::sockopt::{Ipv4PathMtuDiscovery, set_ip_mtu_discover};
+use tokio::net::UdpSocket;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::debug;
+
+use super::topology::{Host, Peer, Topology};
+use crate::network::{Network, namespace};
+
+/// The port of "discard".
+pub(super) const PORT: u16 = 9;
+/// Of IP and UDP.
+const HEADERS: usize = 28;
+/// What the way between two hosts often takes when it takes less than their interfaces.
+const COMMON_MTUS: [u32; 5] = [1500, 1450, 1400, 1350, 1280];
+/// A probe counts for so many rounds.
+const ROUNDS: u32 = 3;
+
+/// Probes for as long as it is held.
+#[derive(Debug)]
+pub(super) struct Probes {
+    topology: watch::Sender<Option<Arc<Topology>>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+/// When a probe of each size came last from each peer, by each transport.
+type Arrivals = BTreeMap<(String, Transport, u32), Instant>;
+
+impl Probes {
+    pub(super) fn start(network: &Arc<Network>, own: Host) -> io::Result<Self> {
+        let open = |address: Ipv4Addr| {
+            let socket = namespace::open_in(&network.resolver.namespace(), || {
+                std::net::UdpSocket::bind((address, PORT))
+            })?;
+            set_ip_mtu_discover(&socket, Ipv4PathMtuDiscovery::PROBE)?;
+            socket.set_nonblocking(true)?;
+            UdpSocket::from_std(socket)
+        };
+        let sockets = Sockets {
+            routes: open(own.routes_probe)?,
+            tunnel: open(own.tunnel_probe)?,
+        };
+        let (topology, followed) = watch::channel(None);
+        let task = tokio::spawn(sockets.run(Arc::clone(network), followed));
+        Ok(Self {
+            topology,
+            _task: AbortOnDropHandle::new(task),
+        })
+    }
+
+    /// Probes the peers of a topology whose routes are in place.
+    pub(super) fn follow(&self, topology: Topology) {
+        self.topology.send_replace(Some(Arc::new(topology)));
+    }
+}
+
+struct Sockets {
+    routes: UdpSocket,
+    tunnel: UdpSocket,
+}
+
+impl Sockets {
+    async fn run(
+        self,
+        network: Arc<Network>,
+        mut followed: watch::Receiver<Option<Arc<Topology>>>,
+    ) {
+        let has_peers =
+            |one: &Option<Arc<Topology>>| one.as_ref().is_some_and(|one| !one.peers.is_empty());
+        let mut arrivals = Arrivals::new();
+        while let Some(topology) = followed
+            .wait_for(has_peers)
+            .await
+            .ok()
+            .and_then(|one| one.clone())
+        {
+            // One peer after the other: a burst would not fit the socket's buffer.
+            let pause = topology.probe_interval.div_f64(topology.peers.len() as f64);
+            for peer in &topology.peers {
+                self.send(&topology, peer);
+                self.receive(&topology, &mut arrivals, Instant::now() + pause)
+                    .await;
+            }
+            arrivals.retain(|_, at| at.elapsed() < topology.probe_interval * ROUNDS);
+            network
+                .views
+                .report(|report| report.probes = largest(&arrivals));
+        }
+    }
+
+    fn send(&self, topology: &Topology, peer: &Peer) {
+        for (transport, size) in round(topology, peer) {
+            let (socket, to) = match transport {
+                Transport::Routes => (&self.routes, peer.host.routes_probe),
+                Transport::None | Transport::Vxlan | Transport::Wireguard => {
+                    (&self.tunnel, peer.host.tunnel_probe)
+                }
+            };
+            let zeros = vec![0; (size as usize).saturating_sub(HEADERS)];
+            if let Err(error) = socket.try_send_to(&zeros, (to, PORT).into()) {
+                // The peer reports that it has not come.
+                debug!(%error, %to, size, "a probe was not sent");
+            }
+        }
+    }
+
+    async fn receive(&self, topology: &Topology, arrivals: &mut Arrivals, until: Instant) {
+        let (mut one, mut other) = (vec![0; 1 << 16], vec![0; 1 << 16]);
+        loop {
+            let (length, from) = tokio::select! {
+                () = sleep_until(until) => return,
+                Ok(received) = self.routes.recv_from(&mut one) => received,
+                Ok(received) = self.tunnel.recv_from(&mut other) => received,
+            };
+            if let Some(probe) = identify(topology, from, length) {
+                arrivals.insert(probe, Instant::now());
+            }
+        }
+    }
+}
+
+/// Returns the probes of one round. Routes must take packets of full size; the tunnel makes do with what passes.
+fn round(topology: &Topology, peer: &Peer) -> impl Iterator<Item = (Transport, u32)> {
+    let full = peer.interface_mtu;
+    let mtus = COMMON_MTUS
+        .into_iter()
+        .filter(move |mtu| *mtu < full)
+        .chain([full]);
+    let tunnelled = mtus.map(|mtu| (topology.tunnel, mtu.saturating_sub(topology.overhead())));
+    topology
+        .probes_routes
+        .then_some((Transport::Routes, full))
+        .into_iter()
+        .chain(tunnelled)
+}
+
+fn identify(
+    topology: &Topology,
+    from: SocketAddr,
+    length: usize,
+) -> Option<(String, Transport, u32)> {
+    let IpAddr::V4(from) = from.ip() else {
+        return None;
+    };
+    let peer = topology
+        .peers
+        .iter()
+        .find(|peer| [peer.host.routes_probe, peer.host.tunnel_probe].contains(&from))?;
+    let transport = if from == peer.host.routes_probe {
+        Transport::Routes
+    } else {
+        topology.tunnel
+    };
+    let (_, size) = round(topology, peer)
+        .find(|(by, size)| *by == transport && *size as usize == length + HEADERS)?;
+    Some((peer.id.clone(), transport, size))
+}
+
+fn largest(arrivals: &Arrivals) -> Vec<ReceivedProbe> {
+    // They are sorted by size, so the largest stays.
+    let largest: BTreeMap<_, _> = arrivals
+        .keys()
+        .map(|(id, transport, size)| ((id, *transport), *size))
+        .collect();
+    let probe = |((id, transport), size): ((&String, Transport), u32)| ReceivedProbe {
+        container_instance_id: id.clone(),
+        transport: transport.into(),
+        size,
+    };
+    largest.into_iter().map(probe).collect()
+}

@@ -1,0 +1,257 @@
+//! The routes to other hosts' subnets: which there shall be, and making the kernel have exactly those.
+
+use std::collections::BTreeSet;
+use std::future::ready;
+use std::net::{IpAddr, Ipv4Addr};
+
+use futures_util::TryStreamExt as _;
+use ipnet::Ipv4Net;
+use nix::errno::Errno;
+use roadstead_client::proto::agent::Transport;
+use rtnetlink::RouteMessageBuilder;
+use rtnetlink::packet_route::address::AddressAttribute;
+use rtnetlink::packet_route::route::{
+    RouteAddress, RouteAttribute, RouteMessage, RouteMetric, RouteProtocol, RouteScope, RouteType,
+};
+
+use super::Interfaces;
+use super::topology::Topology;
+use crate::network::NetworkError;
+use crate::network::link::{Links, failed, has_errno};
+
+/// Marks the agent's routes, as in `ip route show proto 82`. No routing daemon has this number.
+const PROTOCOL: u8 = 82;
+const MOST_NETWORKS: usize = 256;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Route {
+    destination: Ipv4Net,
+    interface: u32,
+    via: Option<Ipv4Addr>,
+    mtu: Option<u32>,
+}
+
+/// Returns three routes for each peer: to its subnet, and to each address that it takes probes at. What has no way leads to
+/// `nowhere`, or the default route would carry it out of the task network.
+pub(super) fn wanted(
+    topology: &Topology,
+    on_link: &[(Ipv4Net, u32)],
+    nowhere: u32,
+    tunnel: Option<u32>,
+) -> Vec<Route> {
+    let mut routes = Vec::new();
+    for peer in &topology.peers {
+        let links = on_link
+            .iter()
+            .filter(|(network, _)| network.contains(&peer.address));
+        let link = links
+            .max_by_key(|(network, _)| network.prefix_len())
+            .filter(|_| topology.probes_routes);
+        let direct = link.map(|(_, interface)| (*interface, Some(peer.address)));
+        let next_hop = (topology.tunnel == Transport::Vxlan).then_some(peer.host.gateway);
+        let tunnelled = tunnel.map(|interface| (interface, next_hop));
+        let chosen = match peer.transport {
+            Transport::None => None,
+            Transport::Routes => direct,
+            Transport::Vxlan | Transport::Wireguard => tunnelled,
+        };
+        for (destination, way, mtu) in [
+            (
+                peer.host.subnet,
+                chosen,
+                Some(peer.mtu).filter(|mtu| *mtu > 0),
+            ),
+            (peer.host.routes_probe.into(), direct, None),
+            (peer.host.tunnel_probe.into(), tunnelled, None),
+        ] {
+            let (interface, via) = way.unwrap_or((nowhere, None));
+            routes.push(Route {
+                destination,
+                interface,
+                via,
+                mtu,
+            });
+        }
+    }
+    routes
+}
+
+/// The routes that the kernel has, in all its tables.
+#[derive(Debug)]
+pub(super) struct Routes {
+    metric: u32,
+    own: BTreeSet<Route>,
+    others: Vec<Route>,
+}
+
+impl Routes {
+    pub(super) async fn read(links: &Links, interfaces: &Interfaces) -> Result<Self, NetworkError> {
+        let metric = u32::from(interfaces.tag) + 1;
+        let mut routes = Self {
+            metric,
+            own: BTreeSet::new(),
+            others: Vec::new(),
+        };
+        let all = links
+            .handle
+            .route()
+            .get(RouteMessageBuilder::<Ipv4Addr>::new().build());
+        let read = all.execute().try_for_each(|message| {
+            if u8::from(message.header.protocol) == PROTOCOL
+                && message
+                    .attributes
+                    .contains(&RouteAttribute::Priority(metric))
+            {
+                routes.own.insert(parse(&message));
+            } else if message.header.kind == RouteType::Unicast {
+                routes.others.push(parse(&message));
+            }
+            ready(Ok(()))
+        });
+        read.await.map_err(failed("list the routes"))?;
+        Ok(routes)
+    }
+
+    /// Returns the networks that this host reaches without a router, each with its interface.
+    pub(super) fn on_link(&self) -> Vec<(Ipv4Net, u32)> {
+        let direct = self.others.iter().filter(|route| {
+            route.via.is_none() && route.interface != 0 && !is_way_out(route.destination)
+        });
+        direct
+            .map(|route| (route.destination, route.interface))
+            .collect()
+    }
+
+    /// Returns the networks that no subnet may overlap: all but the agent's own subnet, which `own_interface` leads to.
+    /// The bridge counts before it is there.
+    pub(super) fn foreign(&self, own_interface: Option<u32>, bridge: Ipv4Net) -> Vec<Ipv4Net> {
+        let own = self
+            .others
+            .iter()
+            .find(|route| Some(route.interface) == own_interface);
+        let all = self.others.iter().map(|route| route.destination);
+        let all = all.filter(|one| {
+            !is_way_out(*one) && !own.is_some_and(|own| own.destination.contains(one))
+        });
+        let mut networks: Vec<Ipv4Net> = all.chain([bridge]).collect();
+        networks.sort_by_key(|one| (one.addr(), one.prefix_len()));
+        networks.dedup();
+        // A route to one address says nothing new within a network.
+        networks.dedup_by(|later, earlier| earlier.contains(&*later) && later.prefix_len() == 32);
+        networks.truncate(MOST_NETWORKS);
+        networks
+    }
+
+    /// Tells whether a route of the agent leads over an interface.
+    pub(super) fn uses(&self, interface: u32) -> bool {
+        self.own.iter().any(|route| route.interface == interface)
+    }
+
+    /// Makes the agent's routes be these. A route that the kernel refuses does not hold up the others.
+    pub(super) async fn make(
+        &self,
+        links: &Links,
+        wanted: &[Route],
+        source: Ipv4Addr,
+    ) -> Result<(), NetworkError> {
+        let to = |route: &Route| {
+            RouteMessageBuilder::<Ipv4Addr>::new()
+                .destination_prefix(route.destination.addr(), route.destination.prefix_len())
+                .protocol(RouteProtocol::from(PROTOCOL))
+                .priority(self.metric)
+        };
+        let mut outcome = Ok(());
+        for route in wanted.iter().filter(|route| !self.own.contains(route)) {
+            let message = to(route)
+                .output_interface(route.interface)
+                .pref_source(source);
+            let mut message = match route.via {
+                Some(via) => message.gateway(via).onlink().build(),
+                None => message.build(),
+            };
+            message.attributes.extend(
+                route
+                    .mtu
+                    .map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)])),
+            );
+            let added = links.handle.route().add(message).replace().execute().await;
+            outcome = outcome.and(added.map_err(failed("add a route to another host")));
+        }
+        let destinations: BTreeSet<Ipv4Net> =
+            wanted.iter().map(|route| route.destination).collect();
+        for route in self
+            .own
+            .iter()
+            .filter(|route| !destinations.contains(&route.destination))
+        {
+            match links
+                .handle
+                .route()
+                .del(to(route).scope(RouteScope::NoWhere).build())
+                .execute()
+                .await
+            {
+                // It has gone with its interface.
+                Err(error) if has_errno(&error, Errno::ESRCH) => {}
+                other => outcome = outcome.and(other.map_err(failed("delete a route"))),
+            }
+        }
+        outcome
+    }
+}
+
+/// Returns an address with the interface that has it, if that leads to other hosts.
+pub(super) async fn holder(
+    links: &Links,
+    address: IpAddr,
+) -> Result<Option<(Ipv4Addr, String)>, NetworkError> {
+    let own = match address {
+        IpAddr::V4(own) if !own.is_loopback() => own,
+        IpAddr::V4(_) | IpAddr::V6(_) => return Ok(None),
+    };
+    let found = links
+        .handle
+        .address()
+        .get()
+        .set_address_filter(address)
+        .execute();
+    let found: Vec<_> = found
+        .try_collect()
+        .await
+        .map_err(failed("list the addresses"))?;
+    Ok(found
+        .into_iter()
+        .flat_map(|one| one.attributes)
+        .find_map(|one| match one {
+            AddressAttribute::Label(name) if name != "lo" => Some((own, name)),
+            _ => None,
+        }))
+}
+
+/// What leads to more than a /8 is a way to the internet, which any subnet is a part of.
+fn is_way_out(destination: Ipv4Net) -> bool {
+    destination.prefix_len() < 8
+}
+
+fn parse(message: &RouteMessage) -> Route {
+    let mut route = Route::default();
+    for attribute in &message.attributes {
+        match attribute {
+            RouteAttribute::Destination(RouteAddress::Inet(address)) => {
+                route.destination =
+                    Ipv4Net::new(*address, message.header.destination_prefix_length)
+                        .unwrap_or_default();
+            }
+            RouteAttribute::Gateway(RouteAddress::Inet(via)) => route.via = Some(*via),
+            RouteAttribute::Oif(interface) => route.interface = *interface,
+            RouteAttribute::Metrics(metrics) => {
+                route.mtu = metrics.iter().find_map(|one| match one {
+                    RouteMetric::Mtu(mtu) => Some(*mtu),
+                    _ => None,
+                });
+            }
+            _ => {}
+        }
+    }
+    route
+}

@@ -1,0 +1,180 @@
+//! The table of nftables for a view: which source addresses are believed, which are translated, and where security groups act.
+
+use std::net::Ipv4Addr;
+
+use roadstead_client::proto::agent::{NetworkView, Transport};
+
+use super::topology::{Host, Topology, network};
+use super::{Interfaces, probes, security_groups, vxlan};
+use crate::network::firewall::Table;
+use crate::subnet::Subnet;
+use crate::task_endpoint;
+
+pub(super) fn table(
+    view: &NetworkView,
+    topology: &Topology,
+    interfaces: &Interfaces,
+    bridge: &str,
+    bridge_subnet: Subnet,
+) -> Table {
+    let mut table = Table::default();
+    let peers = topology.peers.iter();
+    let subnets = peers
+        .clone()
+        .map(|peer| peer.host.subnet)
+        .chain([topology.own.subnet]);
+    let subnets = subnets.chain(view.neighbouring_subnets.iter().copied().map(network));
+    table.set("subnets", "type ipv4_addr; flags interval;", subnets);
+    table.set("peers", "type ipv4_addr;", peers.map(|peer| peer.address));
+
+    let tasks = interfaces.of_tasks();
+    filter(&mut table, topology, &tasks, bridge);
+    translate(
+        &mut table,
+        view,
+        topology.own,
+        &tasks,
+        bridge,
+        bridge_subnet,
+    );
+    security_groups::add(&mut table, view, topology.own, bridge_subnet);
+    table
+}
+
+fn filter(table: &mut Table, topology: &Topology, tasks: &str, bridge: &str) {
+    let Host {
+        subnet,
+        resolver,
+        routes_probe,
+        tunnel_probe,
+        ..
+    } = topology.own;
+    let (port, identifier, probe_port) = (
+        topology.tunnel_port,
+        vxlan::NETWORK_IDENTIFIER,
+        probes::PORT,
+    );
+    let mut sources = format!(
+        r#"iifname "{tasks}" ip daddr 127.0.0.0/8 drop
+        # A packet must come from where its answer would go.
+        iifname "{tasks}" fib saddr . iif oif missing drop
+        iifname "{bridge}" ip daddr @subnets fib saddr . iif oif missing drop
+        iifname "{bridge}" fib daddr type local fib saddr . iif oif missing drop
+        iifname "{bridge}" ip saddr @peers drop
+        iifname != "{tasks}" iif != lo ip saddr @subnets fib saddr . iif oif missing drop
+        "#
+    );
+    if topology.tunnel == Transport::Vxlan {
+        // VXLAN believes anybody, also a container behind its host's address.
+        sources += &format!("udp dport {port} @th,96,24 {identifier} ip saddr != @peers drop");
+    }
+    table.chain(
+        "sources",
+        "type filter hook prerouting priority raw;",
+        &sources,
+    );
+    let forwarded = format!(
+        r#"ip daddr @subnets tcp flags & syn == syn tcp option maxseg size set rt mtu
+        ip daddr {resolver} iifname != "{tasks}" iifname != "{bridge}" drop
+        ip saddr @subnets ip daddr {routes_probe}-{tunnel_probe} udp dport {probe_port} accept
+        ip saddr {routes_probe}-{tunnel_probe} accept
+        iifname "{tasks}" goto security_groups
+        ip daddr {subnet} goto security_groups"#
+    );
+    table.chain(
+        "forwarded",
+        "type filter hook forward priority filter - 2;",
+        &forwarded,
+    );
+    let endpoint = task_endpoint::ADDRESS;
+    let to_host = format!(
+        r#"iifname != "{tasks}" accept
+        ct original ip daddr != {endpoint} goto security_groups
+        ct state invalid,untracked drop"#
+    );
+    table.chain(
+        "to_host",
+        "type filter hook input priority filter - 2;",
+        &to_host,
+    );
+    let from_host =
+        format!("ip daddr {subnet} ct original ip daddr != {endpoint} goto security_groups");
+    table.chain(
+        "from_host",
+        "type filter hook output priority filter - 2;",
+        &from_host,
+    );
+}
+
+fn translate(
+    table: &mut Table,
+    view: &NetworkView,
+    own: Host,
+    tasks: &str,
+    bridge: &str,
+    bridge_subnet: Subnet,
+) {
+    for (name, udp) in [("tcp_translations", false), ("udp_translations", true)] {
+        let end = |address, port| format!("{} . {port}", Ipv4Addr::from_bits(address));
+        let translations = view.translations.iter().filter(|one| one.udp == udp);
+        let pairs =
+            translations.map(|one| (end(one.address, one.port), end(one.to_address, one.to_port)));
+        table.map(
+            name,
+            "type ipv4_addr . inet_service : ipv4_addr . inet_service;",
+            pairs,
+        );
+    }
+    let addresses = view
+        .tasks
+        .iter()
+        .map(|task| Ipv4Addr::from_bits(task.address));
+    table.set(
+        "hairpins",
+        "type ipv4_addr . ipv4_addr;",
+        addresses.map(|one| format!("{one} . {one}")),
+    );
+
+    let translations = "dnat ip to ip daddr . tcp dport map @tcp_translations
+        dnat ip to ip daddr . udp dport map @udp_translations";
+    let (endpoint, agent, port) = (
+        task_endpoint::ADDRESS,
+        bridge_subnet.gateway(),
+        task_endpoint::PORT,
+    );
+    let of_containers = format!(
+        r#"iifname != "{tasks}" iifname != "{bridge}" accept
+        ip daddr {endpoint} tcp dport 80 dnat to {agent}:{port}
+        {translations}"#
+    );
+    table.chain(
+        "of_containers",
+        "type nat hook prerouting priority dstnat - 1;",
+        &of_containers,
+    );
+    table.chain(
+        "of_host",
+        "type nat hook output priority -101;",
+        translations,
+    );
+
+    let Host {
+        subnet,
+        gateway,
+        bridge: of_bridge,
+        ..
+    } = own;
+    let leaving = format!(
+        r#"oif lo accept
+        ip saddr . ip daddr @hairpins snat to {gateway}
+        # Within the task network a task keeps its address. The host and its bridge have one each.
+        ip saddr {subnet} ip daddr != @subnets oifname != "{bridge}" masquerade
+        ip daddr @subnets fib saddr type local snat to {gateway}
+        ip daddr @subnets ip saddr {bridge_subnet} snat to {of_bridge}"#
+    );
+    table.chain(
+        "leaving",
+        "type nat hook postrouting priority srcnat - 1;",
+        &leaving,
+    );
+}

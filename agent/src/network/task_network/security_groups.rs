@@ -1,0 +1,140 @@
+//! Security groups as chains and sets of nftables.
+//!
+//! Every packet is checked, by the two ends of its connection and not by its own direction. So answers pass, and a connection ends
+//! with the rule that allowed it. A task that comes or goes changes only elements of sets.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use roadstead_client::proto::agent::security_group_rule::Peer;
+use roadstead_client::proto::agent::{NetworkView, SecurityGroupRule};
+
+use super::interfaces::hash;
+use super::topology::{Host, network};
+use crate::network::firewall::Table;
+use crate::subnet::Subnet;
+
+const CLIENT: &str = "ct original ip saddr";
+/// After any translation.
+const SERVER: &str = "ct reply ip saddr";
+const ICMP: u32 = 1;
+const TCP: u32 = 6;
+const UDP: u32 = 17;
+
+/// Adds the chain `security_groups` with all that it needs.
+pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subnet) {
+    let Host {
+        subnet,
+        gateway,
+        resolver,
+        ..
+    } = own;
+    let checks = format!(
+        "ct state related accept
+        ct state invalid,untracked drop
+        ct direction reply meta l4proto icmp accept
+        {SERVER} {resolver} accept
+        {CLIENT} {subnet} {CLIENT} != {gateway} jump check_egress
+        {SERVER} {subnet} {SERVER} != {gateway} jump check_ingress"
+    );
+    table.chain("security_groups", "", &checks);
+    table.chain(
+        "refuse",
+        "",
+        "ct state established meta l4proto tcp counter reject with tcp reset\n counter drop",
+    );
+
+    for (id, group) in &view.security_groups {
+        let members = group.members.iter().copied().map(Ipv4Addr::from_bits);
+        let loopback = group
+            .members
+            .contains(&gateway.to_bits())
+            .then_some(Ipv4Addr::LOCALHOST);
+        table.set(&members_of(id), "type ipv4_addr;", members.chain(loopback));
+    }
+    let combinations: BTreeSet<&[String]> = view
+        .tasks
+        .iter()
+        .map(|task| task.security_groups.as_slice())
+        .collect();
+    for (direction, egress, task, other) in [
+        ("egress", true, CLIENT, SERVER),
+        ("ingress", false, SERVER, CLIENT),
+    ] {
+        let chain = |groups: &[String]| format!("{direction}_{:016x}", hash(&groups.join(" ")));
+        let verdicts = view.tasks.iter().map(|task| {
+            (
+                Ipv4Addr::from_bits(task.address).to_string(),
+                format!("goto {}", chain(&task.security_groups)),
+            )
+        });
+        table.map(
+            &format!("tasks_{direction}"),
+            "type ipv4_addr : verdict;",
+            verdicts,
+        );
+        table.chain(
+            &format!("check_{direction}"),
+            "",
+            &format!("{task} vmap @tasks_{direction}\n goto refuse"),
+        );
+        for groups in &combinations {
+            let rules = groups
+                .iter()
+                .filter_map(|id| view.security_groups.get(id))
+                .flat_map(|group| &group.rules);
+            let lines = rules.filter(|rule| rule.egress == egress).flat_map(|rule| {
+                let peers = peers(rule, view, own, bridge).into_iter();
+                peers.map(move |peer| format!("{} {other} {peer} return\n", traffic(rule)))
+            });
+            table.chain(
+                &chain(groups),
+                "",
+                &(lines.collect::<String>() + "goto refuse"),
+            );
+        }
+    }
+}
+
+fn members_of(group: &str) -> String {
+    format!("members_{:016x}", hash(group))
+}
+
+/// Returns who a rule is about. The containers on this host's bridge are checked before they get their common address.
+fn peers(rule: &SecurityGroupRule, view: &NetworkView, own: Host, bridge: Subnet) -> Vec<String> {
+    let (peer, has_bridge) = match &rule.peer {
+        Some(Peer::Range(range)) => (
+            network(*range).to_string(),
+            range.prefix_length > 0 && network(*range).contains(&own.bridge),
+        ),
+        Some(Peer::Group(id)) => match view.security_groups.get(id) {
+            Some(group) => (
+                format!("@{}", members_of(id)),
+                group.members.contains(&own.bridge.to_bits()),
+            ),
+            None => return Vec::new(),
+        },
+        None => return Vec::new(),
+    };
+    [peer]
+        .into_iter()
+        .chain(has_bridge.then(|| bridge.to_string()))
+        .collect()
+}
+
+fn traffic(rule: &SecurityGroupRule) -> String {
+    match (rule.protocol, rule.from, rule.to) {
+        (None, ..) => String::new(),
+        (Some(ICMP), Some(kind), Some(code)) => format!("icmp type {kind} icmp code {code}"),
+        (Some(ICMP), Some(kind), None) => format!("icmp type {kind}"),
+        (Some(protocol @ (TCP | UDP)), Some(from), Some(to)) => {
+            let ports = if from == to {
+                from.to_string()
+            } else {
+                format!("{from}-{to}")
+            };
+            format!("meta l4proto {protocol} ct reply proto-src {ports}")
+        }
+        (Some(protocol), ..) => format!("meta l4proto {protocol}"),
+    }
+}

@@ -1,0 +1,134 @@
+//! The WireGuard interface: the kernel's, or else one of `wireguard-go`, which outlives the agent as the kernel's does. `wg` sets up
+//! both. The private key is made on this host and stays in the agent's data directory.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::{fs, io};
+
+use nix::errno::Errno;
+use roadstead_client::durable;
+use rtnetlink::LinkWireguard;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::topology::Topology;
+use crate::network::link::{Links, failed, has_errno};
+use crate::network::{NetworkError, program};
+
+const IN_USER_SPACE: &str = "wireguard-go";
+
+#[derive(Debug)]
+pub(super) struct WireGuard {
+    private_key_file: PathBuf,
+    public_key_file: PathBuf,
+    public_key: String,
+    /// The interface that was set up last, and its settings. To set them again would forget where peers behind NAT are.
+    configured: Option<(u32, String)>,
+}
+
+impl WireGuard {
+    pub(super) fn new(data_dir: &Path) -> Self {
+        let public_key_file = data_dir.join("wireguard.pub");
+        Self {
+            // The first report has it already, or peers would drop this host at each restart. `keep` derives it again.
+            public_key: fs::read_to_string(&public_key_file).unwrap_or_default(),
+            private_key_file: data_dir.join("wireguard.key"),
+            public_key_file,
+            configured: None,
+        }
+    }
+
+    /// Empty until WireGuard is asked for.
+    pub(super) fn public_key(&self) -> &str {
+        self.public_key.trim()
+    }
+
+    /// Makes the interface be there, with exactly these peers; returns its index.
+    pub(super) async fn keep(
+        &mut self,
+        links: &Links,
+        name: &str,
+        topology: &Topology,
+    ) -> Result<u32, NetworkError> {
+        if links.index(name).await?.is_none() {
+            match links
+                .handle
+                .link()
+                .add(LinkWireguard::new(name).build())
+                .execute()
+                .await
+            {
+                Err(error) if has_errno(&error, Errno::EOPNOTSUPP) => {
+                    start_in_user_space(name).await?;
+                }
+                other => other.map_err(failed("create the WireGuard interface"))?,
+            }
+        }
+        let index = links.existing(name).await?;
+        let wanted = (index, settings(topology));
+        if self.configured.as_ref() != Some(&wanted) {
+            let text = format!(
+                "[Interface]\nPrivateKey = {}\n{}",
+                self.private_key().await?.trim(),
+                wanted.1
+            );
+            wg(&["syncconf", name, "/dev/stdin"], &text).await?;
+            self.configured = Some(wanted);
+        }
+        Ok(index)
+    }
+
+    async fn private_key(&mut self) -> Result<String, NetworkError> {
+        let failed =
+            |cause| NetworkError::System("keep WireGuard's key in the data directory", cause);
+        let key = match fs::read_to_string(&self.private_key_file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let key = wg(&["genkey"], "").await?;
+                durable::replace(&self.private_key_file, key.as_bytes()).map_err(failed)?;
+                key
+            }
+            other => other.map_err(failed)?,
+        };
+        let public_key = wg(&["pubkey"], &key).await?;
+        if public_key != self.public_key {
+            durable::replace(&self.public_key_file, public_key.as_bytes()).map_err(failed)?;
+            self.public_key = public_key;
+        }
+        Ok(key)
+    }
+}
+
+/// Returns what follows the private key in the file of `wg`. The keepalive holds a NAT open while the agent sends no probes.
+fn settings(topology: &Topology) -> String {
+    let port = topology.tunnel_port;
+    let peers = topology
+        .peers
+        .iter()
+        .filter(|peer| !peer.wireguard_key.is_empty());
+    let peers = peers.map(|peer| {
+        format!(
+            "[Peer]\nPublicKey = {}\nAllowedIPs = {}\nEndpoint = {}:{port}\nPersistentKeepalive = 25\n",
+            peer.wireguard_key, peer.host.subnet, peer.address
+        )
+    });
+    format!("ListenPort = {port}\n") + &peers.collect::<String>()
+}
+
+async fn wg(arguments: &[&str], input: &str) -> Result<String, NetworkError> {
+    Ok(String::from_utf8_lossy(&program::run("wg", arguments, input).await?).into_owned())
+}
+
+/// It goes to the background when its interface is there, and ends when that is deleted.
+async fn start_in_user_space(name: &str) -> Result<(), NetworkError> {
+    let mut command = Command::new(IN_USER_SPACE);
+    command.arg(name).process_group(0).stdin(Stdio::null());
+    let ended = timeout(program::DEADLINE, command.status()).await;
+    match ended.map_err(|_| NetworkError::Silent(IN_USER_SPACE))? {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(NetworkError::Refused(
+            IN_USER_SPACE,
+            format!("{status}; the agent's log has its reason"),
+        )),
+        Err(cause) => Err(NetworkError::Run(IN_USER_SPACE, cause)),
+    }
+}
