@@ -31,7 +31,7 @@ use crate::table::{Draft, Listener, TableError};
 use crate::tls::Keyring;
 use crate::traffic::BOUNDS;
 use crate::worker::{Worker, WorkerError};
-use sockets::{Open, bind, bind_error, by_port};
+use sockets::{Open, bind, bind_error, by_port, host_addresses};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_SAVE: Duration = Duration::from_secs(2);
@@ -64,6 +64,7 @@ pub(crate) struct Control {
     revision: u64,
     identity: Identity,
     network_namespace: String,
+    host_addresses: Vec<String>,
     reports: watch::Sender<NodeReport>,
     disk: Disk,
     phase: watch::Receiver<Phase>,
@@ -98,6 +99,7 @@ impl Control {
             revision: 0,
             identity,
             network_namespace: roadstead_client::network_namespace(),
+            host_addresses: host_addresses(),
             reports,
             disk,
             phase: supervised.phase,
@@ -178,6 +180,9 @@ impl Control {
             bucket_bounds: BOUNDS.to_vec(),
             trouble: self.shared.trouble.lock().to_string(),
             network_namespace: self.network_namespace.clone(),
+            host_addresses: self.host_addresses.clone(),
+            bind: self.shared.config.bind.to_string(),
+            availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
         };
         let probed = || report.targets.iter().all(|one| one.reason != UNPROBED);

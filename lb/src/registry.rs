@@ -242,6 +242,14 @@ impl Registry {
             Some(_) => Health::new(),
             None => Health::unchecked(),
         };
+        // A task that is only reached in another way is as healthy as it was.
+        let moved = before.as_ref().filter(|entry| {
+            entry.target.address() != draft.address && entry.check.is_some() == check.is_some()
+        });
+        let (fresh, start) = match moved {
+            Some(entry) => (entry.target.health(), Start::Full),
+            None => (fresh, start),
+        };
         let (known, former) = match before {
             Some(mut entry) if is_spoken_to_as(&entry.target, draft, group_context) => {
                 entry.former.retain(|former| former.requests() > 0);

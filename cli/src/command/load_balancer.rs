@@ -17,6 +17,12 @@ pub(crate) enum Command {
     Create {
         /// Name of the new load balancer.
         name: String,
+        /// It is for requests from tasks: its scheme is `internal`.
+        #[arg(long)]
+        internal: bool,
+        /// A security group that it belongs to; may be given several times.
+        #[arg(long = "security-group", value_name = "ID")]
+        security_groups: Vec<String>,
     },
     /// List the load balancers.
     #[command(visible_alias = "describe")]
@@ -34,10 +40,15 @@ pub(crate) enum Command {
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
-        Command::Create { name } => {
+        Command::Create {
+            name,
+            internal,
+            security_groups,
+        } => {
             let request = CreateLoadBalancerRequest {
                 name: Some(name),
-                r#type: None,
+                scheme: internal.then(|| "internal".to_owned()),
+                security_groups,
                 ..CreateLoadBalancerRequest::default()
             };
             let response = connection

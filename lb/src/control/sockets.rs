@@ -1,6 +1,6 @@
 //! The listening sockets of the newest table.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
@@ -8,6 +8,8 @@ use tracing::{info, warn};
 
 use crate::shared::{OpenListener, Shared};
 use crate::worker::{BindError, listener};
+
+const MOST_HOST_ADDRESSES: usize = 16;
 
 /// A listener of the newest table.
 #[derive(Debug)]
@@ -44,6 +46,17 @@ pub(super) fn bind(
 ) -> Result<Vec<Arc<TcpListener>>, BindError> {
     let sockets = listener::bind(shared.config.bind, port, workers)?;
     Ok(sockets.into_iter().map(Arc::new).collect())
+}
+
+/// Returns the IPv4 addresses from which this host may reach targets.
+pub(super) fn host_addresses() -> Vec<String> {
+    let interfaces = nix::ifaddrs::getifaddrs()
+        .inspect_err(|error| warn!(%error, "cannot read the addresses of this host"));
+    let interfaces = interfaces.into_iter().flatten();
+    let all = interfaces.filter_map(|one| Some(one.address?.as_sockaddr_in()?.ip()));
+    let sorted: BTreeSet<_> = all.filter(|address| !address.is_loopback()).collect();
+    let first = sorted.iter().take(MOST_HOST_ADDRESSES);
+    first.map(ToString::to_string).collect()
 }
 
 pub(super) fn bind_error(shared: &Shared, port: u16, cause: std::io::Error) -> BindError {
