@@ -17,6 +17,7 @@ const FILES: &[&str] = &[
     "v1/iam.proto",
     "v1/actions.proto",
     "v1/scaling.proto",
+    "v1/network.proto",
     "v1/console.proto",
     "v1/agent.proto",
     "v1/network_view.proto",

@@ -26,6 +26,7 @@ mod log_group;
 pub(crate) mod logs;
 mod metrics;
 mod name;
+mod network;
 pub(crate) mod parameter;
 mod placement;
 mod plan;
@@ -135,6 +136,9 @@ pub(crate) enum Command {
     /// List, drain and deregister container instances.
     #[command(subcommand)]
     Instance(instance::Command),
+    /// Show how hosts reach each other's tasks, and choose routes, VXLAN or WireGuard.
+    #[command(subcommand)]
+    Network(network::Command),
     /// Create, update, list and delete managed daemons: one task on each host, first to start and last to stop.
     #[command(subcommand)]
     Daemon(daemon::Command),
@@ -209,6 +213,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::AccessKey(command) => Box::pin(access_key::run(command, connection)).await,
         Command::Aws(command) => Box::pin(aws::run(&command, connection)).await,
         Command::Instance(command) => Box::pin(instance::run(command, connection)).await,
+        Command::Network(command) => Box::pin(network::run(command, connection)).await,
         Command::Daemon(command) => Box::pin(daemon::run(command, connection)).await,
         Command::Plan(command) => Box::pin(plan::run(command, connection)).await,
         Command::LoadBalancer(command) => Box::pin(load_balancer::run(command, connection)).await,

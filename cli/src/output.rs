@@ -15,6 +15,7 @@ pub(crate) mod elb;
 pub(crate) mod grid;
 pub(crate) mod instance;
 pub(crate) mod log_group;
+pub(crate) mod network;
 pub(crate) mod placement;
 pub(crate) mod progress;
 pub(crate) mod scaling;

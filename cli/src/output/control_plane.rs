@@ -34,6 +34,7 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
             format!("{term}\n\n{}", load_balancers(&status.load_balancers))
         }
     };
+    let rest = rest + &super::network::problems(&status.network_problems);
     match leaderless(status) {
         Some(warning) => format!("{servers}\n\n{warning}\n\n{rest}"),
         None => format!("{servers}\n\n{rest}"),

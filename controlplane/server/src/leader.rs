@@ -18,7 +18,7 @@ use crate::log::{Leadership, Log};
 use crate::metrics::Reader;
 use crate::presence::Presence;
 use crate::raft::Node;
-use crate::{Config, id, pki, reconcile};
+use crate::{Config, id, network, pki, reconcile};
 use unrest::Unrest;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -28,6 +28,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Reign {
     pub(crate) presence: Presence,
+    pub(crate) network: network::Sessions,
     pub(crate) metrics: Reader,
     /// Cancelled when another server leads: sessions end and find it.
     pub(crate) ended: CancellationToken,
@@ -132,6 +133,7 @@ async fn reign<L: Log>(
     }
     let reign = Arc::new(Reign {
         presence: Presence::new(),
+        network: network::Sessions::default(),
         metrics: metrics.clone(),
         ended: CancellationToken::new(),
     });

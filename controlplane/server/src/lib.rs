@@ -24,6 +24,7 @@ mod leader;
 )]
 mod log;
 mod metrics;
+mod network;
 mod pki;
 mod presence;
 mod raft;

@@ -4,6 +4,7 @@
 mod alarm_calls;
 mod hooks;
 mod liveness;
+mod network;
 mod reaper;
 mod scaling;
 mod schedules;
@@ -13,6 +14,7 @@ mod targets;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::network::links::Judge;
 use roadstead_core::{ClusterState, Command};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::task::TaskTracker;
@@ -80,6 +82,13 @@ pub(crate) fn spawn<L: Log>(
         Box::new(|state, _| schedules::decide(state)),
     );
     loops.spawn(alarm_calls::run(Arc::clone(log), Arc::clone(reign)));
+    let mut links = Judge::default();
+    start(
+        "network",
+        Wakes::Seldom,
+        Box::new(move |state, reign| network::decide(state, reign, &mut links)),
+    );
+    loops.spawn(network::issue_views(Arc::clone(log), Arc::clone(reign)));
 }
 
 /// When a loop looks again.

@@ -16,6 +16,7 @@ use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
 use roadstead_proto::console::metrics_server::MetricsServer;
+use roadstead_proto::console::network_server::NetworkServer;
 use roadstead_proto::console::scaling_server::ScalingServer;
 use roadstead_proto::console::schedules_server::SchedulesServer;
 use roadstead_proto::ecs::daemons_server::DaemonsServer;
@@ -44,7 +45,8 @@ use tracing::info;
 use crate::actions::Authored;
 use crate::api::{
     Acm, Actions, Api, Console, Daemons, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership,
-    MetricsConsole, Placement, Scaling, Schedules, SecretsManager, ServiceDeployments, Ssm,
+    MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager, ServiceDeployments,
+    Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -262,6 +264,7 @@ fn routes(
         ))
         .add_service(allow(DaemonsServer::new(Daemons::new(&api)), USERS))
         .add_service(allow(PlacementServer::new(Placement::new(&api)), USERS))
+        .add_service(allow(NetworkServer::new(Network(api.clone())), USERS))
         .add_service(allow(SsmServer::new(Ssm::new(&api)), USERS))
         .add_service(allow(IamServer::new(Iam::new(&api)), USERS))
         .add_service(allow(

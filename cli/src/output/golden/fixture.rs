@@ -262,6 +262,7 @@ pub(super) fn control_plane() -> DescribeControlPlaneResponse {
         trouble: trouble.map(str::to_owned),
     };
     DescribeControlPlaneResponse {
+        network_problems: Vec::new(),
         members: vec![
             member(1, true, None),
             member(2, false, None),

@@ -23,6 +23,7 @@ use tracing::debug;
 
 use super::{convert, status};
 use crate::actions::Found;
+use crate::network;
 use crate::raft::{Node, decode, encode};
 
 const DEFAULT_RESULTS: u32 = 50;
@@ -100,8 +101,11 @@ impl actions_server::Actions for Actions {
                 found.into_iter().filter(|action| Some(action.at) == newest),
             );
         }
+        let state = self.0.newest();
+        let mut summary = vec![subject.summary(&state, &query.cluster)];
+        summary.extend(network::problems_of(&state, &query.cluster, &subject));
         Ok(Response::new(ExplainResponse {
-            summary: Some(subject.summary(&self.0.newest(), &query.cluster)),
+            summary: Some(summary.join(" ")),
             actions: actions.into_iter().map(to_proto).collect(),
             unreachable_servers: search.unreachable,
         }))

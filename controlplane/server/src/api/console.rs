@@ -349,6 +349,7 @@ impl Wire for Console {
         Ok(Response::new(DescribeControlPlaneResponse {
             members: members.map(describe_member).collect(),
             term: i64::try_from(term).ok(),
+            network_problems: crate::network::problems(&state),
             load_balancer_nodes: state
                 .load_balancer_nodes
                 .keys()

@@ -2,7 +2,7 @@
 //! Nobody calls it by gRPC: its messages are here, with the names that they have in its XML.
 
 mod filter;
-mod security_group;
+pub(super) mod security_group;
 mod tag;
 mod vpc;
 
@@ -43,7 +43,7 @@ calls! {
     }
 }
 
-/// What a default network has in AWS. Nothing here is reached by these addresses.
+/// What a default network has in AWS. No task has such an address; in a rule it stands for all tasks and hosts.
 const NETWORK: &str = "172.31.0.0/16";
 /// Files choose the first two or three; every region has them.
 const ZONES: [char; 3] = ['a', 'b', 'c'];

@@ -1,7 +1,9 @@
 //! Turns the reports of the load balancers into verdicts: healthy, unhealthy, drained.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use roadstead_core::id::NodeId;
 use roadstead_core::verdict::Reports;
 use roadstead_core::{ClusterState, Command, verdict};
 
@@ -13,13 +15,18 @@ use crate::leader::Reign;
 const SILENT: Duration = Duration::from_millis(2_500);
 
 pub(super) fn decide(state: &ClusterState, reign: &Reign) -> Vec<Command> {
-    let presence = &reign.presence;
-    let nodes = state.load_balancer_nodes.keys();
-    let silent = nodes.filter(|node| presence.node_silence(node) >= SILENT);
     let reports = Reports {
-        views: presence.views(),
-        silent: silent.cloned().collect(),
-        ..Reports::default()
+        views: reign.presence.views(),
+        silent: silent_nodes(state, reign),
+        names_in_force: reign.network.in_force(state),
     };
     verdict::judge(state, &reports, clock::now())
+}
+
+pub(super) fn silent_nodes(state: &ClusterState, reign: &Reign) -> BTreeSet<NodeId> {
+    let nodes = state.load_balancer_nodes.keys();
+    nodes
+        .filter(|node| reign.presence.node_silence(node) >= SILENT)
+        .cloned()
+        .collect()
 }

@@ -1,38 +1,38 @@
 //! The session of an agent: which tasks its instance shall run, and what became of them.
 
+mod open;
+
 use std::pin::Pin;
 use std::sync::Arc;
 
-use roadstead_core::id::{ClusterName, ContainerInstanceId};
-use roadstead_core::state::container_instance::{InstanceRegistration, InstanceStatus};
+use roadstead_core::Command;
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::join::Role;
-use roadstead_core::{ClusterState, Command};
-use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::agent_session_server::AgentSession;
 use roadstead_proto::agent::{
     AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, KeepLogsRequest,
-    KeepLogsResponse, ListNeededImagesRequest, ListNeededImagesResponse, LogPush, PushLogsResponse,
-    ReportUsageRequest, ReportUsageResponse, TaskReport,
+    KeepLogsResponse, ListNeededImagesRequest, ListNeededImagesResponse, LogPush, NetworkReport,
+    PushLogsResponse, ReportUsageRequest, ReportUsageResponse,
 };
 use roadstead_proto::stream::{ToAgent, ToClient};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
-use super::{
-    Half, LogRelay, StreamRelay, UsageRelay, agent_convert, agent_secrets, container_request,
-};
+use super::{Half, LogRelay, StreamRelay, UsageRelay, agent_convert, container_request};
 use crate::api::{Api, status};
 use crate::container_logs::ContainerLogs;
-use crate::leader::{Reign, Reigns};
-use crate::log::{Endpoints, Log};
+use crate::leader::Reigns;
+use crate::log::Log;
 use crate::raft::Node;
 use crate::sealing::Sealing;
-use crate::{actions, authorize, clock};
+use crate::{authorize, clock, network};
+use open::Session;
 
 /// Instructions on their way to one agent.
 const QUEUE: usize = 16;
@@ -113,7 +113,7 @@ impl<L: Log> Agents<L> {
         S: Stream<Item = Result<AgentMessage, Status>> + Send + Unpin + 'static,
     {
         let reign = self.reigns.current()?;
-        let register = match messages
+        let mut register = match messages
             .next()
             .await
             .transpose()?
@@ -126,13 +126,14 @@ impl<L: Log> Agents<L> {
                 ));
             }
         };
+        let report = register.network.take();
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
         itself(id.as_str())?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
         let superseded = reign.presence.agent_joined(&id, instructions.clone());
-        if let Err(refused) = self.register(instance).await {
+        if let Err(refused) = self.register(instance, report.as_ref()).await {
             reign.presence.agent_left(&id, &instructions);
             return Err(refused);
         }
@@ -144,7 +145,12 @@ impl<L: Log> Agents<L> {
             id: id.clone(),
             instructions: instructions.clone(),
             sent: None,
+            views: reign.network.join(&id),
+            has_view: false,
         };
+        if let Some(report) = &report {
+            reign.network.note_report(&id, report);
+        }
         let stop = self.stop.clone();
         tokio::spawn(async move {
             let end = tokio::select! {
@@ -166,13 +172,24 @@ impl<L: Log> Agents<L> {
         Ok(ReceiverStream::new(outgoing))
     }
 
-    async fn register(&self, instance: InstanceRegistration) -> Result<(), Status> {
-        let command = Command::RegisterContainerInstance {
+    /// Registers the instance and gives it its subnet in one entry of the log, so that no task is placed in between.
+    async fn register(
+        &self,
+        instance: InstanceRegistration,
+        report: Option<&NetworkReport>,
+    ) -> Result<(), Status> {
+        let joins = network::report::of_host(&self.log.newest(), &instance.id, report);
+        let register = Command::RegisterContainerInstance {
             instance,
             at: clock::now(),
         };
-        let written = self.log.write(command).await?;
-        written.map_err(|rejection| status::rejected(&rejection))
+        let outcomes = self
+            .log
+            .propose([register].into_iter().chain(joins).collect())
+            .await?;
+        outcomes
+            .into_iter()
+            .try_for_each(|one| one.map_err(|rejection| status::rejected(&rejection)))
     }
 }
 
@@ -251,129 +268,5 @@ impl AgentSession for Agents {
         Ok(Response::new(
             container_request::answer(api, request).await?,
         ))
-    }
-}
-
-struct Session<L> {
-    log: Arc<L>,
-    reign: Arc<Reign>,
-    sealing: Option<Arc<Sealing>>,
-    id: ContainerInstanceId,
-    instructions: mpsc::Sender<AgentInstruction>,
-    /// The version of the desired set that was sent last, and the servers with it.
-    sent: Option<(u64, Endpoints)>,
-}
-
-impl<L: Log> Session<L> {
-    async fn run<S>(mut self, mut messages: S) -> Result<(), Status>
-    where
-        S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
-    {
-        let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
-        loop {
-            self.send_if_changed(&mut newest, &mut servers).await?;
-            tokio::select! {
-                // An agent that speaks without a pause still hears what changed: every turn begins with that.
-                biased;
-                message = messages.next() => match message.transpose()? {
-                    Some(message) => self.receive(message).await?,
-                    None => return Ok(()),
-                },
-                changed = newest.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
-                changed = servers.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
-            }
-        }
-    }
-
-    async fn send_if_changed(
-        &mut self,
-        newest: &mut watch::Receiver<Arc<ClusterState>>,
-        servers: &mut watch::Receiver<Endpoints>,
-    ) -> Result<(), Status> {
-        let state = Arc::clone(&newest.borrow_and_update());
-        let Some(instance) = state.container_instances.get(&self.id) else {
-            return Err(Status::not_found("the container instance is gone"));
-        };
-        let named = Arc::clone(&servers.borrow_and_update());
-        let current = Some((instance.desired_version, Arc::clone(&named)));
-        if self.sent == current {
-            return Ok(());
-        }
-        let mut desired = agent_convert::desired_tasks(&state, &self.id, named.to_vec());
-        let complete = match &self.sealing {
-            Some(sealing) => agent_secrets::add(&mut desired, &state, sealing).await,
-            None => true,
-        };
-        // Without a secret that there is, the next turn tries again; the agent's heartbeat brings it soon.
-        self.sent = current.filter(|_| complete);
-        let instruction = AgentInstruction {
-            instruction: Some(Instruction::Desired(desired)),
-        };
-        // Bounded: an agent that does not read holds up only its own session.
-        let sent = self.instructions.send(instruction).await;
-        sent.map_err(|_| Status::cancelled("the agent has hung up"))
-    }
-
-    async fn receive(&mut self, message: AgentMessage) -> Result<(), Status> {
-        self.reign.presence.agent_heard(&self.id);
-        match message.message {
-            Some(Message::Report(report)) => self.report(report).await,
-            Some(Message::Heartbeat(heartbeat)) => {
-                if heartbeat.leaving {
-                    self.reign.presence.agent_leaves(&self.id);
-                }
-                if !heartbeat.end_notice.is_empty() {
-                    self.drain(heartbeat.end_notice).await?;
-                }
-                Ok(())
-            }
-            Some(Message::Register(_)) | None => Err(Status::invalid_argument(
-                "a session registers once, with its first message",
-            )),
-        }
-    }
-
-    /// Drains the instance, whose host has announced its end.
-    async fn drain(&self, notice: String) -> Result<(), Status> {
-        let state = self.log.newest();
-        let instance = state.container_instances.get(&self.id);
-        // A drain by a failed daemon would end by itself.
-        if instance.is_none_or(|instance| !instance.is_in_service()) {
-            return Ok(());
-        }
-        let command = Command::SetContainerInstanceStatus {
-            id: self.id.clone(),
-            status: InstanceStatus::Draining,
-        };
-        let author = format!("the host's end notice: {}", agent_convert::bounded(notice));
-        let written = actions::by(author, self.log.write(command)).await?;
-        written.map_err(|rejection| status::rejected(&rejection))
-    }
-
-    async fn report(&mut self, report: TaskReport) -> Result<(), Status> {
-        let state = self.log.newest();
-        let mut changes = Vec::new();
-        for observed in report.tasks {
-            let change = agent_convert::task_state_change(&self.id, observed)?;
-            // The agent may still name tasks that have long been over here.
-            if state
-                .tasks
-                .get(&change.task)
-                .is_some_and(|task| task.changed_by(&change))
-            {
-                changes.push(change);
-            }
-        }
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let command = Command::SubmitTaskStateChanges {
-            changes,
-            at: clock::now(),
-        };
-        self.log
-            .write(command)
-            .await?
-            .map_err(|rejection| status::rejected(&rejection))
     }
 }

@@ -23,7 +23,7 @@ use crate::leader::{Reign, Reigns};
 use crate::log::{Endpoints, Log};
 use crate::raft::Node;
 use crate::sealing::Sealing;
-use crate::{authorize, clock};
+use crate::{authorize, clock, network};
 
 /// Tables on their way to one load balancer.
 const QUEUE: usize = 4;
@@ -147,6 +147,7 @@ impl<L: Log> Session<L> {
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;
                 }
+                network::table::adapt(&mut table, &state, &self.id);
                 let sent = self.tables.send(table).await;
                 sent.map_err(|_| Status::cancelled("the load balancer has hung up"))?;
             }
@@ -182,10 +183,15 @@ impl<L: Log> Session<L> {
                 .await?
                 .map_err(|rejection| status::rejected(&rejection))?;
         }
+        let moved = network::report::of_node(&self.log.newest(), &self.id, &report);
         let (view, counts) = convert::report(&report)?;
         self.reign
             .presence
             .node_reported(self.id.clone(), report, view, counts);
+        if let Some(command) = moved {
+            // It is refused when the node was struck off just now; its next report brings both back.
+            drop(self.log.write(command).await?);
+        }
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
-//! Security groups and their rules. They are kept as clients write them, and hold nobody back yet.
+//! Security groups and their rules. They are kept as clients write them; `in_force` has them as agents take them.
 
+pub(crate) mod in_force;
 mod permission;
 pub(super) mod rule;
 
@@ -321,12 +322,18 @@ fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
     }
     let mut services = state.services.values();
     let service = services.find(|one| {
-        let network = one.spec.settings.network_configuration.as_ref();
-        one.status == ServiceStatus::Active
-            && network.is_some_and(|network| is_named(&network.security_groups))
+        one.status == ServiceStatus::Active && is_named(one.spec.settings.security_groups())
     });
     if let Some(service) = service {
         return Ok(Some(format!("service {}", service.id)));
+    }
+    // It would fall into the default group.
+    let mut tasks = state
+        .tasks
+        .values()
+        .filter(|task| !task.stopped() && task.assigned_address.is_some());
+    if let Some(task) = tasks.find(|task| is_named(&task.settings.security_groups)) {
+        return Ok(Some(format!("task {}", task.id)));
     }
     let mut groups = document::all::<SecurityGroup>(state)?.into_iter();
     let group = groups

@@ -316,13 +316,13 @@ impl Wanted {
     }
 }
 
-/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity, platform and network are
+/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity, platform and subnets are
 /// checked; here they lead to the same hosts.
 fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejection> {
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
     let providers = settings::capacity_providers(&request.capacity_provider_strategy)?;
     check_capacity(launch_type, &providers)?;
-    settings::network(request.network_configuration.as_ref())?;
+    let network = settings::network(request.network_configuration.as_ref())?;
     let propagate_tags = match settings::propagate_tags(request.propagate_tags.as_deref())? {
         Some(PropagateTags::Service) => {
             return Err(Rejection::invalid(
@@ -350,6 +350,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
     let fargate = providers.iter().any(|one| one.name.starts_with("FARGATE"));
     let settings = TaskSettings {
         launch_type: launch_type.or(fargate.then_some(LaunchType::Fargate)),
+        security_groups: network.map(|one| one.security_groups).unwrap_or_default(),
         tags,
         client_token: token.map(|token| ClientToken {
             token,

@@ -18,6 +18,7 @@ use crate::api::elb::tags;
 use crate::api::status::Refusal;
 use crate::api::{Api, calls, ec2, unless_gone, within};
 use crate::clock;
+use crate::network::names;
 
 calls! {
     /// The operations of Elastic Load Balancing that nobody calls by gRPC.
@@ -143,7 +144,11 @@ fn described(
         let found = state.load_balancers.get(name).map(|one| LoadBalancer {
             vpc_id: Some(ec2::network(state)),
             availability_zones: zones(state, &one.settings.subnets),
-            dns_name: state.load_balancer_addresses().next().map(str::to_owned),
+            dns_name: if one.settings.internal {
+                Some(names::of_load_balancer(name))
+            } else {
+                state.load_balancer_addresses().next().map(str::to_owned)
+            },
             ..load_balancer_to_proto(&arns, one)
         });
         found.ok_or_else(|| {

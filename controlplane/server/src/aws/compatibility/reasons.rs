@@ -119,7 +119,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 16] = [
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
-        &["platformVersion", "networkConfiguration"],
+        &["platformVersion", "subnets", "assignPublicIp"],
         "one network leads to all tasks",
     ),
     (
@@ -160,13 +160,8 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 16] = [
     ),
     (
         "elasticloadbalancing",
-        &[
-            "CreateLoadBalancer",
-            "SetSubnets",
-            "SetSecurityGroups",
-            "SetIpAddressType",
-        ],
-        &["Subnets", "SecurityGroups", "Scheme", "IpAddressType"],
+        &["CreateLoadBalancer", "SetSubnets", "SetIpAddressType"],
+        &["Subnets", "IpAddressType"],
         "every host that balances load serves every listener",
     ),
     (
@@ -189,9 +184,9 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 16] = [
     ),
     (
         "ec2",
-        &["*SecurityGroup*"],
-        &["everything"],
-        "nobody is held back yet",
+        &["AuthorizeSecurityGroup*"],
+        &["Ipv6Ranges", "PrefixListIds"],
+        "tasks have IPv4 alone, and there are no prefix lists",
     ),
     (
         "ecr",

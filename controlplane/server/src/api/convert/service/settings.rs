@@ -13,6 +13,9 @@ use crate::api::convert::{count, placement};
 
 /// ECS takes tokens of services up to this length.
 const LONGEST_TOKEN: usize = 36;
+/// The most that AWS grants a network interface.
+const MOST_SECURITY_GROUPS: usize = 16;
+const LONGEST_ID: usize = 255;
 
 pub(super) fn from_request(
     request: &ecs::CreateServiceRequest,
@@ -174,6 +177,12 @@ pub(crate) fn network(
     let Some(given) = given.filter(|given| **given != ecs::AwsVpcConfiguration::default()) else {
         return Ok(None);
     };
+    let groups = &given.security_groups;
+    if groups.len() > MOST_SECURITY_GROUPS || groups.iter().any(|id| id.len() > LONGEST_ID) {
+        return Err(Rejection::invalid(format!(
+            "securityGroups may have at most {MOST_SECURITY_GROUPS} ids of {LONGEST_ID} characters."
+        )));
+    }
     Ok(Some(NetworkConfiguration {
         subnets: given.subnets.clone(),
         security_groups: given.security_groups.clone(),

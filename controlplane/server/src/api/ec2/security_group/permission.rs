@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{TagItem, items};
 use crate::id;
 
-const ALL_PROTOCOLS: &str = "-1";
+pub(super) const ALL_PROTOCOLS: &str = "-1";
 
 /// Who is at the other end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,11 +27,11 @@ pub(super) enum Peer {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Rule {
     pub(super) id: String,
-    egress: bool,
-    protocol: String,
-    from: Option<i32>,
-    to: Option<i32>,
-    peer: Peer,
+    pub(super) egress: bool,
+    pub(super) protocol: String,
+    pub(super) from: Option<i32>,
+    pub(super) to: Option<i32>,
+    pub(super) peer: Peer,
     pub(super) description: Option<String>,
     #[serde(default)]
     pub(super) tags: Vec<(String, String)>,

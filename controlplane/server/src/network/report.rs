@@ -1,0 +1,105 @@
+//! Reads what agents and load balancers say of their hosts' networks. Other hosts act on it, so all of it is bounded and checked.
+
+use std::net::Ipv4Addr;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ipnet::Ipv4Net;
+use roadstead_core::id::{ContainerInstanceId, NodeId};
+use roadstead_core::network::links::Received;
+use roadstead_core::state::network::{HostFacts, MOST_HOSTS, NetworkChange, Transport};
+use roadstead_core::state::node::Location;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::agent::{self, Cidr, NetworkReport};
+use roadstead_proto::lb::NodeReport;
+
+const MOST_NETWORKS: usize = 256;
+const MOST_ADDRESSES: usize = 16;
+const LONGEST_TEXT: usize = 512;
+const KEY_BYTES: usize = 32;
+
+/// Returns the command for what is new in an agent's report. An agent without one is not in the task network.
+pub(crate) fn of_host(
+    state: &ClusterState,
+    id: &ContainerInstanceId,
+    report: Option<&NetworkReport>,
+) -> Option<Command> {
+    let facts = report.map(|report| HostFacts {
+        networks: report
+            .networks
+            .iter()
+            .take(MOST_NETWORKS)
+            .filter_map(|one| network(*one))
+            .collect(),
+        mtu: report.mtu.min(u16::MAX.into()),
+        wireguard_key: Some(report.wireguard_key.clone())
+            .filter(|key| STANDARD.decode(key).is_ok_and(|key| key.len() == KEY_BYTES)),
+        trouble: Some(text(&report.trouble)).filter(|text| !text.is_empty()),
+    });
+    let known = state
+        .network
+        .hosts
+        .get(id)
+        .and_then(|host| host.facts.as_ref());
+    (known != facts.as_ref()).then(|| {
+        Command::ChangeNetwork(NetworkChange::ReportHost {
+            id: id.clone(),
+            facts,
+        })
+    })
+}
+
+/// Returns the command for what is new in a load balancer's report.
+pub(crate) fn of_node(state: &ClusterState, id: &NodeId, report: &NodeReport) -> Option<Command> {
+    let addresses = report.host_addresses.iter().take(MOST_ADDRESSES);
+    let location = Location {
+        addresses: addresses.filter_map(|one| one.parse().ok()).collect(),
+        bind: report
+            .bind
+            .parse()
+            .ok()
+            .filter(|bind: &Ipv4Addr| !bind.is_unspecified()),
+        zone: text(&report.availability_zone),
+    };
+    let known = state.load_balancer_nodes.get(id)?;
+    (known.location != location).then(|| {
+        Command::ChangeNetwork(NetworkChange::LocateNode {
+            id: id.clone(),
+            location,
+        })
+    })
+}
+
+pub(super) fn received(report: &NetworkReport) -> Received {
+    let probes = report
+        .probes
+        .iter()
+        .take(3 * MOST_HOSTS)
+        .filter_map(|probe| {
+            let transport = match probe.transport() {
+                agent::Transport::None => return None,
+                agent::Transport::Routes => Transport::Routes,
+                agent::Transport::Vxlan => Transport::Vxlan,
+                agent::Transport::Wireguard => Transport::WireGuard,
+            };
+            Some((
+                (
+                    ContainerInstanceId::new(text(&probe.container_instance_id)),
+                    transport,
+                ),
+                probe.size,
+            ))
+        });
+    probes.collect()
+}
+
+pub(super) fn network(cidr: Cidr) -> Option<Ipv4Net> {
+    Ipv4Net::new(cidr.address.into(), cidr.prefix_length.try_into().ok()?).ok()
+}
+
+fn text(said: &str) -> String {
+    said.chars()
+        .take(LONGEST_TEXT)
+        .map(|one| if one.is_control() { ' ' } else { one })
+        .collect()
+}

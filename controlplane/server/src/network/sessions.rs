@@ -1,0 +1,110 @@
+//! What the leader remembers of each agent in the task network: the view that it has issued, and what the agent has reported.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::network::links::Received;
+use roadstead_core::{ClusterState, Timestamp};
+use roadstead_proto::agent::{NetworkReport, NetworkView};
+use tokio::sync::watch;
+
+use super::report;
+
+/// The newest view for one session.
+pub(crate) type ViewReceiver = watch::Receiver<Option<NetworkView>>;
+
+/// The way to one session.
+#[derive(Debug, Clone)]
+pub(crate) struct ViewSender(watch::Sender<Option<NetworkView>>);
+
+impl ViewSender {
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.0.borrow().is_none()
+    }
+
+    /// Sends a view, unless the last one says the same.
+    pub(crate) fn issue(&self, mut view: NetworkView, now: Timestamp) {
+        view.issued_at = self.issued_at().unwrap_or_default();
+        if self.0.borrow().as_ref() != Some(&view) {
+            view.issued_at = now.0;
+            self.0.send_replace(Some(view));
+        }
+    }
+
+    fn issued_at(&self) -> Option<i64> {
+        self.0.borrow().as_ref().map(|view| view.issued_at)
+    }
+}
+
+/// The agents that have a session, for the length of one leadership.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions(Mutex<Inner>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    agents: BTreeMap<ContainerInstanceId, Agent>,
+    /// Until then, every change has been issued.
+    issued: Timestamp,
+}
+
+#[derive(Debug)]
+struct Agent {
+    view: ViewSender,
+    received: Received,
+    in_force: i64,
+}
+
+impl Sessions {
+    /// An agent has registered. It is forgotten when the receiver is dropped.
+    pub(crate) fn join(&self, id: &ContainerInstanceId) -> ViewReceiver {
+        let (sender, receiver) = watch::channel(None);
+        let agent = Agent {
+            view: ViewSender(sender),
+            received: Received::new(),
+            in_force: 0,
+        };
+        self.0.lock().agents.insert(id.clone(), agent);
+        receiver
+    }
+
+    pub(crate) fn note_report(&self, id: &ContainerInstanceId, report: &NetworkReport) {
+        if let Some(agent) = self.0.lock().agents.get_mut(id) {
+            agent.received = report::received(report);
+            agent.in_force = report.issued_at;
+        }
+    }
+
+    pub(crate) fn note_issued(&self, until: Timestamp) {
+        self.0.lock().issued = until;
+    }
+
+    pub(crate) fn agents(&self) -> Vec<(ContainerInstanceId, ViewSender)> {
+        let agents = &mut self.0.lock().agents;
+        agents.retain(|_, agent| !agent.view.0.is_closed());
+        agents
+            .iter()
+            .map(|(id, agent)| (id.clone(), agent.view.clone()))
+            .collect()
+    }
+
+    pub(crate) fn received(&self) -> BTreeMap<ContainerInstanceId, Received> {
+        let agents = &self.0.lock().agents;
+        agents
+            .iter()
+            .map(|(id, agent)| (id.clone(), agent.received.clone()))
+            .collect()
+    }
+
+    /// Returns the time up to which every connected host has carried out all changes.
+    pub(crate) fn in_force(&self, state: &ClusterState) -> Timestamp {
+        let inner = self.0.lock();
+        let hosts = state.members().filter(|host| host.instance.agent_connected);
+        let times = hosts.map(|host| match inner.agents.get(&host.instance.id) {
+            Some(agent) if agent.view.issued_at() == Some(agent.in_force) => inner.issued,
+            Some(agent) => Timestamp(agent.in_force),
+            None => Timestamp::default(),
+        });
+        times.min().unwrap_or(inner.issued)
+    }
+}

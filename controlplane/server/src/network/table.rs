@@ -1,0 +1,106 @@
+//! What the task network changes in the routing table of one load balancer node.
+
+use std::collections::BTreeSet;
+
+use ipnet::Ipv4Net;
+use roadstead_core::ClusterState;
+use roadstead_core::id::{NodeId, TaskId};
+use roadstead_core::network::{Member, nodes};
+use roadstead_core::resources::Protocol;
+use roadstead_core::state::load_balancer::Action;
+use roadstead_proto::lb::{Table, Target};
+
+/// Who is not on the internet. An internal load balancer of AWS is reached from these networks too.
+const PRIVATE: [&str; 7] = [
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "100.64.0.0/10",
+    "127.0.0.0/8",
+    "fc00::/7",
+    "::1/128",
+];
+
+pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
+    if let Some(host) = state
+        .load_balancer_nodes
+        .get(node)
+        .and_then(|node| nodes::host_of(state, node))
+    {
+        for target in table
+            .target_groups
+            .iter_mut()
+            .flat_map(|group| &mut group.targets)
+        {
+            if let Some(own) = own_address(state, &host, target) {
+                (target.address, target.port) = own;
+            }
+        }
+    }
+    keep_internal(table, state);
+}
+
+/// Returns the task's own address and port, where the node's host reaches them.
+fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(String, u32)> {
+    let task = state.tasks.get(&TaskId::new(&target.target_id))?;
+    let address = task.assigned_address?;
+    let mut bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
+    let binding = bindings
+        .find(|one| one.protocol == Protocol::Tcp && u32::from(one.host_port) == target.port)?;
+    let host = state.member(&task.container_instance)?;
+    state
+        .reaches_directly(from, &host)
+        .then(|| (address.to_string(), binding.container_port.into()))
+}
+
+/// Closes the listeners of internal load balancers to the internet, unless they name their sources, and keeps their requests in
+/// the zone.
+fn keep_internal(table: &mut Table, state: &ClusterState) {
+    let arns = state.arns();
+    let (mut ports, mut internal_groups, mut other_groups) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for listener in state.listeners.values() {
+        let actions = listener
+            .rules
+            .iter()
+            .map(|(_, rule)| &rule.action)
+            .chain([&listener.default]);
+        let groups = actions
+            .flat_map(Action::forwards)
+            .map(|one| arns.target_group(&one.target_group));
+        if state
+            .load_balancers
+            .get(&listener.id.load_balancer)
+            .is_some_and(|one| one.settings.internal)
+        {
+            ports.insert(u32::from(listener.port));
+            internal_groups.extend(groups);
+        } else {
+            other_groups.extend(groups);
+        }
+    }
+    for listener in table
+        .listeners
+        .iter_mut()
+        .filter(|one| ports.contains(&one.port) && one.allowed_source_ips.is_empty())
+    {
+        let hosts = state.members().flat_map(|host| {
+            host.address()
+                .map(Ipv4Net::from)
+                .into_iter()
+                .chain([host.subnet.0])
+        });
+        let public = hosts
+            .filter(|one| !one.addr().is_private())
+            .map(|one| one.to_string());
+        listener.allowed_source_ips = PRIVATE
+            .map(str::to_owned)
+            .into_iter()
+            .chain(public)
+            .collect();
+    }
+    for group in &mut table.target_groups {
+        let arn = &group.target_group_arn;
+        group.prefers_own_zone |= internal_groups.contains(arn) && !other_groups.contains(arn);
+    }
+}

@@ -1,0 +1,97 @@
+//! Which connections a host sends elsewhere than they were meant to go.
+//!
+//! | meant for | goes to | because |
+//! |---|---|---|
+//! | the host's address for listeners | the nearest load balancer | so every host serves every listener |
+//! | a task on a host without a link | its host port | that works without one |
+//! | the host port of a task on a linked host | the task | security groups would see the client's host, and not the client |
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use roadstead_core::ClusterState;
+use roadstead_core::id::NodeId;
+use roadstead_core::network::Member;
+use roadstead_core::network::nodes::Nodes;
+use roadstead_core::resources::Protocol;
+use roadstead_proto::agent::Translation;
+
+pub(super) struct Translations<'a> {
+    state: &'a ClusterState,
+    nodes: Nodes<'a>,
+    ports: Vec<(Member<'a>, Vec<Port>)>,
+}
+
+/// A mapped port of a task that has an address.
+struct Port {
+    protocol: Protocol,
+    own: (Ipv4Addr, u16),
+    host_port: u16,
+}
+
+impl<'a> Translations<'a> {
+    pub(super) fn of(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+        let ports = state
+            .members()
+            .map(|host| (host, ports_on(state, &host)))
+            .collect();
+        Self {
+            state,
+            nodes: Nodes::of(state, silent),
+            ports,
+        }
+    }
+
+    pub(super) fn for_host(&self, host: &Member) -> Vec<Translation> {
+        let state = self.state;
+        let mut all = Vec::new();
+        if let Some(node) = self.nodes.nearest(host) {
+            let ports = state.listeners.values().map(|listener| listener.port);
+            all.extend(ports.map(|port| {
+                translation(Protocol::Tcp, (host.subnet.listeners(), port), (node, port))
+            }));
+        }
+        for (other, ports) in &self.ports {
+            let is_direct = state.reaches_directly(host, other);
+            let address = other.address().filter(|_| !host.shares_host_with(other));
+            for port in ports {
+                let published = address.map(|address| (address, port.host_port));
+                let (from, to) = match published {
+                    Some(published) if !is_direct => (Some(port.own), published),
+                    Some(_) | None => (published, port.own),
+                };
+                all.extend(
+                    from.into_iter()
+                        .map(|from| translation(port.protocol, from, to)),
+                );
+            }
+        }
+        all
+    }
+}
+
+fn ports_on(state: &ClusterState, host: &Member) -> Vec<Port> {
+    let mut ports = Vec::new();
+    for task in state.live_tasks_on(&host.instance.id) {
+        let Some(address) = task.assigned_address else {
+            continue;
+        };
+        let bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
+        ports.extend(bindings.map(|binding| Port {
+            protocol: binding.protocol,
+            own: (address, binding.container_port),
+            host_port: binding.host_port,
+        }));
+    }
+    ports
+}
+
+fn translation(protocol: Protocol, from: (Ipv4Addr, u16), to: (Ipv4Addr, u16)) -> Translation {
+    Translation {
+        udp: protocol == Protocol::Udp,
+        address: from.0.into(),
+        port: from.1.into(),
+        to_address: to.0.into(),
+        to_port: to.1.into(),
+    }
+}

@@ -1,0 +1,108 @@
+//! Makes each agent's view of the task network from a snapshot.
+
+use std::collections::BTreeSet;
+
+use ipnet::Ipv4Net;
+use roadstead_core::ClusterState;
+use roadstead_core::id::NodeId;
+use roadstead_core::network::{Member, links};
+use roadstead_core::state::network::{Link, Mode, Subnet, Transport};
+use roadstead_proto::agent::{self, Cidr, Names, NetworkHost, NetworkView, Peer};
+
+use super::names;
+use super::security_groups::SecurityGroups;
+use super::translations::Translations;
+
+/// What the views of all hosts have in common.
+pub(crate) struct Views<'a> {
+    state: &'a ClusterState,
+    groups: SecurityGroups,
+    names: Names,
+    translations: Translations<'a>,
+}
+
+impl<'a> Views<'a> {
+    pub(crate) fn of(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+        Self {
+            state,
+            groups: SecurityGroups::of(state),
+            names: names::of(state),
+            translations: Translations::of(state, silent),
+        }
+    }
+
+    pub(crate) fn for_host(&self, host: &Member) -> NetworkView {
+        let state = self.state;
+        let settings = state.network.settings;
+        let (tunnel, port) = settings.tunnel();
+        let beside = state
+            .members()
+            .filter(|other| other.subnet != host.subnet && other.shares_host_with(host));
+        let (tasks, security_groups) = self.groups.for_host(state, host);
+        NetworkView {
+            control_plane_id: state.identity.control_plane_id.clone(),
+            issued_at: 0,
+            own: Some(addresses(host.subnet)),
+            peers: state
+                .members()
+                .filter_map(|other| peer(state, host, &other))
+                .collect(),
+            neighbouring_subnets: beside.map(|other| cidr(other.subnet.0)).collect(),
+            tunnel: transport(tunnel).into(),
+            tunnel_port: port.into(),
+            checksum_offload: settings.checksum_offload,
+            probes_routes: settings.mode == Mode::Auto,
+            probe_interval_seconds: links::probe_interval(state).as_secs(),
+            translations: self.translations.for_host(host),
+            tasks,
+            security_groups,
+            names: Some(names::for_host(self.names.clone(), state, host)),
+        }
+    }
+}
+
+fn peer(state: &ClusterState, host: &Member, other: &Member) -> Option<Peer> {
+    let address = other.address().filter(|_| host.can_link_with(other))?;
+    let (transport, mtu) = match state.link(host, other) {
+        Some(Link::Up { transport: by, mtu }) => (transport(*by), *mtu),
+        // There is no other way, so it is tried whatever the probes say.
+        _ if state.network.settings.mode == Mode::WireGuard => (agent::Transport::Wireguard, 0),
+        Some(Link::Down { .. }) | None => (agent::Transport::None, 0),
+    };
+    Some(Peer {
+        container_instance_id: other.instance.id.to_string(),
+        host: Some(addresses(other.subnet)),
+        address: address.into(),
+        interface_mtu: host.facts.mtu.min(other.facts.mtu),
+        wireguard_key: other.facts.wireguard_key.clone().unwrap_or_default(),
+        transport: transport.into(),
+        mtu,
+    })
+}
+
+fn addresses(subnet: Subnet) -> NetworkHost {
+    let [routes_probe, tunnel_probe] = subnet.probes().map(u32::from);
+    NetworkHost {
+        subnet: Some(cidr(subnet.0)),
+        gateway: subnet.gateway().into(),
+        bridge: subnet.bridge().into(),
+        resolver: subnet.resolver().into(),
+        routes_probe,
+        tunnel_probe,
+    }
+}
+
+fn transport(transport: Transport) -> agent::Transport {
+    match transport {
+        Transport::Routes => agent::Transport::Routes,
+        Transport::Vxlan => agent::Transport::Vxlan,
+        Transport::WireGuard => agent::Transport::Wireguard,
+    }
+}
+
+pub(crate) fn cidr(network: Ipv4Net) -> Cidr {
+    Cidr {
+        address: network.network().into(),
+        prefix_length: network.prefix_len().into(),
+    }
+}

@@ -1,0 +1,80 @@
+//! Keeps the task network true: turns probes into links, and gives each agent its view.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_core::network::links::Judge;
+use roadstead_core::network::names;
+use roadstead_core::state::network::NetworkChange;
+use roadstead_core::{ClusterState, Command};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{TICK, targets};
+use crate::clock;
+use crate::leader::Reign;
+use crate::log::Log;
+use crate::network::Views;
+
+/// Changes that come together go out together.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+/// A pass is followed by a pause of so many times its length, so views take a quarter of a core at most.
+const PAUSE_FACTOR: u32 = 3;
+/// A silent load balancer stays in its security groups for so long.
+const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
+
+pub(super) fn decide(state: &ClusterState, reign: &Reign, links: &mut Judge) -> Vec<Command> {
+    let now = clock::now();
+    let mut commands = links.decide(state, &reign.network.received(), now);
+    commands.extend(names::finish_drains(
+        state,
+        reign.network.in_force(state),
+        now,
+    ));
+    let former = state.network.former_nodes.keys();
+    let gone = former.filter(|node| reign.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);
+    commands.extend(
+        gone.map(|node| Command::ChangeNetwork(NetworkChange::ForgetFormerNode(node.clone()))),
+    );
+    commands
+}
+
+pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+    let mut newest = log.watch();
+    let mut issued = None;
+    let passes = async {
+        loop {
+            // In this order: an agent's first view is not older than its registration, and no view is older than it says.
+            let (began, now, agents) = (Instant::now(), clock::now(), reign.network.agents());
+            let state = Arc::clone(&newest.borrow_and_update());
+            let silent = targets::silent_nodes(&state, &reign);
+            let current = Some((state.version, silent.clone()));
+            let is_due = agents.iter().any(|(id, view)| {
+                state.member(id).is_some() && (issued != current || view.is_awaited())
+            });
+            if is_due {
+                let issue = spawn_blocking(move || {
+                    let views = Views::of(&state, &silent);
+                    for (host, agent) in agents
+                        .iter()
+                        .filter_map(|(id, agent)| Some((state.member(id)?, agent)))
+                    {
+                        agent.issue(views.for_host(&host), now);
+                    }
+                });
+                if let Err(error) = issue.await
+                    && error.is_panic()
+                {
+                    std::panic::resume_unwind(error.into_panic());
+                }
+                issued = current;
+            }
+            reign.network.note_issued(now);
+            sleep(SHORTEST_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
+            if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
+                return;
+            }
+        }
+    };
+    reign.ended.run_until_cancelled(passes).await;
+}

@@ -1,0 +1,175 @@
+//! A session with an agent that has registered: sends what has changed, and takes in what the agent says.
+
+use std::sync::Arc;
+
+use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::agent::agent_instruction::Instruction;
+use roadstead_proto::agent::agent_message::Message;
+use roadstead_proto::agent::{AgentInstruction, AgentMessage, TaskReport};
+use tokio::sync::{mpsc, watch};
+use tokio_stream::{Stream, StreamExt};
+use tonic::Status;
+
+use crate::api::status;
+use crate::leader::Reign;
+use crate::log::{Endpoints, Log};
+use crate::network::{self, ViewReceiver};
+use crate::sealing::Sealing;
+use crate::session::{agent_convert, agent_secrets};
+use crate::{actions, clock};
+
+pub(super) struct Session<L> {
+    pub(super) log: Arc<L>,
+    pub(super) reign: Arc<Reign>,
+    pub(super) sealing: Option<Arc<Sealing>>,
+    pub(super) id: ContainerInstanceId,
+    pub(super) instructions: mpsc::Sender<AgentInstruction>,
+    /// The version of the desired set that was sent last, and the servers with it.
+    pub(super) sent: Option<(u64, Endpoints)>,
+    pub(super) views: ViewReceiver,
+    pub(super) has_view: bool,
+}
+
+impl<L: Log> Session<L> {
+    pub(super) async fn run<S>(mut self, mut messages: S) -> Result<(), Status>
+    where
+        S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
+    {
+        let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
+        loop {
+            self.send_view_if_changed().await?;
+            self.send_if_changed(&mut newest, &mut servers).await?;
+            tokio::select! {
+                // An agent that speaks without a pause still hears what changed: every turn begins with that.
+                biased;
+                message = messages.next() => match message.transpose()? {
+                    Some(message) => self.receive(message).await?,
+                    None => return Ok(()),
+                },
+                changed = newest.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
+                changed = servers.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
+                Ok(()) = self.views.changed() => self.views.mark_changed(),
+            }
+        }
+    }
+
+    async fn send_if_changed(
+        &mut self,
+        newest: &mut watch::Receiver<Arc<ClusterState>>,
+        servers: &mut watch::Receiver<Endpoints>,
+    ) -> Result<(), Status> {
+        let state = Arc::clone(&newest.borrow_and_update());
+        let Some(instance) = state.container_instances.get(&self.id) else {
+            return Err(Status::not_found("the container instance is gone"));
+        };
+        let named = Arc::clone(&servers.borrow_and_update());
+        let current = Some((instance.desired_version, Arc::clone(&named)));
+        // A container that started before the first view would not know the resolver.
+        if self.sent == current || (!self.has_view && state.member(&self.id).is_some()) {
+            return Ok(());
+        }
+        let mut desired = agent_convert::desired_tasks(&state, &self.id, named.to_vec());
+        let complete = match &self.sealing {
+            Some(sealing) => agent_secrets::add(&mut desired, &state, sealing).await,
+            None => true,
+        };
+        // Without a secret that there is, the next turn tries again; the agent's heartbeat brings it soon.
+        self.sent = current.filter(|_| complete);
+        self.send(Instruction::Desired(desired)).await
+    }
+
+    async fn send_view_if_changed(&mut self) -> Result<(), Status> {
+        let view = {
+            let view = self.views.borrow_and_update();
+            view.as_ref().filter(|_| view.has_changed()).cloned()
+        };
+        let Some(view) = view else { return Ok(()) };
+        self.has_view = true;
+        self.send(Instruction::Network(view)).await
+    }
+
+    async fn write(&self, command: Command) -> Result<(), Status> {
+        self.log
+            .write(command)
+            .await?
+            .map_err(|rejection| status::rejected(&rejection))
+    }
+
+    async fn send(&self, instruction: Instruction) -> Result<(), Status> {
+        let instruction = AgentInstruction {
+            instruction: Some(instruction),
+        };
+        // Bounded: an agent that does not read holds up only its own session.
+        let sent = self.instructions.send(instruction).await;
+        sent.map_err(|_| Status::cancelled("the agent has hung up"))
+    }
+
+    async fn receive(&mut self, message: AgentMessage) -> Result<(), Status> {
+        self.reign.presence.agent_heard(&self.id);
+        match message.message {
+            Some(Message::Report(report)) => self.report(report).await,
+            Some(Message::Heartbeat(heartbeat)) => {
+                if heartbeat.leaving {
+                    self.reign.presence.agent_leaves(&self.id);
+                }
+                if let Some(report) = &heartbeat.network {
+                    self.reign.network.note_report(&self.id, report);
+                    if let Some(command) =
+                        network::report::of_host(&self.log.newest(), &self.id, Some(report))
+                    {
+                        self.write(command).await?;
+                    }
+                }
+                if !heartbeat.end_notice.is_empty() {
+                    self.drain(heartbeat.end_notice).await?;
+                }
+                Ok(())
+            }
+            Some(Message::Register(_)) | None => Err(Status::invalid_argument(
+                "a session registers once, with its first message",
+            )),
+        }
+    }
+
+    /// Drains the instance, whose host has announced its end.
+    async fn drain(&self, notice: String) -> Result<(), Status> {
+        let state = self.log.newest();
+        let instance = state.container_instances.get(&self.id);
+        // A drain by a failed daemon would end by itself.
+        if instance.is_none_or(|instance| !instance.is_in_service()) {
+            return Ok(());
+        }
+        let command = Command::SetContainerInstanceStatus {
+            id: self.id.clone(),
+            status: InstanceStatus::Draining,
+        };
+        let author = format!("the host's end notice: {}", agent_convert::bounded(notice));
+        actions::by(author, self.write(command)).await
+    }
+
+    async fn report(&mut self, report: TaskReport) -> Result<(), Status> {
+        let state = self.log.newest();
+        let mut changes = Vec::new();
+        for observed in report.tasks {
+            let change = agent_convert::task_state_change(&self.id, observed)?;
+            // The agent may still name tasks that have long been over here.
+            if state
+                .tasks
+                .get(&change.task)
+                .is_some_and(|task| task.changed_by(&change))
+            {
+                changes.push(change);
+            }
+        }
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let command = Command::SubmitTaskStateChanges {
+            changes,
+            at: clock::now(),
+        };
+        self.write(command).await
+    }
+}
