@@ -40,7 +40,7 @@ const ALWAYS_SENT: &[&str] = &[
     "events",
     "deployments",
     "load_balancers",
-    "service_registries",
+    "Service.service_registries",
     "placement_constraints",
     "placement_strategy",
     "volumes",
@@ -64,14 +64,13 @@ const ALWAYS_SENT: &[&str] = &[
 ];
 
 /// Names whose capitals neither camelCase nor PascalCase would give.
-const RENAMED: [(&str, &str); 3] = [
+const RENAMED: [(&str, &str); 2] = [
     ("bind_ip", "bindIP"),
-    ("dns_name", "DNSName"),
     ("enable_ecs_managed_tags", "enableECSManagedTags"),
 ];
 
-/// Names that only the younger services of AWS write so.
-const RENAMED_IN_PASCAL_CASE: [(&str, &str); 1] = [("arn", "ARN")];
+/// Names that ECS does not write so.
+const RENAMED_IN_PASCAL_CASE: [(&str, &str); 2] = [("arn", "ARN"), ("dns_name", "DNSName")];
 
 /// A text that is any value in JSON.
 const DOCUMENT: &str = "hook_details";

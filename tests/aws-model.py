@@ -26,6 +26,7 @@ SERVICES = {
     "ecr": "ecr",
     "application-autoscaling": "application-autoscaling",
     "cloudwatch": "monitoring",
+    "servicediscovery": "servicediscovery",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")

@@ -92,6 +92,10 @@ pub enum Command {
         providers: Vec<String>,
         default_strategy: Vec<CapacityProvider>,
     },
+    SetDefaultNamespace {
+        cluster: ClusterName,
+        namespace: Option<String>,
+    },
     DeleteCluster {
         cluster: ClusterName,
     },

@@ -195,6 +195,9 @@ impl ClusterState {
                 providers,
                 default_strategy,
             } => self.put_cluster_capacity_providers(&cluster, providers, default_strategy),
+            Command::SetDefaultNamespace { cluster, namespace } => {
+                self.set_default_namespace(cluster, namespace)
+            }
             Command::DeleteCluster { cluster } => self.delete_cluster(&cluster),
 
             Command::RegisterContainerInstance { instance, at } => {

@@ -7,6 +7,7 @@
 mod acm;
 mod actions;
 pub(crate) mod application_autoscaling;
+pub(crate) mod cloud_map;
 pub(crate) mod cloudwatch;
 mod console;
 pub(crate) mod convert;
@@ -58,6 +59,7 @@ pub(crate) use acm::Acm;
 pub(crate) use acm::certificate::tag::CertificateTags;
 pub(crate) use actions::Actions;
 pub(crate) use application_autoscaling::ApplicationAutoScaling;
+pub(crate) use cloud_map::CloudMap;
 pub(crate) use cloudwatch::CloudWatch;
 pub(crate) use console::Console;
 pub(crate) use daemon::Daemons;

@@ -92,6 +92,11 @@ pub(crate) fn access_key_secret() -> String {
     format!("{}{:08x}", hex32(), random() >> 96)
 }
 
+/// Returns an id as Cloud Map makes them.
+pub(crate) fn cloud_map(prefix: &str) -> String {
+    format!("{prefix}-{}", hex16())
+}
+
 pub(crate) fn join_token() -> JoinTokenId {
     JoinTokenId::new(hex16())
 }

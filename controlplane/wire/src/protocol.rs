@@ -33,11 +33,12 @@ pub enum Service {
     Ecr,
     ApplicationAutoScaling,
     CloudWatch,
+    CloudMap,
 }
 
 /// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
 /// the version of the API in a form.
-const SERVICES: [(Service, Protocol, &str); 14] = [
+const SERVICES: [(Service, Protocol, &str); 16] = [
     (
         Service::Ecs,
         Protocol::Json,
@@ -73,6 +74,16 @@ const SERVICES: [(Service, Protocol, &str); 14] = [
         "GraniteServiceVersion20100801",
     ),
     (Service::CloudWatch, Protocol::Query, "2010-08-01"),
+    (
+        Service::CloudMap,
+        Protocol::Json,
+        "Route53AutoNaming_v20170314",
+    ),
+    (
+        Service::CloudMap,
+        Protocol::Cbor,
+        "Route53AutoNaming_v20170314",
+    ),
 ];
 
 /// What a request asks for.
@@ -100,6 +111,7 @@ impl Service {
             Self::Ecr => "ecr",
             Self::ApplicationAutoScaling => "application-autoscaling",
             Self::CloudWatch => "monitoring",
+            Self::CloudMap => "servicediscovery",
         }
     }
 
@@ -112,6 +124,7 @@ impl Service {
             | Self::Ssm
             | Self::Logs
             | Self::Ecr
+            | Self::CloudMap
             | Self::ApplicationAutoScaling => "",
             Self::Ec2 => "http://ec2.amazonaws.com/doc/2016-11-15/",
             Self::CloudWatch => "http://monitoring.amazonaws.com/doc/2010-08-01/",

@@ -28,6 +28,7 @@ const CLEARED: &[(&str, &str)] = &[
     ("DeploymentConfiguration", "lifecycleHooks"),
     ("UpdateServiceRequest", "placementConstraints"),
     ("UpdateServiceRequest", "loadBalancers"),
+    ("UpdateServiceRequest", "serviceRegistries"),
     ("UpdateServiceRequest", "placementStrategy"),
     ("UpdateSecretRequest", "Description"),
     ("PutParameterRequest", "Description"),

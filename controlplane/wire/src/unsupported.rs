@@ -7,19 +7,20 @@ type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
 
-const MESSAGES: [Message; 11] = [
+const MESSAGES: [Message; 12] = [
+    (
+        "ServiceConnectService",
+        &[(
+            "tls",
+            "not supported; `ctl network set --mode wireguard` encrypts between hosts",
+        )],
+    ),
     (
         "CreateClusterRequest",
-        &[
-            (
-                "configuration",
-                "not supported yet; `ctl exec` needs no settings of the cluster",
-            ),
-            (
-                "serviceConnectDefaults",
-                "not supported yet; a load balancer leads to a service",
-            ),
-        ],
+        &[(
+            "configuration",
+            "not supported yet; `ctl exec` needs no settings of the cluster",
+        )],
     ),
     (
         "RegisterTaskDefinitionRequest",
@@ -86,14 +87,6 @@ const MESSAGES: [Message; 11] = [
     (
         "CreateServiceRequest UpdateServiceRequest",
         &[
-            (
-                "serviceRegistries",
-                "not supported yet; a target group knows the tasks of a service",
-            ),
-            (
-                "serviceConnectConfiguration",
-                "not supported yet; a load balancer leads to a service",
-            ),
             ("volumeConfigurations", "Amazon EBS is not supported"),
             (
                 "vpcLatticeConfigurations",

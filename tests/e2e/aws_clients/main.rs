@@ -61,3 +61,9 @@ fn terraform_finds_a_first_project_as_it_has_made_it() -> anyhow::Result<()> {
 fn terraform_finds_a_web_service_as_it_has_made_it() -> anyhow::Result<()> {
     terraform("web.tf", "28", "2")
 }
+
+#[test]
+#[ignore = "takes a minute: `make test-long`"]
+fn terraform_finds_the_names_of_a_service_as_it_has_made_them() -> anyhow::Result<()> {
+    terraform("names.tf", "6", "2")
+}

@@ -1,9 +1,10 @@
 //! Which tasks the names of a service lead to, and when a task that has left them may stop.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::deployment::{Fitness, fitness};
-use crate::state::service::{ALL_TRAFFIC, Service};
+use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
 use crate::state::task::Task;
 use crate::{ClusterState, Command, Timestamp, weights};
 
@@ -39,9 +40,45 @@ pub fn named_tasks<'a>(
         })
 }
 
+/// Returns the address that names give for a task: its own, or else that of its host.
+#[must_use]
+pub fn address(state: &ClusterState, task: &Task) -> Option<Ipv4Addr> {
+    task.assigned_address
+        .or_else(|| match state.member(&task.container_instance) {
+            Some(host) => host.address().or(Some(host.subnet.gateway())),
+            None => state
+                .container_instances
+                .get(&task.container_instance)?
+                .address
+                .parse()
+                .ok(),
+        })
+}
+
+/// Returns the port of a task's SRV record, which goes with its `address`.
+#[must_use]
+pub fn registered_port(task: &Task, registry: &ServiceRegistry) -> Option<u16> {
+    let port = registry.container_port.or(registry.port)?;
+    if task.assigned_address.is_some() {
+        return Some(port);
+    }
+    let containers = task.containers.iter().filter(|one| {
+        registry
+            .container_name
+            .as_ref()
+            .is_none_or(|name| *name == one.name)
+    });
+    let mut bindings = containers.flat_map(|one| &one.port_bindings);
+    bindings
+        .find(|one| one.container_port == port)
+        .map(|one| one.host_port)
+}
+
 /// Tells whether a task leaves the answers of resolvers before it is told to stop.
 pub(crate) fn leaves_first(state: &ClusterState, task: &Task) -> bool {
-    task.assigned_address.is_some() && state.service_of(task).is_some()
+    state.service_of(task).is_some_and(|service| {
+        task.assigned_address.is_some() || !service.spec.settings.registries.is_empty()
+    })
 }
 
 /// Tells whether no client has an answer with this draining task any more. Every host answers with the names of `in_force`, or

@@ -30,6 +30,9 @@ pub struct Cluster {
     /// Where a task goes that says neither a launch type nor a provider.
     #[serde(default)]
     pub default_strategy: Vec<CapacityProvider>,
+    /// The ARN of the namespace of Service Connect for services that name none.
+    #[serde(default)]
+    pub default_namespace: Option<String>,
 }
 
 const MOST_PROVIDERS: usize = 20;
@@ -46,6 +49,7 @@ impl Cluster {
             tags: Vec::new(),
             capacity_providers: Vec::new(),
             default_strategy: Vec::new(),
+            default_namespace: None,
         }
     }
 }
@@ -118,6 +122,16 @@ impl ClusterState {
         self.clusters
             .insert(name.clone(), Arc::new(Cluster::new(name.clone(), true)));
         Ok(vec![Event::ClusterCreated(name)])
+    }
+
+    pub(super) fn set_default_namespace(
+        &mut self,
+        name: ClusterName,
+        namespace: Option<String>,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.active_cluster(&name)?;
+        Arc::make_mut(&mut self.clusters[&name]).default_namespace = namespace;
+        Ok(vec![Event::ClusterChanged(name)])
     }
 
     pub(super) fn put_cluster_capacity_providers(

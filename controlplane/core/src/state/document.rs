@@ -27,6 +27,8 @@ pub enum DocumentKind {
     CapacityProvider,
     AccountSetting,
     ScheduledAction,
+    /// A namespace of Cloud Map, or a service in one.
+    CloudMap,
 }
 
 /// A document, by its kind and its name.

@@ -3,6 +3,7 @@
 mod balancer;
 mod change;
 mod daemon;
+mod discovery;
 mod events;
 mod failure;
 mod history;
@@ -32,6 +33,7 @@ use crate::scheduler::Strategy;
 pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
+pub use discovery::{ClientAlias, ServiceConnect, ServiceRegistry, is_dns_name};
 pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;

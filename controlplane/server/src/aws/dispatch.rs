@@ -123,6 +123,7 @@ services! {
     Ecr: Ecr;
     ApplicationAutoScaling: ApplicationAutoScaling;
     CloudWatch: CloudWatch, MetricData;
+    CloudMap: CloudMap;
 }
 
 /// Services have each their own name for one thing.

@@ -203,6 +203,10 @@ pub(super) fn named(
             &of("cloudwatch", "alarm:"),
         ),
         Service::Sts => all(&["RoleArn"], &|_| None),
+        Service::CloudMap => all(
+            &["Id", "NamespaceId", "ServiceId", "ResourceARN"],
+            &|text| Some(crate::api::cloud_map::arn(state, text)),
+        ),
         Service::ApplicationAutoScaling => Vec::new(),
     };
     if found.is_empty() {

@@ -1,15 +1,18 @@
-//! The names that resolvers answer for.
+//! The names that resolvers answer for: those of services and load balancers, of Cloud Map, and of Service Connect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use roadstead_core::ClusterState;
 use roadstead_core::id::{ClusterName, LoadBalancerName};
 use roadstead_core::network::Member;
-use roadstead_core::network::names::{TTL, named_tasks};
+use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::Task;
-use roadstead_proto::agent::{Names, Records};
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::agent::{AliasScope, Names, Records, ServiceRecord};
+use tracing::warn;
+
+use crate::api::cloud_map::{self, service::DnsName};
 
 const OF_LOAD_BALANCERS: &str = "elb.internal";
 
@@ -22,6 +25,7 @@ pub(super) fn of(state: &ClusterState) -> Names {
             .chain([OF_LOAD_BALANCERS.to_owned()])
             .collect(),
         ttl_seconds: TTL.as_secs(),
+        aliases: aliases(state),
         ..Names::default()
     };
     for service in state
@@ -32,6 +36,9 @@ pub(super) fn of(state: &ClusterState) -> Names {
         let tasks: Vec<&Task> = named_tasks(state, service).collect();
         let name = format!("{}.{}", service.id.service, zone(&service.id.cluster));
         add(&mut names.records, &name, addresses(state, &tasks));
+    }
+    if let Err(error) = add_cloud_map(&mut names, state) {
+        warn!(%error, "some names of Cloud Map are not answered");
     }
     names
 }
@@ -57,19 +64,81 @@ fn zone(cluster: &ClusterName) -> String {
     format!("{cluster}.internal").to_ascii_lowercase()
 }
 
-/// A task without an address of its own is reached at its host's.
 fn addresses(state: &ClusterState, tasks: &[&Task]) -> BTreeSet<Ipv4Addr> {
-    let of_host = |task: &Task| {
-        let id = &task.container_instance;
-        let address = state.container_instances.get(id)?.address.parse().ok();
-        address
-            .filter(|one: &Ipv4Addr| !one.is_loopback())
-            .or_else(|| Some(state.member(id)?.subnet.gateway()))
-    };
     tasks
         .iter()
-        .filter_map(|task| task.assigned_address.or_else(|| of_host(task)))
+        .filter_map(|task| address(state, task))
         .collect()
+}
+
+fn add_cloud_map(names: &mut Names, state: &ClusterState) -> Result<(), Rejection> {
+    names.zones.extend(cloud_map::namespace::zones(state)?);
+    for service in state.services.values() {
+        for registry in &service.spec.settings.registries {
+            let Some(DnsName {
+                name,
+                has_a,
+                has_srv,
+            }) = cloud_map::service::dns_name(state, &registry.arn)?
+            else {
+                continue;
+            };
+            let tasks: Vec<&Task> = named_tasks(state, service).collect();
+            if has_a {
+                add(&mut names.records, &name, addresses(state, &tasks));
+            }
+            for task in tasks.iter().filter(|_| has_srv) {
+                let target = format!("{}.{name}", task.id);
+                add(&mut names.records, &target, address(state, task));
+                let record = registered_port(task, registry).map(|port| ServiceRecord {
+                    target,
+                    port: port.into(),
+                });
+                add(&mut names.records, &name, []).services.extend(record);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn aliases(state: &ClusterState) -> Vec<AliasScope> {
+    let mut scopes: BTreeMap<&str, AliasScope> = BTreeMap::new();
+    for service in state
+        .services
+        .values()
+        .filter(|one| one.status != ServiceStatus::Inactive)
+    {
+        let Some(namespace) = service.spec.settings.namespace() else {
+            continue;
+        };
+        let scope = scopes.entry(namespace).or_default();
+        scope.clients.extend(
+            state
+                .live_tasks_of(&service.id)
+                .filter_map(|task| task.assigned_address)
+                .map(u32::from),
+        );
+        for alias in service.spec.settings.aliases() {
+            // A task of an older revision may lack the port.
+            let has_port = |task: &&Task| {
+                state
+                    .task_definitions
+                    .get(&task.task_definition)
+                    .is_some_and(|one| alias.ports(one).is_some())
+            };
+            let tasks = named_tasks(state, service).filter(has_port);
+            let known = &mut add(
+                &mut scope.records,
+                &alias.dns_name,
+                tasks.filter_map(|task| task.assigned_address),
+            )
+            .addresses;
+            // Aliases of several ports may have one name.
+            known.sort_unstable();
+            known.dedup();
+        }
+    }
+    scopes.into_values().collect()
 }
 
 fn add<'a>(

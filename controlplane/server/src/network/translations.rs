@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | the host's address for listeners | the nearest load balancer | so every host serves every listener |
 //! | a task on a host without a link | its host port | that works without one |
+//! | the port of an alias of Service Connect | the container's port | they may differ |
 //! | the host port of a task on a linked host | the task | security groups would see the client's host, and not the client |
 
 use std::collections::BTreeSet;
@@ -27,6 +28,8 @@ struct Port {
     protocol: Protocol,
     own: (Ipv4Addr, u16),
     host_port: u16,
+    /// The other ports of the task that lead to it.
+    aliases: Vec<u16>,
 }
 
 impl<'a> Translations<'a> {
@@ -60,8 +63,10 @@ impl<'a> Translations<'a> {
                     Some(published) if !is_direct => (Some(port.own), published),
                     Some(_) | None => (published, port.own),
                 };
+                let aliases = port.aliases.iter().map(|alias| (port.own.0, *alias));
                 all.extend(
-                    from.into_iter()
+                    aliases
+                        .chain(from)
                         .map(|from| translation(port.protocol, from, to)),
                 );
             }
@@ -76,11 +81,24 @@ fn ports_on(state: &ClusterState, host: &Member) -> Vec<Port> {
         let Some(address) = task.assigned_address else {
             continue;
         };
+        let definition = state.task_definitions.get(&task.task_definition);
+        let aliases = state
+            .service_of(task)
+            .into_iter()
+            .flat_map(|one| one.spec.settings.aliases());
+        let aliases = aliases.filter_map(|alias| alias.ports(definition?));
         let bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
-        ports.extend(bindings.map(|binding| Port {
-            protocol: binding.protocol,
-            own: (address, binding.container_port),
-            host_port: binding.host_port,
+        ports.extend(bindings.map(|binding| {
+            Port {
+                protocol: binding.protocol,
+                own: (address, binding.container_port),
+                host_port: binding.host_port,
+                aliases: aliases
+                    .clone()
+                    .filter(|(port, own)| port != own && *own == binding.container_port)
+                    .map(|(port, _)| port)
+                    .collect(),
+            }
         }));
     }
     ports

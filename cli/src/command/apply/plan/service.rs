@@ -73,6 +73,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     };
     let mut differences = difference::between(&json(&current), &json(&request), Scope::Said);
     differences.extend(placement(service, wanted, &mut request));
+    differences.extend(names(service, wanted, &mut request));
     let [had, wants] = [&service.load_balancers, &wanted.load_balancers].map(|all| alternates(all));
     let advanced = difference::between(&had, &wants, Scope::Said);
     if !advanced.is_empty() {
@@ -84,6 +85,45 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     request.task_definition.clone_from(&wanted.task_definition);
     let update = Action::UpdateService(Box::new(request));
     Change::unless_equal("service", name, differences, update)
+}
+
+/// Adds what the file says of Cloud Map and Service Connect to an update, and returns how that differs.
+fn names(
+    service: &Service,
+    wanted: &CreateServiceRequest,
+    request: &mut UpdateServiceRequest,
+) -> Vec<Difference> {
+    let mut differences = Vec::new();
+    let mut compare = |member: &str, found: Json, said: Json| {
+        let [found, said] = [found, said].map(|value| serde_json::json!({ member: value }));
+        differences.extend(difference::between(&found, &said, Scope::Everything));
+        found != said
+    };
+    let registries = &wanted.service_registries;
+    if !registries.is_empty()
+        && compare(
+            "serviceRegistries",
+            json(&service.service_registries),
+            json(registries),
+        )
+    {
+        request.service_registries.clone_from(registries);
+    }
+    if let Some(connect) = &wanted.service_connect_configuration {
+        // The primary deployment describes it, unless it is switched off.
+        let found = service
+            .deployments
+            .first()
+            .map(|one| &one.service_connect_configuration);
+        if compare(
+            "serviceConnectConfiguration",
+            json(&found),
+            json(&connect.enabled().then_some(connect)),
+        ) {
+            request.service_connect_configuration = Some(connect.clone());
+        }
+    }
+    differences
 }
 
 /// Adds the lists that say where tasks go to an update, and returns how they differ. A list in the file replaces the service's whole.

@@ -202,6 +202,8 @@ impl ClusterState {
         let rolls = update.force_new_deployment
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
+            || spec.settings.registries != before.settings.registries
+            || spec.settings.service_connect != before.settings.service_connect
             || spec.settings.network_configuration != before.settings.network_configuration
             || spec.settings.platform_version != before.settings.platform_version;
         if spec == *before && !rolls {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ManagedDaemon, Scheduling};
+use super::{ManagedDaemon, Scheduling, ServiceConnect, ServiceRegistry};
 use crate::Rejection;
 use crate::id::ServiceId;
 use crate::scheduler::Constraint;
@@ -63,6 +63,8 @@ pub struct ServiceSettings {
     pub tags: Vec<(String, String)>,
     pub placement_constraints: Vec<Constraint>,
     pub scheduling: Scheduling,
+    pub registries: Vec<ServiceRegistry>,
+    pub service_connect: Option<ServiceConnect>,
 }
 
 /// What an update changes for tasks that begin from then on; `None` leaves it as it is.
@@ -78,6 +80,8 @@ pub struct SettingsUpdate {
     pub placement_constraints: Option<Vec<Constraint>>,
     /// Has an effect only on a managed daemon.
     pub managed_daemon: Option<ManagedDaemon>,
+    pub registries: Option<Vec<ServiceRegistry>>,
+    pub service_connect: Option<ServiceConnect>,
 }
 
 impl ServiceSettings {
@@ -118,6 +122,8 @@ impl ServiceSettings {
             *daemon = wanted;
         }
         self.managed_tags = update.managed_tags.or(self.managed_tags);
+        self.registries = update.registries.unwrap_or(self.registries);
+        self.service_connect = update.service_connect.or(self.service_connect);
         self.propagate_tags = update.propagate_tags.or(self.propagate_tags);
         self.execute_command = update.execute_command.or(self.execute_command);
         let rebalancing = update.availability_zone_rebalancing;

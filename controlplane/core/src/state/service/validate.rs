@@ -25,6 +25,7 @@ impl ClusterState {
         self.check_strategy(spec)?;
         let id = &spec.task_definition;
         let definition = self.usable_task_definition(&id.family, Some(id.revision))?;
+        spec.settings.check_discovery(definition)?;
         let groups: BTreeSet<_> = spec.target_groups().collect();
         if groups.len() < spec.target_groups().count() {
             return Err(Rejection::invalid(

@@ -2,6 +2,7 @@
 
 mod balancer;
 pub(crate) mod configuration;
+pub(crate) mod discovery;
 pub(crate) mod history;
 mod request;
 pub(crate) mod settings;
@@ -38,7 +39,7 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
         service_name: Some(service.id.service.to_string()),
         cluster_arn: Some(arns.cluster(&service.id.cluster)),
         load_balancers: balancer::to_proto(&arns, &spec.load_balancers),
-        service_registries: Vec::new(),
+        service_registries: discovery::registries_to_proto(&spec.settings),
         status: Some(status(service.status).to_owned()),
         desired_count: Some(count(spec.desired_count)),
         running_count: Some(running),
@@ -129,6 +130,8 @@ fn deployment(
         network_configuration: primary
             .then(|| settings::network_to_proto(&service.spec.settings))
             .flatten(),
+        service_connect_configuration: discovery::service_connect_to_proto(&service.spec.settings)
+            .filter(|_| primary),
     }
 }
 

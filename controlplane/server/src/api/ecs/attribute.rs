@@ -165,6 +165,7 @@ async fn update_cluster_settings(
     request: UpdateClusterSettingsRequest,
 ) -> Result<UpdateClusterResponse, Refusal> {
     let request = UpdateClusterRequest {
+        service_connect_defaults: None,
         cluster: request.cluster,
         settings: request.settings,
     };

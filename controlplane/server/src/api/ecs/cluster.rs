@@ -13,7 +13,7 @@ use crate::api::convert::service::settings as convert;
 use crate::api::convert::{count, name};
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
-use crate::api::{Api, missing, within};
+use crate::api::{Api, cloud_map, missing, within};
 
 pub(super) async fn create(
     api: &Api,
@@ -41,6 +41,11 @@ pub(super) async fn create(
             default_strategy: convert::capacity_providers(strategy)?,
         });
     }
+    commands.extend(default_namespace(
+        &state,
+        &name,
+        request.service_connect_defaults,
+    )?);
     let state = api.write_whole(commands).await?;
     Ok(CreateClusterResponse {
         cluster: found(&state, &name, &ALL),
@@ -57,10 +62,37 @@ pub(super) async fn update(
         settings: Some(settings(request.settings)).filter(|settings| !settings.is_empty()),
         tags: None,
     };
-    let state = api.write(update).await?;
+    let mut commands = vec![update];
+    commands.extend(default_namespace(
+        &*api.read().await?,
+        &name,
+        request.service_connect_defaults,
+    )?);
+    let state = api.write_whole(commands).await?;
     Ok(UpdateClusterResponse {
         cluster: found(&state, &name, &ALL),
     })
+}
+
+/// An empty name takes the default away.
+fn default_namespace(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    defaults: Option<ecs::ServiceConnectDefaults>,
+) -> Result<Vec<Command>, Refusal> {
+    let Some(defaults) = defaults else {
+        return Ok(Vec::new());
+    };
+    let named = defaults.namespace.filter(|text| !text.is_empty());
+    let (namespace, creation) = named
+        .map(|text| cloud_map::namespace::for_cluster(state, &text))
+        .transpose()?
+        .unzip();
+    let set = Command::SetDefaultNamespace {
+        cluster: cluster.clone(),
+        namespace,
+    };
+    Ok(creation.flatten().into_iter().chain([set]).collect())
 }
 
 pub(super) async fn delete(
@@ -164,6 +196,11 @@ fn to_proto(state: &ClusterState, cluster: &Cluster) -> ecs::Cluster {
         pending_tasks_count: Some(count(counts.pending_tasks)),
         active_services_count: Some(count(counts.active_services)),
         capacity_providers: cluster.capacity_providers.clone(),
+        service_connect_defaults: cluster.default_namespace.clone().map(|arn| {
+            ecs::ServiceConnectDefaults {
+                namespace: Some(arn),
+            }
+        }),
         default_capacity_provider_strategy: convert::strategy_to_proto(&cluster.default_strategy),
         ..ecs::Cluster::default()
     }

@@ -10,7 +10,7 @@ use roadstead_proto::ecs::{
     UpdateServiceRequest, UpdateServiceResponse,
 };
 
-use crate::api::convert::service::settings;
+use crate::api::convert::service::{discovery, settings};
 use crate::api::convert::{name, placement, service as convert};
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
@@ -29,7 +29,11 @@ pub(super) async fn create(
     let definition = resolve(&state, request.task_definition.as_deref())?;
     let definition = state.task_definitions.get(&definition);
     let definition = definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
-    let spec = convert::spec_from_request(&request, definition)?;
+    let mut spec = convert::spec_from_request(&request, definition)?;
+    let connect = request.service_connect_configuration.as_ref();
+    spec.settings.service_connect = discovery::service_connect(&state, &cluster, connect)?;
+    spec.settings.registries =
+        discovery::registries(&state, &request.service_registries)?.unwrap_or_default();
     check_alarms(api, &state, &spec.rollout)?;
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);
@@ -54,7 +58,10 @@ pub(super) async fn update(
     state.service(&id)?;
     let named = request.task_definition.as_deref();
     let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
-    let update = convert::update_from_request(&request, definition)?;
+    let mut update = convert::update_from_request(&request, definition)?;
+    let connect = request.service_connect_configuration.as_ref();
+    update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;
+    update.settings.registries = discovery::registries(&state, &request.service_registries)?;
     check_alarms(api, &state, &update.rollout)?;
     let command = Command::UpdateService {
         id: id.clone(),

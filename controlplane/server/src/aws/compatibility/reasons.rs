@@ -25,11 +25,6 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
         ],
         ", as agents have a session of their own",
     ),
-    (
-        "ecs",
-        &["ListServicesByNamespace"],
-        ", as there are no namespaces yet",
-    ),
     ("ecs", &["*"], " yet"),
     ("sts", &["*"], ", as it belongs to other identities"),
     ("iam", &["*Group*"], ", as there are no groups"),
@@ -85,6 +80,7 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
     ),
     ("application-autoscaling", &["*"], " yet"),
     ("monitoring", &["*"], " yet"),
+    ("servicediscovery", &["*"], " yet"),
 ];
 
 /// Members that no request takes, wherever they stand.
@@ -115,7 +111,19 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 16] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
+    (
+        "ecs",
+        &["CreateService", "UpdateService"],
+        &["logConfiguration", "timeout", "ingressPortOverride"],
+        "Service Connect has no proxy",
+    ),
+    (
+        "servicediscovery",
+        &["CreateService"],
+        &["TTL", "RoutingPolicy", "HealthCheckCustomConfig"],
+        "an answer has all healthy tasks, for one second",
+    ),
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],

@@ -50,6 +50,9 @@ pub(super) fn from_request(
         placement_constraints: placement::constraints(&request.placement_constraints)?,
         scheduling: placement::scheduling(request.scheduling_strategy.as_deref())?
             .unwrap_or_default(),
+        // `discovery` reads these.
+        registries: Vec::new(),
+        service_connect: None,
     })
 }
 
@@ -64,6 +67,9 @@ pub(super) fn update_from_request(
             given => Some(placement::constraints(all(given))?),
         },
         managed_daemon: None,
+        // `discovery` reads these.
+        registries: None,
+        service_connect: None,
         capacity_providers: Some(providers).filter(|providers| !providers.is_empty()),
         managed_tags: request.enable_ecs_managed_tags,
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,

@@ -1,0 +1,158 @@
+//! The names that a service has beside its own: in Cloud Map, and in a namespace of Service Connect.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::ServiceSettings;
+use crate::Rejection;
+use crate::state::task_definition::{NetworkMode, TaskDefinition};
+
+const MOST_ALIASES: usize = 50;
+
+/// The service of Cloud Map whose instances the tasks are.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceRegistry {
+    pub arn: String,
+    /// For SRV records: either this, or a port of a container.
+    pub port: Option<u16>,
+    pub container_name: Option<String>,
+    pub container_port: Option<u16>,
+}
+
+/// What a service says of Service Connect.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceConnect {
+    /// The name of the namespace whose aliases its tasks know; `None` when it is switched off.
+    pub namespace: Option<String>,
+    pub aliases: Vec<ClientAlias>,
+    /// The configuration in JSON, to be described as it was sent.
+    pub sent: String,
+}
+
+/// A name and a port by which the tasks of a namespace reach one port of a service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientAlias {
+    pub dns_name: String,
+    /// `None` is the container's own.
+    pub port: Option<u16>,
+    /// The name of a port mapping.
+    pub port_name: String,
+}
+
+impl ClientAlias {
+    /// Returns the port that clients connect to, and the container's port that it leads to.
+    #[must_use]
+    pub fn ports(&self, definition: &TaskDefinition) -> Option<(u16, u16)> {
+        let mut mappings = definition
+            .content
+            .containers
+            .iter()
+            .flat_map(|one| &one.port_mappings);
+        let own = mappings
+            .find(|one| one.name.as_ref() == Some(&self.port_name))?
+            .container_port;
+        Some((self.port.unwrap_or(own), own))
+    }
+}
+
+/// Tells whether a text can be asked for in DNS.
+#[must_use]
+pub fn is_dns_name(text: &str) -> bool {
+    let fits = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label
+                .bytes()
+                .all(|one| one.is_ascii_alphanumeric() || b"-_".contains(&one))
+    };
+    text.len() <= 253 && text.split('.').all(fits)
+}
+
+impl ServiceSettings {
+    /// Returns the aliases by which the tasks of its namespace reach the service.
+    #[must_use]
+    pub fn aliases(&self) -> &[ClientAlias] {
+        self.service_connect
+            .as_ref()
+            .map_or(&[], |connect| &connect.aliases)
+    }
+
+    /// Returns its namespace of Service Connect.
+    #[must_use]
+    pub fn namespace(&self) -> Option<&str> {
+        self.service_connect.as_ref()?.namespace.as_deref()
+    }
+
+    pub(super) fn check_discovery(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
+        for registry in &self.registries {
+            registry.check(definition)?;
+        }
+        let refuse = |text: String| Err(Rejection::invalid(text));
+        if self.namespace().is_some() && definition.content.network_mode != NetworkMode::Awsvpc {
+            return refuse(format!(
+                "Service Connect needs networkMode awsvpc, which {} does not have. An internal load balancer works in every mode.",
+                definition.id
+            ));
+        }
+        if self.aliases().len() > MOST_ALIASES {
+            return refuse(format!(
+                "serviceConnectConfiguration may have at most {MOST_ALIASES} aliases."
+            ));
+        }
+        let mappings = definition
+            .content
+            .containers
+            .iter()
+            .flat_map(|one| &one.port_mappings);
+        let mut leads_to: BTreeMap<u16, u16> = mappings
+            .map(|one| (one.container_port, one.container_port))
+            .collect();
+        for alias @ ClientAlias {
+            dns_name,
+            port_name,
+            ..
+        } in self.aliases()
+        {
+            if !is_dns_name(dns_name) {
+                return refuse(format!(
+                    "The alias {dns_name:?} is no DNS name: use letters, digits, hyphens, underscores and dots."
+                ));
+            }
+            let Some((port, own)) = alias.ports(definition) else {
+                return refuse(format!(
+                    "portName({port_name}) does not refer to any named PortMapping in the container definitions."
+                ));
+            };
+            if *leads_to.entry(port).or_insert(own) != own {
+                return refuse(format!(
+                    "Port {port} of alias {dns_name} leads to another port of the task already. A task has one address, so choose another port."
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ServiceRegistry {
+    fn check(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
+        let Some(port) = self.container_port else {
+            return Ok(());
+        };
+        let name = self.container_name.as_deref().unwrap_or_default();
+        let containers = definition
+            .content
+            .containers
+            .iter()
+            .filter(|one| one.name == name);
+        if containers
+            .flat_map(|one| &one.port_mappings)
+            .any(|one| one.container_port == port)
+        {
+            return Ok(());
+        }
+        Err(Rejection::invalid(format!(
+            "serviceRegistries names port {port} of container {name:?}, which {} does not map.",
+            definition.id
+        )))
+    }
+}
