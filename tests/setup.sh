@@ -57,6 +57,8 @@ for_mode() {
         test)
             need_command ip iproute2 "makes the tests' hosts: network namespaces and a bridge"
             need_command strace strace "slows a server's disk"
+            need_command wg wireguard-tools "sets up the encrypted links between hosts"
+            need_command wireguard-go wireguard-go "carries them where the kernel does not"
             need_command mkfs.ext4 e2fsprogs "makes a disk that can be filled"
             need_command curl curl "asks a provisioned host's load balancer"
             need_tool cargo-nextest "runs the tests, each in a process of its own with a time limit"
@@ -115,6 +117,8 @@ for_mode() {
             need_command openssl openssl "makes the certificate that they show"
             need_command python3 python3 "holds idle connections, and tells how far ratios may be by chance"
             need_command slowhttptest slowhttptest "attacks while others are served"
+            need_command iperf3 iperf3 "measures the links between hosts"
+            need_command dockerd docker.io "Swarm's overlay, to compare them with"
             ;;
         *)
             echo "usage: $0 build|run|test|long|vagrant|check|bench ..." >&2
@@ -165,8 +169,8 @@ install_packages() {
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons
     command -v systemctl >/dev/null || return 0
-    for unit in containerd docker-registry nginx haproxy prometheus; do
-        if [[ " ${packages[*]} " == *" ${unit/%nginx/nginx-light} "* ]]; then
+    for unit in containerd docker docker-registry nginx haproxy prometheus; do
+        if [[ " ${packages[*]/docker.io/docker} " == *" ${unit/%nginx/nginx-light} "* ]]; then
             systemctl --quiet disable "$unit"
         fi
     done

@@ -3,6 +3,7 @@
 
 mod faults;
 mod host;
+mod inside;
 mod logs;
 mod network;
 
@@ -135,8 +136,16 @@ impl Hosts {
     /// # Errors
     /// Fails when it does not come up.
     pub async fn start_agent(&mut self, host: usize) -> anyhow::Result<()> {
+        self.start_agent_with(host, &[]).await
+    }
+
+    /// Does the same with more flags.
+    ///
+    /// # Errors
+    /// Fails when it does not come up.
+    pub async fn start_agent_with(&mut self, host: usize, flags: &[&str]) -> anyhow::Result<()> {
         let (token, endpoint) = self.invitation("agent")?;
-        self.hosts[host].join_as_agent(&endpoint, &token)?;
+        self.hosts[host].join_as_agent(&endpoint, &token, flags)?;
         let binary = fs::read(binaries::sample_service())?;
         for version in ["v1", "v2"] {
             self.hosts[host].import(&sample::image(version, &binary)?)?;
@@ -252,6 +261,14 @@ impl Hosts {
             Ok(Some(()))
         })
         .await
+    }
+}
+
+impl std::ops::Index<usize> for Hosts {
+    type Output = Host;
+
+    fn index(&self, number: usize) -> &Host {
+        &self.hosts[number]
     }
 }
 

@@ -80,7 +80,9 @@ impl Host {
         process.with_context(|| format!("{} has no {role:?}", self.namespace))
     }
 
-    pub(super) fn namespace(&self) -> &str {
+    /// Returns the name of its network namespace, which its agent and its cable have too.
+    #[must_use]
+    pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
@@ -96,7 +98,11 @@ impl Host {
         let (address, data) = (self.address.to_string(), self.data("controlplane"));
         let place = ["--address", address.as_str(), "--data-dir", data.as_str()];
         self.ctl(&[["controlplane", "init"].as_slice(), &place].concat(), "")?;
-        self.start(Role::Server, "controlplane", &[])
+        self.start(
+            Role::Server,
+            "controlplane",
+            &["--aws-bind", "127.0.0.1:7480"],
+        )
     }
 
     pub(super) fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
@@ -105,11 +111,16 @@ impl Host {
         self.start(Role::Server, "controlplane", &[])
     }
 
-    pub(super) fn join_as_agent(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
+    pub(super) fn join_as_agent(
+        &mut self,
+        to: &Endpoint,
+        token: &Token,
+        more: &[&str],
+    ) -> anyhow::Result<()> {
         self.join("agent", to, token, &[])?;
         let (name, address) = (self.namespace.clone(), self.address.to_string());
         let flags = ["--name", name.as_str(), "--address", address.as_str()];
-        self.start(Role::Agent, "agent", &flags)
+        self.start(Role::Agent, "agent", &[&flags, more].concat())
     }
 
     pub(super) fn join_as_load_balancer(

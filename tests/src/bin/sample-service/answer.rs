@@ -2,6 +2,8 @@
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
+use std::net::IpAddr;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{SinkExt as _, Stream, StreamExt as _, stream};
@@ -14,6 +16,7 @@ use hyper::header::{
 };
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use roadstead_tests::http;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::Role;
@@ -30,6 +33,7 @@ const WEBSOCKET: HeaderValue = HeaderValue::from_static("websocket");
 
 pub(crate) async fn answer(
     request: Request<Incoming>,
+    peer: IpAddr,
     greeting: Bytes,
 ) -> Result<Response<Body>, Infallible> {
     let uri = request.uri();
@@ -43,6 +47,14 @@ pub(crate) async fn answer(
     }
     if uri.path() == "/chat" {
         return Ok(chat(request));
+    }
+    if uri.path() == "/peer" {
+        return Ok(text(StatusCode::OK, peer.to_string().into()));
+    }
+    if let Some(target) = uri.path().strip_prefix("/via/") {
+        let failed =
+            |error: anyhow::Error| text(StatusCode::BAD_GATEWAY, format!("{error:#}").into());
+        return Ok(via(target).await.unwrap_or_else(failed));
     }
     let response = match action(uri.path(), uri.query().unwrap_or("")) {
         Action::Greet => text(crate::flaws::status().await, greeting),
@@ -60,6 +72,12 @@ pub(crate) async fn answer(
         }
     };
     Ok(response)
+}
+
+/// Asks another service, by a new lookup and a new connection.
+async fn via(target: &str) -> anyhow::Result<Response<Body>> {
+    let answer = http::get(&format!("http://{target}").parse()?, Duration::from_secs(2)).await?;
+    Ok(text(answer.status, answer.text().into()))
 }
 
 fn text(status: StatusCode, text: Bytes) -> Response<Body> {

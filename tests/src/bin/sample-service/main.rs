@@ -1,6 +1,7 @@
 //! The service that the demo and the tests roll out: a tiny server of HTTP that can also misbehave on request.
 //!
-//! `GET /` says who answers, `/health` is for probes, `/headers` shows the request's, `/login` sets a cookie, `/slow?ms=N` takes its time,
+//! `GET /` says who answers, `/health` is for probes, `/headers` shows the request's, `/peer` the client's address, `/via/HOST:PORT/PATH`
+//! asks another service, `/login` sets a cookie, `/slow?ms=N` takes its time,
 //! `/memory?mib=N` takes memory and keeps it, `/exit?code=N` ends the process, `/chat` is a WebSocket that says what it hears, and gRPC's
 //! health service says that it serves. All on one port, in HTTP/1.1 and HTTP/2, with and without TLS, by how a client begins; behind a
 //! header of the PROXY protocol, `/headers` has the address in that as `proxied-for`. On SIGTERM it accepts nothing more, finishes what it
@@ -100,8 +101,8 @@ async fn serve(args: Args) -> anyhow::Result<()> {
     loop {
         tokio::select! {
             accepted = listener.accept() => {
-                let (stream, _) = accepted.context("cannot accept")?;
-                connections.spawn(meet(stream, tls.clone(), greeting.clone(), stop.clone()));
+                let (stream, peer) = accepted.context("cannot accept")?;
+                connections.spawn(meet(stream, peer.ip(), tls.clone(), greeting.clone(), stop.clone()));
             }
             _ = terminate.recv() => break,
         }
@@ -116,7 +117,13 @@ async fn serve(args: Args) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn meet(mut stream: TcpStream, tls: Tls, greeting: Bytes, stop: CancellationToken) {
+async fn meet(
+    mut stream: TcpStream,
+    peer: IpAddr,
+    tls: Tls,
+    greeting: Bytes,
+    stop: CancellationToken,
+) {
     let begun = async {
         let proxied = proxied::read(&mut stream).await?;
         Ok((tls.begin(stream).await?, proxied))
@@ -126,14 +133,21 @@ async fn meet(mut stream: TcpStream, tls: Tls, greeting: Bytes, stop: Cancellati
         () = stop.cancelled() => return,
     };
     match begun {
-        Ok((Begun::Plain(stream), proxied)) => converse(stream, proxied, greeting, stop).await,
-        Ok((Begun::Tls(stream), proxied)) => converse(*stream, proxied, greeting, stop).await,
+        Ok((Begun::Plain(stream), proxied)) => {
+            converse(stream, peer, proxied, greeting, stop).await;
+        }
+        Ok((Begun::Tls(stream), proxied)) => converse(*stream, peer, proxied, greeting, stop).await,
         Err(error) => eprintln!("a connection broke at its beginning: {error}"),
     }
 }
 
-async fn converse<S>(stream: S, proxied: Option<IpAddr>, greeting: Bytes, stop: CancellationToken)
-where
+async fn converse<S>(
+    stream: S,
+    peer: IpAddr,
+    proxied: Option<IpAddr>,
+    greeting: Bytes,
+    stop: CancellationToken,
+) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let proxied = proxied.and_then(|address| HeaderValue::try_from(address.to_string()).ok());
@@ -142,7 +156,7 @@ where
             let headers = Request::headers_mut(&mut request);
             headers.insert("proxied-for", address.clone());
         }
-        answer(request, greeting.clone())
+        answer(request, peer, greeting.clone())
     });
     let builder = auto::Builder::new(TokioExecutor::new());
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);

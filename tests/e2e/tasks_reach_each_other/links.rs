@@ -1,0 +1,121 @@
+//! Networks between hosts as they are found: each is handled or named.
+
+use std::process::Command;
+
+use roadstead_tests::cluster::Role;
+use roadstead_tests::eventually;
+use serde_json::json;
+
+use crate::shop::{DB, DEADLINE, FRONT, Shop, WEB};
+
+async fn two_services() -> anyhow::Result<(Shop, String)> {
+    let shop = Shop::new(&[FRONT], &[WEB, DB]).await?;
+    for (name, host) in [("web", WEB), ("db", DB)] {
+        shop.hosts[host].shell("echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter")?;
+        shop.create(name, "awsvpc", host, json!({})).await?;
+    }
+    let through_web = format!("{}:8080/via/db:8080/peer", shop.address("web").await?);
+    Ok((shop, through_web))
+}
+
+/// Has the network drop something before the database's host.
+fn drop_before_db(shop: &Shop, what: &str) -> anyhow::Result<()> {
+    shop.hosts[DB].change_firewall(&format!("table ip cloud {{ chain cloud {{ type filter hook prerouting priority -500; iifname eth0 {what} drop; }}; }}"))
+}
+
+/// Sends the database more than fits a packet, and gets it back.
+async fn carries_full_packets(shop: &Shop) -> anyhow::Result<()> {
+    let (db, text) = (shop.address("db").await?, "x".repeat(20_000));
+    let answer = shop.hosts[WEB].shell(&format!(
+        "curl -sS --noproxy '*' -m 5 -H 'text: {text}' {db}:8080/headers"
+    ))?;
+    assert!(answer.contains(&text));
+    Ok(())
+}
+
+#[tokio::test]
+async fn hosts_find_a_way_or_say_why_there_is_none() -> anyhow::Result<()> {
+    let (shop, through_web) = two_services().await?;
+    let web = shop.address("web").await?;
+    for host in [WEB, DB] {
+        // A reload that ends as Docker leaves a host.
+        shop.hosts[host].change_firewall("flush ruleset; table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }")?;
+    }
+    shop.links_become("routes", 1500).await?;
+    shop.expect(WEB, &through_web, web).await?;
+    shop.check(&["web", "db"]).await?;
+
+    // As in a cloud, which takes no foreign addresses.
+    drop_before_db(&shop, &format!("ip daddr {}", shop.member(DB)?.subnet()))?;
+    drop_before_db(&shop, "udp dport 8472")?;
+    shop.links_become("down", 0).await?;
+    let [web_host, db_host] = [WEB, DB].map(|host| shop.hosts[host].address());
+    for line in ["status", "why db"] {
+        let said = shop.ctl(line)?;
+        assert!(
+            said.contains(&format!("({db_host}) drops UDP 8472 from host")),
+            "{said}"
+        );
+    }
+    shop.expect(WEB, &through_web, web_host).await?;
+
+    drop_before_db(&shop, "udp dport 4790 meta length > 1400")?;
+    shop.ctl("network set --vxlan-port 4790")?;
+    shop.links_become("VXLAN", 1350).await?;
+    shop.expect(WEB, &through_web, web).await?;
+    shop.check(&["web", "db"]).await?;
+    carries_full_packets(&shop).await?;
+    assert_eq!(shop.network()?.problems, [""; 0]);
+
+    shop.ctl("network set --mode wireguard")?;
+    shop.links_become("WireGuard", 1420).await?;
+    shop.expect(WEB, &through_web, web).await?;
+    shop.check(&["web", "db"]).await?;
+    carries_full_packets(&shop).await?;
+    shop.hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
+async fn links_follow_a_smaller_mtu_and_pass_nat_and_outlive_the_agent() -> anyhow::Result<()> {
+    let (mut shop, through_web) = two_services().await?;
+    let web = shop.address("web").await?;
+    shop.links_become("routes", 1500).await?;
+    shop.hosts[DB].shell("ip link set eth0 mtu 1400")?;
+    assert!(
+        Command::new("ip")
+            .args(["link", "set", shop.hosts[DB].namespace(), "mtu", "1400"])
+            .status()?
+            .success()
+    );
+    shop.links_become("routes", 1400).await?;
+    carries_full_packets(&shop).await?;
+
+    // Others see another port, and cannot begin.
+    shop.hosts[DB].change_firewall(
+        "table ip router { chain out { type nat hook postrouting priority 100; udp sport 51820 masquerade to :40000-40100; };
+        chain in { type filter hook input priority 0; udp dport 51820 ct state new drop; }; }",
+    )?;
+    shop.ctl("network set --mode wireguard")?;
+    shop.links_become("WireGuard", 1320).await?;
+    shop.expect(WEB, &through_web, web).await?;
+    assert!(
+        shop.hosts[WEB]
+            .shell("wg show $(ip -br link | grep -o 'rs....wg') endpoints")?
+            .contains(":40")
+    );
+
+    // Without a control plane nothing is replaced meanwhile.
+    for (host, role) in [(FRONT, Role::Server), (WEB, Role::Agent), (DB, Role::Agent)] {
+        shop.hosts.host(host).role(role)?.kill()?;
+    }
+    assert_eq!(shop.get(WEB, &through_web)?, web.to_string());
+    shop.hosts[WEB].shell("ip route flush proto 82")?;
+    for (host, role) in [(WEB, Role::Agent), (DB, Role::Agent), (FRONT, Role::Server)] {
+        shop.hosts.host(host).role(role)?.start_again()?;
+        shop.expect(WEB, &through_web, web).await?;
+    }
+    eventually(DEADLINE, "the server", async || shop.network().map(Some)).await?;
+    shop.check(&["web", "db"]).await?;
+    shop.hosts.finish().await
+}

@@ -1,0 +1,104 @@
+//! Hosts and tasks come and go, and nothing of them stays on any host.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use roadstead_tests::cluster::Role;
+use roadstead_tests::eventually;
+use serde_json::json;
+use tokio::time::Instant;
+
+use crate::checker::STALE;
+use crate::shop::{DB, DEADLINE, Shop, WEB, address};
+
+async fn five_agents(tasks: u32) -> anyhow::Result<Shop> {
+    let shop = Shop::new(&[0, 1, 2], &[0, 1, 2, WEB, DB]).await?;
+    shop.ctl("network set --mode vxlan")?;
+    shop.links_become("VXLAN", 1450).await?;
+    let everywhere = json!({"desiredCount": tasks, "placementConstraints": [], "availabilityZoneRebalancing": "DISABLED"});
+    shop.create("db", "awsvpc", DB, everywhere).await?;
+    shop.check(&["db"]).await?;
+    Ok(shop)
+}
+
+/// `AWAY_SECONDS` keeps the host away for longer.
+#[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
+async fn a_host_that_is_cut_off_leaves_the_names_and_catches_up_when_it_is_back()
+-> anyhow::Result<()> {
+    let away =
+        Duration::from_secs(std::env::var("AWAY_SECONDS").map_or(Ok(15), |text| text.parse())?);
+    let mut shop = five_agents(5).await?;
+    let id = shop.hosts[DB].container_instance_id()?;
+    let tasks = shop.client.tasks("db", "RUNNING").await?;
+    let lost = tasks
+        .iter()
+        .filter(|task| task.container_instance_arn().ends_with(&id))
+        .find_map(address)
+        .unwrap()
+        .to_string();
+
+    shop.hosts[DB].cut_off()?;
+    let cut = Instant::now();
+    eventually(STALE, "an answer without the lost task", async || {
+        Ok((!shop.dig(WEB, "db.default.internal")?.contains(&lost)).then_some(()))
+    })
+    .await?;
+    println!("the name was gone after {:?}", cut.elapsed());
+
+    // Meanwhile another host leaves for good, the leader changes, and all tasks are replaced.
+    shop.ctl(&format!(
+        "instance deregister {} --force",
+        shop.hosts[WEB].container_instance_id()?
+    ))?;
+    let leader = shop.hosts.leader().await?;
+    let server = shop.hosts.host(leader).role(Role::Server)?;
+    server.kill()?;
+    server.start_again()?;
+    eventually(DEADLINE, "a rollout", async || {
+        shop.ctl("service update db --image sample:v2").map(Some)
+    })
+    .await?;
+    shop.agents = vec![0, 1, 2];
+    shop.check(&["db"]).await?;
+    // The length of the fault.
+    tokio::time::sleep_until(cut + away).await;
+
+    shop.hosts[DB].heal()?;
+    eventually(DEADLINE, "the agent", async || {
+        Ok(shop
+            .ctl(&format!("why {id}"))?
+            .contains("agent is connected")
+            .then_some(()))
+    })
+    .await?;
+    shop.agents.push(DB);
+    shop.check(&["db"]).await?;
+    shop.expect(
+        DB,
+        &format!("{}:8080/peer", shop.address("db").await?),
+        shop.nth(DB, 1)?,
+    )
+    .await?;
+    shop.hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "takes minutes: `make test-long`"]
+async fn a_thousand_tasks_come_and_go_and_leave_nothing() -> anyhow::Result<()> {
+    let shop = five_agents(50).await?;
+    let mut addresses = BTreeSet::new();
+    for _ in 0..20 {
+        addresses.extend(
+            shop.client
+                .tasks("db", "RUNNING")
+                .await?
+                .iter()
+                .filter_map(address),
+        );
+        shop.ctl("service update db --force-new-deployment")?;
+        shop.check(&["db"]).await?;
+    }
+    assert_eq!(addresses.len(), 1000);
+    shop.hosts.finish().await
+}
