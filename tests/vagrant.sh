@@ -91,6 +91,18 @@ refuses() {
 has_voters() { [ "$(ctl status --output json | grep -c '"voter": true')" = "$1" ]; }
 answers() { [[ $(curl --silent --max-time 20 "http://${address[$1]}/") == "$2 "* ]]; }
 has_instances() { [ "$(ctl instance list | grep -Ec ' ACTIVE +yes ')" = "$1" ]; }
+has_links() { [ "$(ctl network describe | grep -c " 2 by $1 ")" = 3 ]; }
+# The service web asks db by name. Each of its three tasks asks each, and is seen with its own address.
+each_task_reaches_each() {
+    local ask=(curl --silent --fail --max-time 20) via=http://${address[s1]}/via tasks from to
+    tasks=$(for _ in {1..20}; do "${ask[@]}" "$via/db:8080/via/db:8080/peer" && echo; done | sort -u)
+    [ "$(wc -l <<<"$tasks")" = 3 ] || return 1
+    for from in $tasks; do
+        for to in $tasks; do
+            [ "$("${ask[@]}" "$via/$from:8080/via/$to:8080/peer")" = "$from" ] || return 1
+        done
+    done
+}
 main_pid() { on "$1" systemctl show --property MainPID --value "roadstead-$2"; }
 # is_steady SERVICE: its rollout is complete and all its tasks run.
 is_steady() {

@@ -12,7 +12,7 @@ root=$(mktemp -d "$PWD/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 
 packages=systemd,systemd-sysv,dbus,udev,libpam-systemd,linux-image-cloud-amd64,initramfs-tools,openssh-server,sudo,apparmor
-packages+=,containerd,runc,nftables,iproute2,procps,curl,e2fsprogs
+packages+=,containerd,runc,nftables,iproute2,procps,curl,e2fsprogs,wireguard-tools
 mmdebstrap --quiet --variant=minbase --include="$packages" \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
     --aptopt='APT::Install-Recommends "false"' \

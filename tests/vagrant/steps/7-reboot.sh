@@ -35,6 +35,9 @@ await 300 "the agent on $host" has_instances 3
 await 300 "the service with a volume" is_steady data
 [ "$(starts)" = 2 ] || fail "the volume has $(starts) lines, not 2"
 await 300 "the other service" is_steady web
+await 300 "the links" has_links routes
+await 300 "an answer from each machine" each_task_reaches_each
+ctl service delete db --force
 await 60 "an answer through s1" answers s1 v2
 await 60 "an answer through s3" answers s3 v2
 operator=s1
