@@ -14,7 +14,7 @@ programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sampl
 # What the tests need of the dependencies beside the programs: with it, `make test` goes on where `make demo` has ended.
 as_tests := --features tokio/test-util,rustix/fs,tracing-subscriber/default,roadstead-server/simulation
 
-.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant fuzz check bench bench-lb
+.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant fuzz check bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -99,3 +99,11 @@ bench-lb:
 	$(MAKE) build-optimised
 	tests/bench/lb.sh "$(optimised)" all
 	tests/bench/instructions.sh "$(optimised)"
+
+# The links between hosts against the plain link and Docker Swarm's overlay. The kernel carries them, so nothing is optimised.
+bench-network:
+	tests/setup.sh build run test bench
+	$(MAKE) build
+	RATE=1gbit tests/bench/network.sh "$(binaries)"
+	RATE=10gbit tests/bench/network.sh "$(binaries)"
+	tests/bench/network.sh "$(binaries)"
