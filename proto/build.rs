@@ -12,6 +12,7 @@ const FILES: &[&str] = &[
     "v1/service_deployment.proto",
     "v1/elb.proto",
     "v1/acm.proto",
+    "v1/dns.proto",
     "v1/secretsmanager.proto",
     "v1/ssm.proto",
     "v1/iam.proto",

@@ -64,6 +64,8 @@ for_mode() {
             need_tool cargo-nextest "runs the tests, each in a process of its own with a time limit"
             need_package busybox-static "the container of the agent's tests"
             need_command openssl openssl "makes the certificates of the load balancer's guide"
+            need_command pebble pebble "an ACME authority, on loopback"
+            need_command dig bind9-dnsutils "asks load balancers for names"
             need_command nginx nginx-light "servers of others, which must read requests as the load balancer does"
             need_command apache2 apache2-bin "the second of them"
             need_command gunicorn gunicorn "the third"

@@ -57,6 +57,9 @@ pub(crate) struct Globals {
     /// Cluster to act in [env: ROADSTEAD_CLUSTER].
     #[arg(long, global = true, value_name = "CLUSTER")]
     pub(crate) cluster: Option<String>,
+    /// Region to act in: a control plane that `ctl join` or `ctl context set` was given this name for.
+    #[arg(long, global = true, value_name = "REGION")]
+    pub(crate) region: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]

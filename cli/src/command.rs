@@ -15,6 +15,7 @@ pub(crate) mod context;
 mod cost;
 mod cp;
 mod daemon;
+mod dns;
 pub(crate) mod environment_file;
 mod exec;
 pub(crate) mod instance;
@@ -145,9 +146,12 @@ pub(crate) enum Command {
     /// Create, list and delete load balancers.
     #[command(subcommand)]
     LoadBalancer(load_balancer::Command),
-    /// Import, list and delete the certificates of listeners.
+    /// Request, import, list and delete the certificates of listeners.
     #[command(subcommand)]
     Certificate(certificate::Command),
+    /// Keep the zones for which load balancers answer as name servers.
+    #[command(subcommand)]
+    Dns(dns::Command),
     /// Create, modify, list and delete listeners.
     #[command(subcommand)]
     Listener(listener::Command),
@@ -177,6 +181,11 @@ pub(crate) fn run(
     environment: &Environment,
 ) -> Result<(), Error> {
     logging::start(logging::Level::WARN)?;
+    if let Command::Apply(apply) = &command
+        && apply.has_regions()
+    {
+        return runtime::block_on(Box::pin(apply::regions::run(apply, globals, environment)));
+    }
     let context = crate::context::find(globals, environment)?;
     let connection = Connection::new(context, globals.output);
     runtime::block_on(dispatch(command, &connection))
@@ -218,6 +227,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Plan(command) => Box::pin(plan::run(command, connection)).await,
         Command::LoadBalancer(command) => Box::pin(load_balancer::run(command, connection)).await,
         Command::Certificate(command) => Box::pin(certificate::run(command, connection)).await,
+        Command::Dns(command) => Box::pin(dns::run(command, connection)).await,
         Command::Listener(command) => Box::pin(listener::run(command, connection)).await,
         Command::Rule(command) => Box::pin(rule::run(command, connection)).await,
         Command::TargetGroup(command) => Box::pin(target_group::run(command, connection)).await,

@@ -2,6 +2,7 @@
 //!
 //! The context file comes first, the environment overrides it, flags override both. Without any of
 //! them, the commands go to the control plane that `ctl dev` starts.
+//! A region has a context file of its own, in the folder `regions` beside the usual one.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +14,7 @@ use crate::config::{self, ConfigError};
 use crate::daemon::dev;
 
 /// What the environment says, read once.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct Environment {
     /// `ROADSTEAD_ENDPOINT`, separated by commas.
     endpoints: Vec<String>,
@@ -23,6 +24,8 @@ pub(crate) struct Environment {
     context: Option<PathBuf>,
     /// `HOME`
     home: Option<PathBuf>,
+    /// The region whose context file counts.
+    region: Option<String>,
 }
 
 impl Environment {
@@ -36,6 +39,16 @@ impl Environment {
             cluster: text("ROADSTEAD_CLUSTER"),
             context: std::env::var_os("ROADSTEAD_CONTEXT").map(PathBuf::from),
             home: std::env::var_os("HOME").map(PathBuf::from),
+            region: None,
+        }
+    }
+
+    /// Returns it for a command that names a region. Endpoints in a variable must not lead that command to another one.
+    pub(crate) fn in_region(&self, region: &str) -> Self {
+        Self {
+            endpoints: Vec::new(),
+            region: Some(region.to_owned()),
+            ..self.clone()
         }
     }
 }
@@ -101,8 +114,38 @@ pub(crate) fn flags(globals: &Globals) -> ContextFile {
 /// Returns the path of the context file, and whether it was asked for by name.
 ///
 /// # Errors
-/// Fails when there is neither `ROADSTEAD_CONTEXT` nor a home directory.
+/// Fails when there is neither `ROADSTEAD_CONTEXT` nor a home directory, or the name of the region is none.
 pub(crate) fn file_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigError> {
+    let Some(region) = &environment.region else {
+        return usual_path(environment);
+    };
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if !(1..=64).contains(&region.len()) || !region.bytes().all(allowed) {
+        return Err(bad_region(
+            region,
+            "it must have 1 to 64 letters, digits or hyphens",
+        ));
+    }
+    Ok((
+        regions_directory(environment)?.join(format!("{region}.toml")),
+        true,
+    ))
+}
+
+/// Returns the folder with the context files of regions.
+pub(crate) fn regions_directory(environment: &Environment) -> Result<PathBuf, ConfigError> {
+    Ok(usual_path(environment)?.0.with_file_name("regions"))
+}
+
+fn bad_region(region: &str, why: &str) -> ConfigError {
+    ConfigError::Value {
+        key: "region",
+        value: region.to_owned(),
+        cause: why.into(),
+    }
+}
+
+fn usual_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigError> {
     match (&environment.context, &environment.home) {
         (Some(named), _) => Ok((named.clone(), true)),
         (None, Some(home)) => Ok((home.join(".config/roadstead/context.toml"), false)),
@@ -118,6 +161,14 @@ pub(crate) fn file_path(environment: &Environment) -> Result<(PathBuf, bool), Co
 /// # Errors
 /// Fails when a context file that was asked for is absent, a file is no valid TOML, or a value is wrong.
 pub(crate) fn find(globals: &Globals, environment: &Environment) -> Result<Context, ConfigError> {
+    if let Some(region) = &environment.region {
+        let file: ContextFile = config::read_file_if_any(&file_path(environment)?.0)?;
+        if file.endpoints.is_empty() {
+            let why =
+                "`ctl context list` shows the known regions, and `ctl join --region` adds one";
+            return Err(bad_region(region, why));
+        }
+    }
     let (file, credentials) = match file_path(environment) {
         Ok((path, named)) => {
             let file = if named {

@@ -59,8 +59,15 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> Result<(), Error> {
-    let environment = Environment::read();
     let Cli { globals, command } = cli;
+    let environment = match &globals.region {
+        Some(_) if !takes_region(&command) => {
+            let why = "this command takes no --region; a new control plane is named by `region` in its servers' configuration";
+            return Err(Error::Unfit(why.to_owned()));
+        }
+        Some(region) => Environment::read().in_region(region),
+        None => Environment::read(),
+    };
     match command {
         Command::Client(command) => command::run(command, &globals, &environment),
         Command::Dev(args) => daemon::dev::run(args),
@@ -74,6 +81,17 @@ fn run(cli: Cli) -> Result<(), Error> {
         Command::Demo(args) => demo::run(&args),
         Command::Context(command) => command::context::run(&command, &globals, &environment),
         Command::Join(args) => command::join::run(&args, &environment),
+    }
+}
+
+/// A control plane cannot be renamed, so the flag must not seem to name one where it does not.
+fn takes_region(command: &Command) -> bool {
+    match command {
+        Command::Controlplane(args) => args.takes_region(),
+        other => !matches!(
+            other,
+            Command::Dev(_) | Command::Agent(_) | Command::Image(_)
+        ),
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod control_plane;
 pub(crate) mod deployment;
+pub(crate) mod dns;
 pub(crate) mod elb;
 pub(crate) mod grid;
 pub(crate) mod instance;

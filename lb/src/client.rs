@@ -69,12 +69,13 @@ impl Client {
     }
 
     /// Returns what its targets are told about it.
-    pub(crate) fn forwarded(&self) -> Forwarded<'_> {
+    pub(crate) fn forwarded(&self, may_leave: bool) -> Forwarded<'_> {
         Forwarded {
             address: &self.forwarded_for,
             port: &self.forwarded_port,
             scheme: self.scheme,
             certificate: self.certificate.as_ref(),
+            may_leave,
         }
     }
 

@@ -43,6 +43,8 @@ pub struct Config {
     pub access_log_format: AccessLogFormat,
     /// Where Prometheus may read metrics over HTTP, at `/metrics`; nowhere by default.
     pub metrics: Option<SocketAddr>,
+    /// Where the zones are served, by UDP and TCP; nowhere by default.
+    pub dns: Option<SocketAddr>,
     /// Gives every request trace ids. By default, those of clients pass through and none is made.
     pub traces: Option<Traces>,
     /// The most bytes of a request's head; a longer one is answered with 431, or 414 if its first line alone is
@@ -96,6 +98,7 @@ impl Default for Config {
             access_log: None,
             access_log_format: AccessLogFormat::default(),
             metrics: None,
+            dns: None,
             traces: None,
             max_header_bytes: 64 * 1024,
             max_connections: 65_536,

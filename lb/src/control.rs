@@ -178,6 +178,7 @@ impl Control {
             listeners: table.listeners.iter().map(Listener::report).collect(),
             target_groups: groups.map(|group| group.report()).collect(),
             bucket_bounds: BOUNDS.to_vec(),
+            addresses: self.shared.zones.load().report(),
             trouble: self.shared.trouble.lock().to_string(),
             network_namespace: self.network_namespace.clone(),
             host_addresses: self.host_addresses.clone(),
@@ -250,6 +251,10 @@ impl Control {
     pub(crate) async fn apply(&mut self, table: Table) -> Result<(), ApplyError> {
         let number = self.disk.newest.borrow().number + 1;
         let draft = Draft::read(&table, &mut self.keyring)?;
+        if self.shared.config.dns.is_some() {
+            let zones = self.shared.zones.load().next(&table)?;
+            self.shared.zones.store(Arc::new(zones));
+        }
         let update = self.registry.update(draft, number);
         let before = self.shared.table.swap(Arc::new(update.table));
         for target in update.leaving {

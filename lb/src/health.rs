@@ -23,6 +23,8 @@ pub(crate) struct HealthCheck {
     pub(crate) question: Question,
     pub(crate) transport: Transport,
     pub(crate) path: String,
+    /// `None`: the target's address.
+    pub(crate) host: Option<String>,
     pub(crate) interval: Duration,
     pub(crate) timeout: Duration,
     pub(crate) healthy_threshold: u32,
@@ -142,6 +144,10 @@ impl Health {
         self.state
     }
 
+    pub(crate) fn last(&self) -> Option<Outcome> {
+        self.last
+    }
+
     /// Returns the health after one more probe.
     #[must_use]
     pub(crate) fn after(&self, outcome: Outcome, now: Instant, check: &HealthCheck) -> Self {
@@ -238,6 +244,7 @@ mod tests {
             unhealthy_threshold: 2,
             success_codes: vec![200..=200],
             suspect: false,
+            host: None,
         }
     }
 

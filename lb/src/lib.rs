@@ -10,11 +10,12 @@
 //!
 //! ```text
 //! run                                    starts and stops all of it
-//! control  metrics                       puts routing tables in force and reports; serves metrics and health
+//! control  metrics  dns                  puts routing tables in force and reports; serves metrics and health; serves names
 //! worker                                 a thread for each core, which accepts connections
 //! proxy                                  the steps of a request
 //! client  registry                       a client's connection; what outlives a table: targets and counts
 //! shared                                 what all workers have in common
+//! zones                                  what is answered for a name
 //! probe  table                           health checks; the routing table, and how it is read
 //! target                                 what all workers share about a target
 //! upstream  access_log                   connections to targets; a line for each request
@@ -39,6 +40,7 @@ mod config;
 mod control;
 mod counter;
 mod counts;
+mod dns;
 mod handover;
 mod health;
 mod http2;
@@ -68,6 +70,7 @@ mod trouble;
 mod upstream;
 mod waiting;
 mod worker;
+mod zones;
 
 pub use config::{AccessLogFormat, Config, Traces};
 pub use handover::{Phase, Readiness, Supervised, Supervisor, TargetName};

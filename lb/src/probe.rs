@@ -17,21 +17,32 @@ use tracing::debug;
 use self::http2::Duplex;
 use crate::health::{HealthCheck, Outcome, Question};
 use crate::protocol::{Protocol, Transport};
+use crate::proxy_protocol::ProxyProtocol;
 use crate::target::Target;
 use crate::tls::Connector;
 
-const USER_AGENT: &str = "roadstead-health-check";
+pub(crate) const USER_AGENT: &str = "roadstead-health-check";
 
 /// Probes `target` at once, and then for as long as the task lives.
 pub(crate) async fn keep_probing(target: &Target, check: &HealthCheck) {
-    let connector = (check.transport == Transport::Tls).then(|| Connector::new(protocol(check)));
+    let connector = connector(check);
     loop {
         let begun = Instant::now();
-        let outcome = probe(target, check, connector.as_ref()).await;
+        let outcome = probe(
+            target.address(),
+            target.proxy_protocol(),
+            check,
+            connector.as_ref(),
+        )
+        .await;
         let now = Instant::now();
         let pause = target.observe(outcome, now - begun, now, check);
         sleep(pause).await;
     }
+}
+
+pub(crate) fn connector(check: &HealthCheck) -> Option<Connector> {
+    (check.transport == Transport::Tls).then(|| Connector::new(protocol(check)))
 }
 
 fn protocol(check: &HealthCheck) -> Protocol {
@@ -41,8 +52,12 @@ fn protocol(check: &HealthCheck) -> Protocol {
     }
 }
 
-async fn probe(target: &Target, check: &HealthCheck, connector: Option<&Connector>) -> Outcome {
-    let address = target.address();
+pub(crate) async fn probe(
+    address: SocketAddr,
+    proxy_protocol: Option<ProxyProtocol>,
+    check: &HealthCheck,
+    connector: Option<&Connector>,
+) -> Outcome {
     let deadline = Instant::now() + check.timeout;
     let connected = timeout(check.connect_timeout(), TcpStream::connect(address)).await;
     let stream = match connected {
@@ -51,7 +66,7 @@ async fn probe(target: &Target, check: &HealthCheck, connector: Option<&Connecto
         Ok(Err(_)) | Err(_) => return Outcome::Unreachable,
     };
     let answer = async {
-        let stream = introduced(stream, target, check).await?;
+        let stream = introduced(stream, proxy_protocol, check).await?;
         ask(stream, address, check, connector).await
     };
     match timeout_at(deadline.into(), answer).await {
@@ -77,13 +92,13 @@ async fn probe(target: &Target, check: &HealthCheck, connector: Option<&Connecto
 /// Sends a header of the PROXY protocol first, if the target expects one and is asked anything. It would not read the question without it.
 async fn introduced(
     mut stream: TcpStream,
-    target: &Target,
+    proxy_protocol: Option<ProxyProtocol>,
     check: &HealthCheck,
 ) -> io::Result<TcpStream> {
-    if let Some(protocol) = target.proxy_protocol()
+    if let Some(protocol) = proxy_protocol
         && !matches!(check.question, Question::Connection)
     {
-        let header = protocol.header(stream.local_addr()?, target.address());
+        let header = protocol.header(stream.local_addr()?, stream.peer_addr()?);
         stream.write_all(&header).await?;
     }
     Ok(stream)
@@ -123,21 +138,22 @@ async fn ask_over(
     check: &HealthCheck,
 ) -> io::Result<Answer> {
     let path = &check.path;
+    let host = check.host.clone().unwrap_or_else(|| address.to_string());
     let code = match check.question {
         Question::Connection => return Ok(Answer::Connection),
-        Question::Http1 => http1(stream, address, path).await?,
-        Question::Http2 => http2::get(stream, &format!("{scheme}://{address}{path}")).await?,
-        Question::Grpc => http2::call(stream, &format!("{scheme}://{address}{path}")).await?,
+        Question::Http1 => http1(stream, &host, path).await?,
+        Question::Http2 => http2::get(stream, &format!("{scheme}://{host}{path}")).await?,
+        Question::Grpc => http2::call(stream, &format!("{scheme}://{host}{path}")).await?,
     };
     Ok(code.map_or(Answer::Nothing, Answer::Code))
 }
 
-async fn http1<S>(mut stream: S, address: SocketAddr, path: &str) -> io::Result<Option<u16>>
+async fn http1<S>(mut stream: S, host: &str, path: &str) -> io::Result<Option<u16>>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let request = format!(
-        "GET {path} HTTP/1.1\r\nHost: {address}\r\nUser-Agent: {USER_AGENT}\r\n\
+        "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {USER_AGENT}\r\n\
          Accept: */*\r\nConnection: close\r\n\r\n"
     );
     stream.write_all(request.as_bytes()).await?;

@@ -23,6 +23,7 @@
 mod admission;
 mod attempt;
 mod body;
+mod elsewhere;
 mod headers;
 mod kind;
 mod pick;

@@ -188,6 +188,8 @@ impl Registry {
             slow_start: group.slow_start,
             stickiness: group.stickiness,
             prefers_own_zone: group.prefers_own_zone,
+            remote: group.remote,
+            failover: group.failover,
             waiting: group.waiting,
             room,
             traffic,

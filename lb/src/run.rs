@@ -16,7 +16,6 @@ use crate::access_log::{AccessLog, Open, Writer};
 use crate::config::{AccessLogFormat, Config};
 use crate::control::{ApplyError, Control};
 use crate::handover::{Phase, Supervised, turn};
-use crate::metrics;
 use crate::session::{self, Identity, IdentityError};
 use crate::shared::Shared;
 use crate::table::disk::{Disk, InForce};
@@ -24,6 +23,7 @@ use crate::table::file::TableFileError;
 use crate::table::{TableError, disk, file};
 use crate::trace::Tracer;
 use crate::worker::{BindError, Worker, WorkerError};
+use crate::{dns, metrics};
 
 /// The `control_plane_id` of tables that come from a file.
 const FILE: &str = "file";
@@ -186,10 +186,22 @@ pub async fn run_supervised(
             // Before the table is read, so that no signal is missed.
             let hangup = signal(SignalKind::hangup()).map_err(LbError::Signal)?;
             start_from_file(&mut control, &path).await?;
-            tokio::spawn(reread(path, shared, hangup, sender, stop.clone()))
+            tokio::spawn(reread(
+                path,
+                Arc::clone(&shared),
+                hangup,
+                sender,
+                stop.clone(),
+            ))
         }
     };
     control.start();
+    if let Some(address) = shared.config.dns {
+        tokio::spawn(
+            stop.clone()
+                .run_until_cancelled_owned(dns::serve(address, shared)),
+        );
+    }
     control.run(tables, &stop).await;
     info!("stopping: requests under way may end");
     let threads = control.stop();

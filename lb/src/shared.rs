@@ -19,6 +19,7 @@ use crate::table::{Listener, RoutingTable};
 use crate::trace::Tracer;
 use crate::traffic::Traffic;
 use crate::trouble::Trouble;
+use crate::zones::Zones;
 
 #[derive(Debug)]
 pub(crate) struct Shared {
@@ -27,6 +28,7 @@ pub(crate) struct Shared {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
     pub(crate) table: ArcSwap<RoutingTable>,
+    pub(crate) zones: ArcSwap<Zones>,
     pub(crate) alarm: Alarm,
     /// What this load balancer may do while there are two.
     pub(crate) phase: watch::Receiver<Phase>,
@@ -96,6 +98,7 @@ impl Shared {
             under_way: (0..workers).map(|_| UnderWay::default()).collect(),
             config,
             table: ArcSwap::from_pointee(RoutingTable::default()),
+            zones: ArcSwap::default(),
             phase,
             access_log,
             tracer,

@@ -67,6 +67,10 @@ pub(crate) struct TargetGroup {
     pub(crate) stickiness: Option<Stickiness>,
     /// Targets in the load balancer's own zone come first.
     pub(crate) prefers_own_zone: bool,
+    /// Its targets are the load balancers of another region.
+    pub(crate) remote: bool,
+    /// The ARN of the group that takes its requests while none of its targets is healthy.
+    pub(crate) failover: Option<String>,
     pub(crate) waiting: Waiting,
     /// Where requests wait for a target.
     pub(crate) room: Arc<Room>,

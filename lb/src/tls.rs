@@ -4,6 +4,7 @@
 //! clients can resume their sessions whatever else has changed.
 
 mod certificate;
+mod challenge;
 mod client_certificate;
 mod handshake;
 mod names;
@@ -33,6 +34,7 @@ use tokio_rustls::server::TlsStream;
 use crate::socket::Socket;
 use certificate::Certificate;
 pub use certificate::CertificateError;
+use challenge::Challenges;
 pub(crate) use client_certificate::ClientCertificate;
 pub(crate) use handshake::Handshake;
 use names::Names;
@@ -70,12 +72,16 @@ pub(crate) enum KeyringError {
 
 /// The handshake of one listener.
 #[derive(Clone)]
-pub(crate) struct Tls(Arc<ServerConfig>);
+pub(crate) struct Tls(Arc<ServerConfig>, Arc<Challenges>);
 
 impl Tls {
     /// Shakes hands with a client; the caller sets the deadline.
     pub(crate) async fn accept(&self, stream: Socket) -> io::Result<TlsStream<Socket>> {
-        TlsAcceptor::from(Arc::clone(&self.0)).accept(stream).await
+        let Self(config, challenges) = self;
+        if !challenges.is_empty() {
+            return Box::pin(challenges.accept(stream, config)).await;
+        }
+        TlsAcceptor::from(Arc::clone(config)).accept(stream).await
     }
 }
 
@@ -93,6 +99,7 @@ pub(crate) struct Keyring {
     certificates: BTreeMap<String, (lb::Certificate, Certificate)>,
     /// By the text of the client authority.
     authorities: BTreeMap<String, Authority>,
+    challenges: Arc<Challenges>,
 }
 
 /// How a listener checks the certificates of clients.
@@ -127,11 +134,13 @@ impl Keyring {
             provider: Arc::new(provider()),
             certificates: BTreeMap::new(),
             authorities: BTreeMap::new(),
+            challenges: Arc::default(),
         }
     }
 
     /// Reads the certificates of a table, and forgets the others.
     pub(crate) fn take(&mut self, table: &lb::Table) -> Result<(), KeyringError> {
+        self.challenges = Arc::new(Challenges::new(&table.tls_challenges, &self.provider));
         let mut before = std::mem::take(&mut self.certificates);
         for certificate in &table.certificates {
             let arn = certificate.certificate_arn.clone();
@@ -198,7 +207,7 @@ impl Keyring {
         if let Some(tickets) = authority.tickets {
             config.ticketer = tickets;
         }
-        Ok(Some(Tls(Arc::new(config))))
+        Ok(Some(Tls(Arc::new(config), Arc::clone(&self.challenges))))
     }
 
     fn authority(&mut self, text: &str) -> Result<Authority, TlsError> {

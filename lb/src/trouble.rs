@@ -9,13 +9,21 @@ pub(crate) struct Trouble {
     pub(crate) refused: Option<String>,
     /// Listeners that are not open, by their ports, and why.
     pub(crate) closed: BTreeMap<u16, String>,
+    /// Why names are not served.
+    pub(crate) dns: Option<String>,
 }
 
 impl fmt::Display for Trouble {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let closed = self.closed.iter();
         let closed = closed.map(|(port, why)| format!("port {port} is not open: {why}"));
-        let all: Vec<_> = self.refused.iter().cloned().chain(closed).collect();
+        let all: Vec<_> = self
+            .refused
+            .iter()
+            .cloned()
+            .chain(closed)
+            .chain(self.dns.clone())
+            .collect();
         formatter.write_str(&all.join("; "))
     }
 }

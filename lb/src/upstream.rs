@@ -14,7 +14,7 @@ use roadstead_http1::client;
 use crate::request_body::RequestBody;
 use crate::tls::Connector;
 pub(crate) use answer::{AnswerError, TargetBody};
-pub(crate) use forwarded::{Forwarded, X_FORWARDED_FOR};
+pub(crate) use forwarded::{Forwarded, X_FORWARDED_FOR, X_ROADSTEAD_STAY};
 pub(crate) use http2::{Http2Answer, Http2Connection, Http2Pool, Http2Request};
 pub(crate) use pool::Pool;
 pub(crate) use stream::Stream;

@@ -10,6 +10,7 @@ mod document;
 mod found;
 mod plan;
 mod project;
+pub(super) mod regions;
 mod rollouts;
 mod short;
 mod source;
@@ -26,6 +27,7 @@ use crate::error::Error;
 use crate::output::{self, Format};
 use crate::rollout::Follow;
 use carry_out::carry_out;
+use found::Found;
 use plan::{Action, Change};
 use project::{Project, Secret};
 use rollouts::{Followed, Rollouts};
@@ -55,20 +57,48 @@ pub(crate) struct Apply {
     yes: bool,
     #[command(flatten)]
     follow: Follow,
+    /// Apply it in these regions, one after the other, and stop at the first that gets worse.
+    #[arg(
+        long,
+        value_name = "REGION",
+        value_delimiter = ',',
+        conflicts_with = "no_wait"
+    )]
+    regions: Vec<String>,
+    /// How long the alarms of each region are watched after its rollouts [default: 0s].
+    #[arg(long, value_name = "DURATION", requires = "regions")]
+    bake: Option<String>,
+}
+
+impl Apply {
+    pub(super) fn has_regions(&self) -> bool {
+        !self.regions.is_empty()
+    }
 }
 
 /// What `-o json` prints.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    region: Option<&'a str>,
     changes: Vec<View<'a>>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    rollouts: Vec<Followed>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    rollouts: &'a [Followed],
 }
 
 pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Error> {
-    let patience = apply.follow.patience()?;
-    let file = apply.file.or(apply.named).unwrap_or_default();
-    let (mut project, left_out) = source::read(&file)?;
+    apply_in(connection, None, &apply, read(&apply)?)
+        .await
+        .map(drop)
+}
+
+fn read(apply: &Apply) -> Result<Project, Error> {
+    let file = apply
+        .file
+        .as_deref()
+        .or(apply.named.as_deref())
+        .unwrap_or_default();
+    let (project, left_out) = source::read(file)?;
     for problem in &left_out {
         eprintln!("left out: {problem}");
     }
@@ -78,14 +108,23 @@ pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Err
             "--prune deletes services by the name of their project, and {file} has none: begin it with `name: {name}`"
         )));
     }
+    Ok(project)
+}
+
+/// Returns the way to the project's cluster, and what is there; it changes nothing.
+async fn survey(
+    connection: &Connection,
+    project: &mut Project,
+    prune: bool,
+) -> Result<(Connection, Found), Error> {
     // The file says which cluster only where neither flag, environment nor context does.
     if connection.cluster.is_some() && connection.cluster != project.cluster {
         project.cluster = None;
     }
     let cluster = connection.cluster.clone().or(project.cluster.clone());
-    let connection = &connection.to_cluster(cluster);
-    resolve_certificates(connection, &mut project).await?;
-    let found = found::find(connection, &project, apply.prune).await?;
+    let connection = connection.to_cluster(cluster);
+    resolve_certificates(&connection, project).await?;
+    let found = found::find(&connection, project, prune).await?;
     if !found.has_cluster && project.cluster.is_none() {
         return Err(Error::Refused {
             message: format!(
@@ -95,8 +134,21 @@ pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Err
             exception: "ClusterNotFoundException".to_owned(),
         });
     }
+    expect_secrets(&connection, project).await?;
+    Ok((connection, found))
+}
+
+/// Applies the project to one control plane, and returns the rollouts that it has followed.
+async fn apply_in(
+    connection: &Connection,
+    region: Option<&str>,
+    apply: &Apply,
+    mut project: Project,
+) -> Result<Vec<Followed>, Error> {
+    let patience = apply.follow.patience()?;
+    let (connection, found) = survey(connection, &mut project, apply.prune).await?;
+    let connection = &connection;
     let changes = plan::plan(&project, &found, apply.prune);
-    expect_secrets(connection, &project).await?;
     let json = connection.format == Format::Json;
     if !json {
         output::write_line(&view::text(&changes))?;
@@ -137,12 +189,13 @@ pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Err
     }
     if json {
         let report = Report {
+            region,
             changes: views,
-            rollouts,
+            rollouts: &rollouts,
         };
         output::write_line(&output::json(&report)?)?;
     }
-    outcome
+    outcome.map(|()| rollouts)
 }
 
 /// Refuses a project whose secrets are not there: its tasks could not start.

@@ -1,9 +1,12 @@
 //! `ctl certificate`
 
+pub(super) mod order;
+
 use clap::Subcommand;
 use roadstead_client::proto::acm::{
     CertificateSummary, DeleteCertificateRequest, DescribeCertificateRequest,
-    ImportCertificateRequest, ListCertificatesRequest, ListCertificatesResponse,
+    DescribeCertificateResponse, ImportCertificateRequest, ListCertificatesRequest,
+    ListCertificatesResponse,
 };
 
 use super::name;
@@ -13,6 +16,8 @@ use crate::{input, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    #[command(flatten)]
+    Order(order::Command),
     /// Bring a certificate for HTTPS listeners, or a new one in the place of an old one.
     Import {
         /// PEM file with the certificate alone, or with its chain behind it.
@@ -44,6 +49,7 @@ pub(crate) enum Command {
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
+        Command::Order(command) => order::run(command, connection).await,
         Command::Import {
             certificate,
             private_key,
@@ -84,12 +90,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
         Command::Describe { certificate } => {
-            let request = DescribeCertificateRequest {
-                certificate_arn: Some(name::certificate(connection, &certificate).await?),
-            };
-            let response = connection
-                .acm(async |mut acm| acm.describe_certificate(request.clone()).await)
-                .await?;
+            let arn = name::certificate(connection, &certificate).await?;
+            let response = describe(connection, &arn).await?;
             connection.show(&response, |response| {
                 output::certificate::detail(response.certificate.as_ref())
             })
@@ -106,6 +108,18 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn describe(
+    connection: &Connection,
+    arn: &str,
+) -> Result<DescribeCertificateResponse, Error> {
+    let request = DescribeCertificateRequest {
+        certificate_arn: Some(arn.to_owned()),
+    };
+    connection
+        .acm(async |mut acm| acm.describe_certificate(request.clone()).await)
+        .await
 }
 
 /// Returns every certificate.

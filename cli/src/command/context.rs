@@ -1,10 +1,13 @@
 //! `ctl context`
 
+use std::collections::BTreeMap;
+use std::{fs, io};
+
 use clap::Subcommand;
 use serde::Serialize;
 
 use crate::args::Globals;
-use crate::config;
+use crate::config::{self, ConfigError};
 use crate::context::{self, Environment};
 use crate::error::Error;
 use crate::output::{self, Format};
@@ -15,6 +18,8 @@ pub(crate) enum Command {
     Show,
     /// Write --endpoint and --cluster into the context file; what is not given stays.
     Set,
+    /// List the regions that --region can name.
+    List,
 }
 
 /// The context in force.
@@ -37,6 +42,7 @@ pub(crate) fn run(
 ) -> Result<(), Error> {
     match command {
         Command::Show => show(globals, environment),
+        Command::List => list(globals.output, environment),
         Command::Set => {
             let (path, _) = context::file_path(environment)?;
             let file: context::ContextFile = config::read_file_if_any(&path)?;
@@ -46,6 +52,27 @@ pub(crate) fn run(
             show(globals, environment)
         }
     }
+}
+
+fn list(format: Format, environment: &Environment) -> Result<(), Error> {
+    let path = context::regions_directory(environment)?;
+    let files: Vec<_> = match fs::read_dir(&path).and_then(Iterator::collect) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        files => files.map_err(|cause| ConfigError::Read { path, cause })?,
+    };
+    let mut regions = BTreeMap::<_, context::ContextFile>::new();
+    for file in files {
+        if let Some(region) = file.file_name().to_string_lossy().strip_suffix(".toml") {
+            regions.insert(region.to_owned(), config::read_file(&file.path())?);
+        }
+    }
+    let rows = regions
+        .iter()
+        .map(|(region, file)| [region.clone(), file.endpoints.join(", ")]);
+    output::write_line(&match format {
+        Format::Json => output::json(&regions)?,
+        Format::Table => output::grid::grid(["REGION", "ENDPOINTS"], rows),
+    })
 }
 
 fn show(globals: &Globals, environment: &Environment) -> Result<(), Error> {

@@ -3,6 +3,7 @@
 mod configuration;
 mod create;
 mod deployment;
+pub(super) mod expose;
 pub(super) mod revision;
 pub(super) mod update;
 
@@ -30,6 +31,8 @@ pub(crate) enum Command {
     Update(Box<update::Update>),
     /// Go back to the task definition whose rollout completed last before the current one, and follow.
     Rollback(update::Rollback),
+    /// Give a service an HTTPS address: a certificate, listeners, rules and a target group, as far as they are missing.
+    Expose(Box<expose::Expose>),
     /// List the deployments of the last 90 days with their receipts, newest first.
     Deployments {
         /// Name or ARN of the service.
@@ -79,6 +82,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Create(create) => create::run(connection, *create).await,
         Command::Update(update) => update::run(connection, *update).await,
         Command::Rollback(rollback) => update::roll_back(connection, rollback).await,
+        Command::Expose(expose) => Box::pin(expose::run(connection, &expose)).await,
         Command::Deployments { service } => deployment::list(connection, &service).await,
         Command::Deployment(command) => deployment::run(command, connection).await,
         Command::List => list(connection).await,

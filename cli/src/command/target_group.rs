@@ -3,6 +3,7 @@
 mod settings;
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{DescribeTrafficRequest, DescribeTrafficResponse};
@@ -150,9 +151,20 @@ fn add_last_probes(
         of_target.push(report.last_probe);
     }
     for target in targets {
-        let task = target.task_arn.as_deref().map(last_part);
-        target.last_probes = task.and_then(|id| probes.remove(id)).unwrap_or_default();
+        target.last_probes = target_id(target)
+            .and_then(|id| probes.remove(&id))
+            .unwrap_or_default();
     }
+}
+
+/// Load balancers know a target by its task, and a remote one by its address.
+fn target_id(described: &TargetHealthDescription) -> Option<String> {
+    if let Some(task) = &described.task_arn {
+        return Some(last_part(task).to_owned());
+    }
+    let target = described.target.as_ref()?;
+    let address = SocketAddr::new(target.id().parse().ok()?, target.port().try_into().ok()?);
+    Some(address.to_string())
 }
 
 /// Returns every target group.

@@ -30,6 +30,13 @@ pub(crate) struct Args {
     settings: Settings,
 }
 
+impl Args {
+    /// Returns whether the server itself is run, whose `--region` names a new control plane.
+    pub(crate) fn takes_region(&self) -> bool {
+        self.command.is_none()
+    }
+}
+
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Make this host the first server of a new control plane, which others can join.

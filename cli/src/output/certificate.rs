@@ -12,10 +12,15 @@ pub(crate) fn list(certificates: &[CertificateSummary]) -> String {
         } else {
             "no"
         };
+        let fails = one
+            .order
+            .as_ref()
+            .is_some_and(|order| order.failure.is_some());
+        let warning = if fails { " (order fails)" } else { "" };
         [
             text(one.domain_name.as_ref()),
             joined(&one.subject_alternative_name_summaries),
-            text(one.status.as_ref()),
+            text(one.status.as_ref()) + warning,
             time(one.not_after),
             in_use.to_owned(),
             text(one.certificate_arn.as_ref()),
@@ -32,7 +37,13 @@ pub(crate) fn detail(certificate: Option<&CertificateDetail>) -> String {
     let Some(one) = certificate else {
         return String::new();
     };
-    fields([
+    let order = one.order.iter().flat_map(|order| {
+        [
+            ("Next order", time(order.next_attempt_at)),
+            ("Last failure", text(order.failure.as_ref())),
+        ]
+    });
+    let own = [
         ("ARN", text(one.certificate_arn.as_ref())),
         ("Names", joined(&one.subject_alternative_names)),
         ("Status", text(one.status.as_ref())),
@@ -42,5 +53,6 @@ pub(crate) fn detail(certificate: Option<&CertificateDetail>) -> String {
         ("Valid until", time(one.not_after)),
         ("Imported", time(one.imported_at)),
         ("In use by", joined(&one.in_use_by)),
-    ])
+    ];
+    fields(own.into_iter().chain(order))
 }

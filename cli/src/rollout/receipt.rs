@@ -72,6 +72,12 @@ impl Receipt {
         self.rollout_state.is_some()
     }
 
+    /// Returns whether load balancers have found the new revision worse than the old one.
+    pub(crate) fn is_worse(&self) -> bool {
+        let verdict = self.comparison.as_ref().map(TrafficComparison::verdict);
+        matches!(verdict, Some("MORE_ERRORS" | "SLOWER"))
+    }
+
     /// Takes in a newer view, unless the deployment is gone from it: what was known last stands then.
     pub(crate) fn update(&mut self, rollout: &Rollout, view: &ServiceView) {
         let service = view.service.as_ref();

@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use pem::{EncodeConfig, LineEnding, Pem};
 use roadstead_core::Timestamp;
+use roadstead_core::id::CertificateId;
+use roadstead_core::state::certificate::Certificate;
+use roadstead_core::state::sealed::Sealed;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -54,6 +57,25 @@ pub(crate) struct Said {
     pub(crate) issuer: String,
     pub(crate) not_before: Timestamp,
     pub(crate) not_after: Timestamp,
+}
+
+impl Said {
+    /// Returns what the state keeps.
+    pub(crate) fn with_key(self, id: CertificateId, key: Sealed, now: Timestamp) -> Certificate {
+        Certificate {
+            id,
+            chain: self.chain,
+            sealed_key: key.bytes,
+            sealed_with: key.with,
+            domains: self.domains,
+            subject: self.subject,
+            issuer: self.issuer,
+            not_before: self.not_before,
+            not_after: self.not_after,
+            imported_at: now,
+            tags: Vec::new(),
+        }
+    }
 }
 
 /// Reads a certificate with its private key, and the chain between it and its authority; all PEM.

@@ -5,6 +5,7 @@
 //! `aws` reaches the same handlers by AWS's own protocols. Everything that is decided is decided in `roadstead-core`; here it is
 //! carried out.
 
+mod acme;
 mod actions;
 mod api;
 mod aside;

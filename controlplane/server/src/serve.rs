@@ -10,9 +10,11 @@ use std::time::Duration;
 use roadstead_client::{CredentialsError, Endpoint};
 use roadstead_core::state::join::Role;
 use roadstead_proto::acm::acm_server::AcmServer;
+use roadstead_proto::acm::acme_server::AcmeServer;
 use roadstead_proto::agent::agent_session_server::AgentSessionServer;
 use roadstead_proto::console::actions_server::ActionsServer;
 use roadstead_proto::console::console_server::ConsoleServer;
+use roadstead_proto::console::dns_server::DnsServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::membership_server::MembershipServer;
 use roadstead_proto::console::metrics_server::MetricsServer;
@@ -44,9 +46,9 @@ use tracing::info;
 
 use crate::actions::Authored;
 use crate::api::{
-    Acm, Actions, Api, Console, Daemons, Ecs, Elb, EnvironmentFiles, Iam, Join, Membership,
-    MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager, ServiceDeployments,
-    Ssm,
+    Acm, Acme, Actions, Api, Console, Daemons, Dns, Ecs, Elb, EnvironmentFiles, Iam, Join,
+    Membership, MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager,
+    ServiceDeployments, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -56,7 +58,7 @@ use crate::pki::PkiError;
 use crate::raft::{MAX_MESSAGE, Node, RaftError, RaftService};
 use crate::sealing::{self, Sealing};
 use crate::session::{Agents, LoadBalancers, LogRelay, StreamRelay};
-use crate::{Config, aside, authorize, aws, leader, tls};
+use crate::{Config, acme, aside, authorize, aws, leader, tls};
 
 /// Streams that a client abandoned without a word are noticed after so long.
 const KEEPALIVE: Duration = Duration::from_secs(5);
@@ -133,6 +135,8 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
     let sealing = Arc::new(Sealing::new(&node, &sealing_keys));
     let logs = Arc::new(ContainerLogs::new(&node, config));
+    let api = Api::new(&node, &sealing, &reigns, &logs, &metrics);
+    tasks.spawn(acme::Orders::new(api, &sealing, &reigns).run(stop.clone()));
     let aws = aws::Address::default();
     if let Some(at) = config.aws {
         let remote = config.remote.as_ref();
@@ -255,6 +259,8 @@ fn routes(
         ))
         .add_service(allow(ElbServer::new(Elb::new(&api)), USERS))
         .add_service(allow(AcmServer::new(Acm::new(&api)), USERS))
+        .add_service(allow(AcmeServer::new(Acme::new(&api)), USERS))
+        .add_service(allow(DnsServer::new(Dns::new(&api)), USERS))
         .add_service(allow(MetricsServer::new(MetricsConsole::new(&api)), USERS))
         .add_service(allow(ScalingServer::new(Scaling::new(&api)), USERS))
         .add_service(allow(SchedulesServer::new(Schedules::new(&api)), USERS))

@@ -36,22 +36,30 @@ pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>,
     answer.map_err(|_| format!("no answer within {} s", DEADLINE.as_secs()))?
 }
 
-async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
-    let failed = |error: reqwest::Error| with_causes(&error.without_url());
-    let addresses = resolve(&url).await?;
+/// Begins a client that reaches the host of this URL at its checked addresses.
+pub(crate) async fn client(url: &Url) -> Result<reqwest::ClientBuilder, String> {
+    let addresses = resolve(url).await?;
     // It may be there already: one provider serves the whole process.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let mut client = reqwest::Client::builder()
         .no_proxy()
         .redirect(reqwest::redirect::Policy::none())
-        .resolve_to_addrs(host(&url), &addresses);
+        .resolve_to_addrs(host(url), &addresses);
     if url.scheme() == "http" {
         // A host without certificate authorities can still make this call.
         client = client.tls_certs_only([]);
     }
-    let request = client.build().map_err(failed)?.post(url);
+    Ok(client)
+}
+
+pub(crate) fn failed(error: reqwest::Error) -> String {
+    with_causes(&error.without_url())
+}
+
+async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
+    let request = client(&url).await?.build().map_err(failed)?.post(url);
     let request = request.header(http::header::CONTENT_TYPE, "application/json");
-    let mut response = request
+    let response = request
         .body(body.to_string())
         .send()
         .await
@@ -59,6 +67,11 @@ async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String>
     if !response.status().is_success() {
         return Err(format!("the answer is {}", response.status()));
     }
+    body_of(response).await
+}
+
+/// Reads an answer, unless it is too large.
+pub(crate) async fn body_of(mut response: reqwest::Response) -> Result<Vec<u8>, String> {
     let mut answer = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         answer.extend_from_slice(&chunk);
@@ -82,7 +95,7 @@ fn host(url: &Url) -> &str {
     url.host_str().unwrap_or_default().trim_matches(['[', ']'])
 }
 
-fn check_address(address: IpAddr) -> Result<(), String> {
+pub(crate) fn check_address(address: IpAddr) -> Result<(), String> {
     let refused = match address.to_canonical() {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => address.is_unicast_link_local() || address == EC2_METADATA,

@@ -78,7 +78,11 @@ impl<'a> Attempts<'a> {
         let body = &mut self.body;
         let form = self.form.get_or_insert_with(|| match protocol {
             Protocol::Http2 => Form::Http2(Http2Request::new(head, body.take())),
-            Protocol::Http1 => Form::Http1(Outgoing::new(head, body.take(), &client.forwarded())),
+            Protocol::Http1 => Form::Http1(Outgoing::new(
+                head,
+                body.take(),
+                &client.forwarded(tried.may_leave),
+            )),
         });
         match (protocol, form) {
             (Protocol::Http1, Form::Http1(outgoing)) => {
@@ -188,7 +192,7 @@ async fn send_http2(
         }
     };
     let sent_at = Instant::now();
-    let sent = connection.send(outgoing, head, client.forwarded());
+    let sent = connection.send(outgoing, head, client.forwarded(tried.may_leave));
     match guard(&progress.clock, target, sent).await {
         Ok(Ok(response)) => {
             let (answer, incoming) = response.into_parts();

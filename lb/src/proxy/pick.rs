@@ -8,7 +8,7 @@ use super::refusal::Refusal;
 use super::stickiness::{self, Sticky};
 use super::tried::Tried;
 use super::turn::Turn;
-use super::{OwnAnswer, rule};
+use super::{OwnAnswer, elsewhere, rule};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
 use crate::routing::{self, Action, Asked};
@@ -120,9 +120,17 @@ impl<'a> Search<'a> {
                 Action::Fixed(response) => return Err(rule::fixed(response, rule.priority)),
             };
             tried.rule = Some(rule.priority);
-            let group = stickiness::group(asked.headers, forward)
+            let mut group = stickiness::group(asked.headers, forward)
                 .or_else(|| forward.choose(self.draw))
                 .ok_or(Refusal::NoTarget)?;
+            if group.remote || group.failover.is_some() {
+                let stays = elsewhere::must_stay(asked.headers);
+                tried.may_leave = !stays;
+                if stays && group.remote {
+                    group = elsewhere::own_group(forward, self.draw).ok_or(Refusal::NoTarget)?;
+                }
+                group = elsewhere::failover(&table, group, tried, now).unwrap_or(group);
+            }
             if !self.kind.is_understood_by(group.protocol_version) {
                 return Err(Refusal::IncompatibleProtocol.into());
             }

@@ -23,6 +23,8 @@ pub(super) struct Tried {
     /// The priority of the rule that it follows, if that sends it to targets.
     pub(super) rule: Option<u32>,
     pub(super) attempts: usize,
+    /// This attempt or a later one may go to another region. The head is written once for all of them.
+    pub(super) may_leave: bool,
     /// Targets that cannot be reached, and since when that is known of the last.
     unreachable: Vec<Arc<Target>>,
     unreachable_since: Option<Instant>,

@@ -36,6 +36,8 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             stickiness: None,
             requests_per_target: None,
             prefers_own_zone: false,
+            remote: false,
+            failover: None,
             protocol_version: ProtocolVersion::Http1,
             transport: Transport::Plain,
             proxy_protocol: None,

@@ -9,6 +9,8 @@ pub enum TableError {
     Port { listener: String, port: u32 },
     #[error("two listeners have port {port}")]
     PortTwice { port: u16 },
+    #[error("zone {zone} cannot be read: {why}")]
+    Zone { zone: String, why: String },
     #[error("listener {listener} speaks {protocol}; HTTP, HTTPS and TCP are known")]
     Protocol { listener: String, protocol: String },
     #[error(

@@ -245,10 +245,10 @@ impl File {
             target_groups: groups
                 .map(|group| group.into_proto(path))
                 .collect::<Result<_, _>>()?,
-            servers: Vec::new(),
             certificates: certificates
                 .map(|certificate| certificate.into_proto(path))
                 .collect::<Result<_, _>>()?,
+            ..lb::Table::default()
         })
     }
 }
@@ -345,6 +345,8 @@ impl TargetGroup {
             proxy_protocol_version: self.proxy_protocol_version,
             // The file has only the addresses of targets, and no zones.
             prefers_own_zone: false,
+            remote: false,
+            failover_arn: String::new(),
             waiting: self.waiting.requests,
             waiting_seconds,
             paused_until: 0,

@@ -26,6 +26,8 @@ pub(crate) struct GroupDraft {
     /// How many requests each target gets at once; `None`: any number.
     pub(crate) requests_per_target: Option<NonZeroU32>,
     pub(crate) prefers_own_zone: bool,
+    pub(crate) remote: bool,
+    pub(crate) failover: Option<String>,
     pub(crate) waiting: Waiting,
     pub(crate) protocol_version: ProtocolVersion,
     pub(crate) transport: Transport,
@@ -115,6 +117,8 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         },
         requests_per_target: NonZeroU32::new(group.requests_per_target),
         prefers_own_zone: group.prefers_own_zone,
+        remote: group.remote,
+        failover: Some(group.failover_arn.clone()).filter(|arn| !arn.is_empty()),
         waiting: Waiting {
             most: usize::try_from(group.waiting).unwrap_or(usize::MAX),
             patience: seconds(group.waiting_seconds),
@@ -243,6 +247,7 @@ fn read_check(group: &lb::TargetGroup, check: &lb::HealthCheck) -> Result<Health
         question,
         transport,
         path: path.to_owned(),
+        host: Some(check.host.clone()).filter(|host| !host.is_empty()),
         interval: Duration::from_secs(or(check.interval_seconds, 30).into()),
         timeout: Duration::from_secs(or(check.timeout_seconds, usual_timeout).into()),
         healthy_threshold: or(check.healthy_threshold, 5),

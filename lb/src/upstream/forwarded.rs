@@ -9,6 +9,8 @@ use crate::tls::ClientCertificate;
 pub(crate) static X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 static X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 static X_FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
+/// Tells the load balancer of another region not to pass the request on to a third one, or back.
+pub(crate) static X_ROADSTEAD_STAY: HeaderName = HeaderName::from_static("x-roadstead-stay");
 
 /// Who sent a request.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +20,8 @@ pub(crate) struct Forwarded<'a> {
     pub(crate) scheme: &'static str,
     /// Of the client, if its listener asks for one.
     pub(crate) certificate: Option<&'a ClientCertificate>,
+    /// The request may go to another region.
+    pub(crate) may_leave: bool,
 }
 
 impl Forwarded<'_> {
@@ -26,6 +30,9 @@ impl Forwarded<'_> {
         headers.insert(&X_FORWARDED_PROTO, HeaderValue::from_static(self.scheme));
         headers.insert(&X_FORWARDED_PORT, self.port.clone());
         headers.append(&X_FORWARDED_FOR, self.address.clone());
+        if self.may_leave {
+            headers.insert(&X_ROADSTEAD_STAY, HeaderValue::from_static("1"));
+        }
         for (name, value) in self.of_certificate() {
             headers.insert(name, value.clone());
         }
@@ -47,6 +54,9 @@ impl Additions for Forwarded<'_> {
     fn write(&self, request: &HeaderMap, has_replaced: bool, bytes: &mut Vec<u8>) {
         write_header(bytes, &X_FORWARDED_PROTO, self.scheme.as_bytes());
         write_header(bytes, &X_FORWARDED_PORT, self.port.as_bytes());
+        if self.may_leave {
+            write_header(bytes, &X_ROADSTEAD_STAY, b"1");
+        }
         for (name, value) in self.of_certificate() {
             write_header(bytes, name, value.as_bytes());
         }
@@ -101,6 +111,7 @@ mod tests {
             port: &HeaderValue::from_static("80"),
             scheme: "http",
             certificate: None,
+            may_leave: false,
         };
         let mut request = HeaderMap::new();
         for address in before {

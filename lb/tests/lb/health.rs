@@ -12,6 +12,7 @@ use crate::harness::{Backend, Lb, acceptor, body_of, free_address, get, request,
 
 fn check(path: &str) -> Option<lb::HealthCheck> {
     Some(lb::HealthCheck {
+        host: String::new(),
         path: path.to_owned(),
         interval_seconds: 1,
         timeout_seconds: 1,

@@ -86,6 +86,7 @@ fn target_group() -> TargetGroupSpec {
         stickiness: Stickiness::default(),
         capacity: Capacity::default(),
         prefers_own_zone: false,
+        elsewhere: Default::default(),
         declared: Declared::default(),
     }
 }

@@ -15,9 +15,9 @@ use crate::rollout::{self, Receipt};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Followed {
-    service: String,
+    pub(super) service: String,
     #[serde(flatten)]
-    receipt: Receipt,
+    pub(super) receipt: Receipt,
 }
 
 pub(super) struct Rollouts<'a> {

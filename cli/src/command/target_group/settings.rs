@@ -65,6 +65,15 @@ pub(crate) struct Settings {
     /// With which header of the PROXY protocol connections of TCP begin at targets: v1, v2 or off.
     #[arg(long, value_name = "VERSION")]
     proxy_protocol: Option<ProxyProtocol>,
+    /// Listeners of another region that are its targets, with commas; '' for none.
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    remote: Option<String>,
+    /// Host that health checks ask for [default: the target's address].
+    #[arg(long, value_name = "NAME")]
+    health_check_host: Option<String>,
+    /// Name of the group that takes its requests while none of its targets is healthy; '' for none.
+    #[arg(long, value_name = "TARGET_GROUP")]
+    failover: Option<String>,
 }
 
 /// Versions of the PROXY protocol.
@@ -102,6 +111,12 @@ impl Settings {
             ),
             ("roadstead.capacity.waiting", count(self.max_waiting)),
             ("roadstead.capacity.waiting_seconds", wait),
+            ("roadstead.remote.addresses", self.remote.clone()),
+            (
+                "roadstead.health_check.host",
+                self.health_check_host.clone(),
+            ),
+            ("roadstead.failover.target_group", self.failover.clone()),
         ];
         if let Some(chosen) = self.proxy_protocol {
             let keys = [

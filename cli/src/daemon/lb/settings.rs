@@ -44,6 +44,9 @@ pub(super) struct Settings {
     /// Where Prometheus may read metrics, such as 127.0.0.1:9464; nowhere by default. Whoever reaches it may read them.
     #[arg(long, env = "ROADSTEAD_METRICS", value_name = "ADDRESS:PORT")]
     pub(super) metrics: Option<String>,
+    /// Where it answers as a name server for the zones of `ctl dns`, such as 192.0.2.1:53; nowhere by default.
+    #[arg(long, env = "ROADSTEAD_DNS", value_name = "ADDRESS:PORT")]
+    pub(super) dns: Option<String>,
     /// Gives every request a traceparent and an X-Amzn-Trace-Id, and marks this share of new traces as sampled, 0 to 100
     /// [default: 100 with --otlp-endpoint; otherwise no ids are made].
     #[arg(long, env = "ROADSTEAD_TRACE_PERCENT", value_name = "PERCENT")]
@@ -129,7 +132,10 @@ pub(super) fn resolve(settings: Settings) -> Result<Config, ConfigError> {
         config.access_log_format = access_log_format(text)?;
     }
     if let Some(text) = &settings.metrics {
-        config.metrics = Some(metrics(text)?);
+        config.metrics = Some(address("metrics", text, "127.0.0.1:9464")?);
+    }
+    if let Some(text) = &settings.dns {
+        config.dns = Some(address("dns", text, "192.0.2.1:53")?);
     }
     if let Some(text) = &settings.max_header {
         config.max_header_bytes = max_header(text)?;
@@ -234,11 +240,11 @@ fn traces(settings: &Settings) -> Result<Option<Traces>, ConfigError> {
     Ok(Some(traces))
 }
 
-fn metrics(text: &str) -> Result<SocketAddr, ConfigError> {
+fn address(key: &'static str, text: &str, example: &str) -> Result<SocketAddr, ConfigError> {
     text.parse().map_err(|_| ConfigError::Value {
-        key: "metrics",
+        key,
         value: text.to_owned(),
-        cause: "it must be an IP address and a port, such as 127.0.0.1:9464".into(),
+        cause: format!("it must be an IP address and a port, such as {example}").into(),
     })
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::document::{DocumentId, DocumentKind};
 use crate::id::CertificateId;
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -17,7 +18,7 @@ pub const MOST_CHAIN_BYTES: usize = 64 * 1024;
 /// The most bytes of a private key, sealed.
 pub const MOST_KEY_BYTES: usize = 16 * 1024;
 
-/// A certificate that a user brought.
+/// A certificate that a user has brought or requested.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
     pub id: CertificateId,
@@ -124,6 +125,10 @@ impl ClusterState {
             ));
         }
         self.certificates.remove(id);
+        self.documents.remove(&DocumentId {
+            kind: DocumentKind::CertificateOrder,
+            name: id.to_string(),
+        });
         Ok(self.routing_changed())
     }
 

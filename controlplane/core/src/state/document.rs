@@ -29,6 +29,9 @@ pub enum DocumentKind {
     ScheduledAction,
     /// A namespace of Cloud Map, or a service in one.
     CloudMap,
+    AcmeAccount,
+    CertificateOrder,
+    HostedZone,
 }
 
 /// A document, by its kind and its name.
@@ -78,7 +81,7 @@ impl ClusterState {
         let Some(after) = after else {
             self.documents.remove(&id);
             self.forget_history_of(&id);
-            return Ok(vec![Event::DocumentChanged(id)]);
+            return Ok(self.document_changed(id));
         };
         let is_full = now.is_none() && self.documents_of(id.kind).count() >= MOST;
         if is_full || after.len() > LONGEST {
@@ -91,7 +94,15 @@ impl ClusterState {
             ));
         }
         self.documents.insert(id.clone(), Arc::from(after));
-        Ok(vec![Event::DocumentChanged(id)])
+        Ok(self.document_changed(id))
+    }
+
+    fn document_changed(&mut self, id: DocumentId) -> Vec<Event> {
+        // Routing tables hold the challenges of orders, and the zones.
+        if [DocumentKind::CertificateOrder, DocumentKind::HostedZone].contains(&id.kind) {
+            self.routing_version = self.version;
+        }
+        vec![Event::DocumentChanged(id)]
     }
 }
 

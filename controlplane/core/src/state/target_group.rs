@@ -1,6 +1,7 @@
 //! Target groups: targets that serve the same thing, and how they are probed.
 
 mod capacity;
+mod elsewhere;
 mod protocol;
 mod stickiness;
 
@@ -14,6 +15,7 @@ use crate::id::TargetGroupName;
 use crate::{Event, Exception, Rejection};
 
 pub use capacity::Capacity;
+pub use elsewhere::Elsewhere;
 pub use protocol::{HealthCheckProtocol, ProtocolVersion, ProxyProtocol, TargetProtocol};
 pub(super) use stickiness::LONGEST_STICKINESS;
 pub use stickiness::Stickiness;
@@ -89,6 +91,8 @@ pub struct TargetGroupSpec {
     pub prefers_own_zone: bool,
     #[serde(default)]
     pub declared: Declared,
+    #[serde(default)]
+    pub elsewhere: Elsewhere,
 }
 
 /// What AWS's clients say of a group, and nothing here needs: each task has its own port, and one network leads to all.
@@ -128,6 +132,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         check_name(name.as_str())?;
         spec.check()?;
+        self.check_elsewhere(&name, &spec)?;
         match self.target_groups.get(&name) {
             Some(known) if known.spec == spec => return Ok(Vec::new()),
             Some(_) => {
@@ -153,6 +158,7 @@ impl ClusterState {
         before: Option<&TargetGroupSpec>,
     ) -> Result<Vec<Event>, Rejection> {
         spec.check()?;
+        self.check_elsewhere(name, &spec)?;
         let group = self
             .target_groups
             .get_mut(name)
@@ -182,6 +188,7 @@ impl ClusterState {
                 format!("Target group '{name}' is currently in use by a listener or a rule"),
             ));
         }
+        self.check_none_fails_over_to(name)?;
         self.target_groups.remove(name);
         Ok(self.routing_changed())
     }

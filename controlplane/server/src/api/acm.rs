@@ -1,6 +1,7 @@
 //! AWS Certificate Manager over gRPC: each operation and the handler that carries it out.
 
 pub(super) mod certificate;
+mod order;
 
 use roadstead_proto::acm as wire;
 
@@ -13,5 +14,15 @@ operations! {
         describe_certificate: DescribeCertificateRequest => DescribeCertificateResponse, certificate::describe,
         list_certificates: ListCertificatesRequest => ListCertificatesResponse, certificate::list,
         delete_certificate: DeleteCertificateRequest => DeleteCertificateResponse, certificate::delete,
+        request_certificate: RequestCertificateRequest => RequestCertificateResponse, order::request,
+        renew_certificate: RenewCertificateRequest => RenewCertificateResponse, order::renew,
+    }
+}
+
+operations! {
+    /// Serves the account with the authority from which certificates are ordered.
+    Acme as acme_server::Acme {
+        register_account: RegisterAccountRequest => Account, order::register,
+        describe_account: DescribeAccountRequest => Account, order::account,
     }
 }

@@ -13,12 +13,12 @@ use crate::api::status::Refusal;
 use crate::api::{Api, MOST_DECISIONS};
 
 /// What is kept as a document.
-pub(super) trait Document: Serialize + DeserializeOwned {
+pub(crate) trait Document: Serialize + DeserializeOwned {
     const KIND: DocumentKind;
 }
 
 /// Returns the document of this name.
-pub(super) fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, Rejection> {
+pub(crate) fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, Rejection> {
     let text = state.documents.get(&id::<T>(name));
     text.map(|text| read(name, text)).transpose()
 }
@@ -29,14 +29,14 @@ pub(super) fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
 }
 
 /// Returns all documents of this kind, by their names.
-pub(super) fn all<T: Document>(state: &ClusterState) -> Result<Vec<T>, Rejection> {
+pub(crate) fn all<T: Document>(state: &ClusterState) -> Result<Vec<T>, Rejection> {
     let documents = state.documents_of(T::KIND);
     documents.map(|(name, text)| read(name, text)).collect()
 }
 
 /// Writes what is decided on the document of this name, which may not be there; `None` deletes it. It is decided again when somebody
 /// else was faster.
-pub(super) async fn change<T: Document>(
+pub(crate) async fn change<T: Document>(
     api: &Api,
     name: &str,
     decide: impl Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal>,

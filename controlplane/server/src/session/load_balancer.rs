@@ -143,6 +143,8 @@ impl<L: Log> Session<L> {
             let current = Some((state.routing_version, Arc::clone(&named)));
             if self.sent != current {
                 let mut table = convert::table(&state, named.to_vec());
+                convert::add_documents(&mut table, &state)
+                    .map_err(|rejection| status::rejected(&rejection))?;
                 self.sent = current;
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;

@@ -11,11 +11,13 @@ use roadstead_core::state::task::TargetHealth;
 use roadstead_core::targets::{self, GroupTargets};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_core::weights::Weights;
-use roadstead_core::{ClusterState, arn};
+use roadstead_core::{ClusterState, Rejection, arn};
 use roadstead_proto::lb;
 use tonic::Status;
 
 use super::load_balancer_rule;
+use crate::acme::order::{Challenge, Method, Order};
+use crate::api::document;
 
 /// Builds the complete routing table; it goes with the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
@@ -34,7 +36,42 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
             .map(|one| target_group(&arns, one))
             .collect(),
         servers,
-        certificates: Vec::new(),
+        region: state.identity.region.clone(),
+        ..lb::Table::default()
+    }
+}
+
+/// Adds the zones, and the answers to the challenges of certificate authorities.
+pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Result<(), Rejection> {
+    table.zones = document::all(state)?;
+    let orders = document::all::<Order>(state)?.into_iter();
+    for challenge in orders.flat_map(|order| order.challenges) {
+        match challenge.method {
+            Method::Http => {
+                let listeners = table.listeners.iter_mut();
+                for listener in listeners.filter(|one| one.protocol == "HTTP") {
+                    listener.rules.insert(0, challenge_rule(&challenge));
+                }
+            }
+            Method::TlsAlpn => table.tls_challenges.push(lb::TlsChallenge {
+                domain: challenge.domain,
+                key_authorization: challenge.key_authorization,
+            }),
+        }
+    }
+    Ok(())
+}
+
+fn challenge_rule(challenge: &Challenge) -> lb::Rule {
+    lb::Rule {
+        host_patterns: vec![challenge.domain.clone()],
+        path_patterns: vec![format!("/.well-known/acme-challenge/{}", challenge.token)],
+        fixed_response: Some(lb::FixedResponse {
+            status_code: 200,
+            content_type: "application/octet-stream".to_owned(),
+            body: challenge.key_authorization.clone(),
+        }),
+        ..lb::Rule::default()
     }
 }
 
@@ -85,14 +122,29 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         drain_deadline: target.draining_until.map_or(0, |until| until.0),
     });
     let spec = &found.group.spec;
+    let elsewhere = &spec.elsewhere;
+    let remote = elsewhere.remote.iter().map(|address| lb::Target {
+        target_id: address.to_string(),
+        address: address.ip().to_string(),
+        port: address.port().into(),
+        ..lb::Target::default()
+    });
+    let failover = elsewhere.failover.as_ref();
     lb::TargetGroup {
         target_group_arn: arns.target_group(&found.group.name),
-        health_check: Some(health_check(&spec.health_check)),
+        health_check: Some(health_check(
+            &spec.health_check,
+            &elsewhere.health_check_host,
+        )),
         deployment: found
             .deployment
             .map(|id| id.to_string())
             .unwrap_or_default(),
-        targets: targets.collect(),
+        targets: targets.chain(remote).collect(),
+        remote: !elsewhere.remote.is_empty(),
+        failover_arn: failover
+            .map(|name| arns.target_group(name))
+            .unwrap_or_default(),
         algorithm: spec.algorithm.name().to_owned(),
         slow_start_seconds: spec.slow_start,
         stickiness: stickiness(&spec.stickiness),
@@ -124,13 +176,14 @@ fn stickiness(stickiness: &Stickiness) -> Option<lb::Stickiness> {
     })
 }
 
-fn health_check(check: &TargetHealthCheck) -> lb::HealthCheck {
+fn health_check(check: &TargetHealthCheck, host: &str) -> lb::HealthCheck {
     let range = |(from, to): &(u16, u16)| lb::CodeRange {
         from: u32::from(*from),
         to: u32::from(*to),
     };
     lb::HealthCheck {
         path: check.path.clone(),
+        host: host.to_owned(),
         interval_seconds: check.interval,
         timeout_seconds: check.timeout,
         healthy_threshold: check.healthy_threshold,

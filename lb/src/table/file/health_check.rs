@@ -115,6 +115,7 @@ impl Keys {
             matcher: self.matcher.clone(),
         })?;
         Ok(lb::HealthCheck {
+            host: String::new(),
             interval_seconds: seconds("health_check.interval", self.interval)?,
             timeout_seconds: self
                 .timeout

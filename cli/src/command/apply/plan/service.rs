@@ -10,6 +10,7 @@ use crate::command::apply::difference::{self, Difference, Scope};
 use crate::command::apply::found::{Found, Revision};
 use crate::command::apply::project::Project;
 use crate::command::placement::{DAEMON, first_count};
+use crate::command::service::expose;
 use crate::output::arn::{last_part, target_group_name};
 
 /// The tag that marks the services of a project.
@@ -35,6 +36,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         );
         return Change::of("service", name, Action::Impossible(what));
     }
+    let wanted = &with_exposed(wanted, service);
     let balancers = |all: &[LoadBalancer]| Json::Array(all.iter().map(balancer).collect());
     let fixed = difference::between(
         &balancers(&service.load_balancers),
@@ -85,6 +87,19 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     request.task_definition.clone_from(&wanted.task_definition);
     let update = Action::UpdateService(Box::new(request));
     Change::unless_equal("service", name, differences, update)
+}
+
+/// Adds the target groups that `ctl service expose` has given the service, and the file does not know of.
+fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServiceRequest {
+    let mut wanted = wanted.clone();
+    for had in &service.load_balancers {
+        let name = expose::group_name(service, had.container_port());
+        let is_it = |one: &LoadBalancer| target_group_name(one.target_group_arn()) == name;
+        if is_it(had) && !wanted.load_balancers.iter().any(is_it) {
+            wanted.load_balancers.push(had.clone());
+        }
+    }
+    wanted
 }
 
 /// Adds what the file says of Cloud Map and Service Connect to an update, and returns how that differs.

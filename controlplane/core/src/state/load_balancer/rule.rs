@@ -238,6 +238,7 @@ mod tests {
             stickiness: Stickiness::default(),
             capacity: Capacity::default(),
             prefers_own_zone: false,
+            elsewhere: Default::default(),
             declared: Declared::default(),
         };
         let (load_balancer, at) = (listener().load_balancer, Timestamp(0));

@@ -71,7 +71,9 @@ impl ClusterState {
             .any(|(_, one)| one.advanced.is_some() && one.target_groups().any(|own| own == group))
     }
 
-    fn balancers(&self) -> impl Iterator<Item = (&ServiceId, &ServiceLoadBalancer)> {
+    pub(in crate::state) fn balancers(
+        &self,
+    ) -> impl Iterator<Item = (&ServiceId, &ServiceLoadBalancer)> {
         let services = self
             .services
             .values()
@@ -118,6 +120,9 @@ impl ClusterState {
         id: &ServiceId,
         balancer: &ServiceLoadBalancer,
     ) -> Result<(), Rejection> {
+        for group in balancer.target_groups() {
+            self.check_takes_tasks(group)?;
+        }
         let is_own = |group: &TargetGroupName| balancer.target_groups().any(|own| own == group);
         for (other, theirs) in self.balancers().filter(|(other, _)| *other != id) {
             let shifts = balancer.advanced.is_some() || theirs.advanced.is_some();

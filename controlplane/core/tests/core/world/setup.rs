@@ -377,6 +377,7 @@ impl World {
             stickiness: Stickiness::default(),
             capacity: Capacity::default(),
             prefers_own_zone: false,
+            elsewhere: Default::default(),
             declared: Declared::default(),
         };
         self.must(&Command::CreateTargetGroup {

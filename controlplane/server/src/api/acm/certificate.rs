@@ -2,8 +2,9 @@
 
 pub(in crate::api) mod tag;
 
-use roadstead_core::id::CertificateId;
-use roadstead_core::state::certificate::{Certificate, MOST_CHAIN_BYTES, MOST_KEY_BYTES};
+use std::collections::BTreeMap;
+
+use roadstead_core::state::certificate::{MOST_CHAIN_BYTES, MOST_KEY_BYTES};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{
@@ -13,10 +14,11 @@ use roadstead_proto::acm::{
 };
 use rustls::crypto::ring::default_provider;
 
-use crate::api::Api;
+use crate::acme::order::Order;
 use crate::api::convert::{certificate as convert, name};
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
+use crate::api::{Api, document};
 use crate::{certificate, clock, id, sealing};
 
 pub(super) async fn import(
@@ -50,26 +52,19 @@ pub(super) async fn import(
     let replaces = replaced.is_some();
     if let Some(id) = &replaced {
         // Before anything is sealed for it.
-        api.read().await?.certificate(id)?;
+        let state = api.read().await?;
+        state.certificate(id)?;
+        if document::is_there::<Order>(&state, id.as_str()) {
+            let why = "this certificate is renewed by itself; import yours as a new one";
+            return Err(Rejection::validation(why).into());
+        }
     }
     let id = replaced.unwrap_or_else(id::certificate);
     let sealed = api
         .sealing
         .seal(&sealing::certificate(&id), private_key)
         .await?;
-    let certificate = Certificate {
-        id: id.clone(),
-        chain: said.chain,
-        sealed_key: sealed.bytes,
-        sealed_with: sealed.with,
-        domains: said.domains,
-        subject: said.subject,
-        issuer: said.issuer,
-        not_before: said.not_before,
-        not_after: said.not_after,
-        imported_at: now,
-        tags: Vec::new(),
-    };
+    let certificate = said.with_key(id.clone(), sealed, now);
     let mut commands = vec![Command::ImportCertificate {
         certificate,
         replaces,
@@ -98,7 +93,7 @@ pub(super) async fn describe(
 ) -> Result<DescribeCertificateResponse, Refusal> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
-    let detail = convert::detail(&state, state.certificate(&id)?, clock::now());
+    let detail = convert::detail(&state, state.certificate(&id)?, clock::now())?;
     Ok(DescribeCertificateResponse {
         certificate: Some(detail),
     })
@@ -113,17 +108,16 @@ pub(super) async fn list(
     let most = request.max_items.map(|most| most.min(100));
     let wanted = Wanted::hundred(request.next_token.as_deref(), most);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
-    let fitting = state.certificates.values().filter(|one| {
-        let status = convert::status(one, now);
-        statuses.is_empty() || statuses.iter().any(|wanted| *wanted == status)
-    });
-    let (ids, next_token) = page(fitting.map(|one| one.id.to_string()), &wanted)?;
-    let listed = ids.into_iter().map(CertificateId::new);
-    let listed = listed.filter_map(|id| state.certificates.get(&id));
+    let mut fitting = BTreeMap::new();
+    for certificate in state.certificates.values() {
+        let summary = convert::summary(&state, certificate, now)?;
+        if statuses.is_empty() || statuses.iter().any(|wanted| wanted == summary.status()) {
+            fitting.insert(certificate.id.to_string(), summary);
+        }
+    }
+    let (ids, next_token) = page(fitting.keys().cloned(), &wanted)?;
     Ok(ListCertificatesResponse {
-        certificate_summary_list: listed
-            .map(|certificate| convert::summary(&state, certificate, now))
-            .collect(),
+        certificate_summary_list: ids.iter().filter_map(|id| fitting.remove(id)).collect(),
         next_token,
     })
 }

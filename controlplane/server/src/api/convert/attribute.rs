@@ -1,10 +1,16 @@
 //! The attributes of target groups: keys and values, as ELB has them.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
 use roadstead_core::Rejection;
+use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::target_group::{Algorithm, ProxyProtocol, TargetGroupSpec};
 use roadstead_proto::elb::TargetGroupAttribute;
 
 use super::named;
+use crate::api::dns::host_name;
+use crate::webhook;
 
 const DELAY: &str = "deregistration_delay.timeout_seconds";
 const SLOW_START: &str = "slow_start.duration_seconds";
@@ -23,6 +29,9 @@ const PROXY_V1: &str = "roadstead.proxy_protocol_v1.enabled";
 const REQUESTS: &str = "roadstead.capacity.requests_per_target";
 const WAITING: &str = "roadstead.capacity.waiting";
 const WAITING_FOR: &str = "roadstead.capacity.waiting_seconds";
+const REMOTE: &str = "roadstead.remote.addresses";
+const CHECK_HOST: &str = "roadstead.health_check.host";
+const FAILOVER: &str = "roadstead.failover.target_group";
 /// What cannot be otherwise here.
 const ALWAYS: [(&str, &str); 9] = [
     ("load_balancing.algorithm.anomaly_mitigation", "off"),
@@ -64,6 +73,9 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
     } else {
         BY_LOAD_BALANCER
     };
+    let elsewhere = &spec.elsewhere;
+    let remote: Vec<_> = elsewhere.remote.iter().map(ToString::to_string).collect();
+    let failover = elsewhere.failover.as_ref().map(ToString::to_string);
     [
         (DELAY, spec.deregistration_delay.to_string()),
         (SLOW_START, spec.slow_start.to_string()),
@@ -85,6 +97,9 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
         (REQUESTS, capacity.requests_per_target.to_string()),
         (WAITING, capacity.waiting.to_string()),
         (WAITING_FOR, capacity.waiting_seconds.to_string()),
+        (REMOTE, remote.join(",")),
+        (CHECK_HOST, elsewhere.health_check_host.clone()),
+        (FAILOVER, failover.unwrap_or_default()),
     ]
     .map(|(key, value)| TargetGroupAttribute {
         key: Some(key.to_owned()),
@@ -123,6 +138,11 @@ pub(crate) fn change(
             REQUESTS => capacity.requests_per_target = number(key, value)?,
             WAITING => capacity.waiting = number(key, value)?,
             WAITING_FOR => capacity.waiting_seconds = number(key, value)?,
+            REMOTE => spec.elsewhere.remote = addresses(value)?,
+            CHECK_HOST if value.is_empty() => spec.elsewhere.health_check_host.clear(),
+            CHECK_HOST => spec.elsewhere.health_check_host = host_name(value)?,
+            FAILOVER if value.is_empty() => spec.elsewhere.failover = None,
+            FAILOVER => spec.elsewhere.failover = Some(TargetGroupName::new(value)),
             // Clients write these unasked.
             other if ALWAYS.contains(&(other, value)) => {}
             other => {
@@ -133,6 +153,19 @@ pub(crate) fn change(
         }
     }
     Ok(())
+}
+
+fn addresses(list: &str) -> Result<BTreeSet<SocketAddr>, Rejection> {
+    let read = |text: &str| {
+        let address = text.trim().parse::<SocketAddr>().ok();
+        let address = address.filter(|address| address.port() != 0);
+        let address = address.ok_or_else(|| {
+            format!("{REMOTE} has '{text}', which is not an IP address with a port")
+        })?;
+        webhook::check_address(address.ip()).map(|()| address)
+    };
+    let all: Result<_, String> = list.split_terminator(',').map(read).collect();
+    all.map_err(Rejection::validation)
 }
 
 /// Reads the value of an attribute that is a number.

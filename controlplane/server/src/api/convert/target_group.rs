@@ -71,6 +71,7 @@ pub(crate) fn default_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec
         stickiness: Stickiness::default(),
         capacity: Capacity::default(),
         prefers_own_zone: false,
+        elsewhere: Default::default(),
         declared: Declared::default(),
     }
 }

@@ -1,14 +1,15 @@
 //! What the load balancers say, which only the leader hears.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use roadstead_proto::console::DescribeTrafficRequest;
+use roadstead_proto::elb::{TargetDescription, TargetHealth, TargetHealthDescription};
 use roadstead_proto::lb::NodeReport;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::api::console;
-use crate::api::leader;
+use crate::api::{Api, console, leader};
 use crate::leader::Reigns;
 use crate::raft::Node;
 
@@ -31,6 +32,38 @@ pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeRepo
     };
     let answered = timeout(PATIENCE, asked).await.ok().flatten();
     answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
+}
+
+/// Describes the remote targets of a group, each by the worst that a load balancer says. The state has no verdict on them.
+pub(super) async fn remote_health(
+    api: &Api,
+    group: &str,
+    addresses: &BTreeSet<SocketAddr>,
+) -> Vec<TargetHealthDescription> {
+    if addresses.is_empty() {
+        return Vec::new();
+    }
+    let reports = newest(&api.node, &api.reigns).await;
+    let described = addresses.iter().map(|address| {
+        let id = address.to_string();
+        let said = reports.iter().flat_map(|report| &report.targets);
+        let said = said.filter(|one| one.target_group_arn == group && one.target_id == id);
+        let worst = said.min_by_key(|one| one.state == "healthy");
+        let unwell = worst.filter(|one| !one.reason.is_empty());
+        TargetHealthDescription {
+            target: Some(TargetDescription {
+                id: Some(address.ip().to_string()),
+                port: Some(address.port().into()),
+            }),
+            target_health: Some(TargetHealth {
+                state: Some(worst.map_or("unavailable", |one| &one.state).to_owned()),
+                reason: unwell.map(|one| one.reason.clone()),
+                description: unwell.map(|one| one.description.clone()),
+            }),
+            ..TargetHealthDescription::default()
+        }
+    });
+    described.collect()
 }
 
 /// Waits until the load balancers have the table `revision` in force; returns what the first one says that cannot open

@@ -15,7 +15,7 @@ use roadstead_proto::elb::{
 };
 
 use crate::api::convert::{name, target_group as convert};
-use crate::api::elb::tags;
+use crate::api::elb::{report, tags};
 use crate::api::status::Refusal;
 use crate::api::{Api, unless_gone, within};
 
@@ -184,9 +184,12 @@ pub(super) async fn health(
 ) -> Result<DescribeTargetHealthResponse, Refusal> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let state = api.read().await?;
-    if !state.target_groups.contains_key(&name) {
-        return Err(not_found(&name).into());
-    }
+    let group = state
+        .target_groups
+        .get(&name)
+        .ok_or_else(|| not_found(&name))?;
+    let arn = state.arns().target_group(&name);
+    let remote = report::remote_health(api, &arn, &group.spec.elsewhere.remote).await;
     let found = targets::groups(&state)
         .into_iter()
         .find(|one| one.group.name == name);
@@ -205,6 +208,7 @@ pub(super) async fn health(
     };
     Ok(DescribeTargetHealthResponse {
         target_health_descriptions: described
+            .chain(remote)
             .filter(is_wanted)
             .map(|one| elb::TargetHealthDescription {
                 task_arn: one.task_arn.filter(|_| !api.speaks_as_aws()),

@@ -54,12 +54,8 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
     ("ssm", &["*"], " yet"),
     (
         "acm",
-        &[
-            "RequestCertificate",
-            "RenewCertificate",
-            "ResendValidationEmail",
-        ],
-        ", as certificates are imported",
+        &["ResendValidationEmail"],
+        ", as load balancers prove names by ACME",
     ),
     (
         "elasticloadbalancing",

@@ -1,0 +1,121 @@
+//! `ctl apply --regions`: one file for several control planes, one after the other, until one gets worse.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+
+use super::project::Project;
+use super::{Apply, apply_in, check, plan, read, survey};
+use crate::args::Globals;
+use crate::config;
+use crate::connection::Connection;
+use crate::context::{self, Environment};
+use crate::error::Error;
+
+const LOOK: Duration = Duration::from_secs(1);
+
+pub(in crate::command) async fn run(
+    apply: &Apply,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<(), Error> {
+    if globals.region.is_some() || !globals.endpoints.is_empty() {
+        return Err(Error::Unfit(
+            "--regions goes with neither --region nor --endpoint".to_owned(),
+        ));
+    }
+    let bake = config::duration("bake", apply.bake.as_deref().unwrap_or("0s"))?;
+    let project = read(apply)?;
+    let mut regions = Vec::new();
+    for region in &apply.regions {
+        let context = context::find(globals, &environment.in_region(region))?;
+        let connection = Connection::new(context, globals.output);
+        let fits = fits(&connection, project.clone(), apply.prune).await;
+        fits.inspect_err(|_| {
+            eprintln!("region {region} cannot take the file, so no region was changed");
+        })?;
+        regions.push((region, connection));
+    }
+    for (at, (region, connection)) in regions.iter().enumerate() {
+        eprintln!("region {region}:");
+        let outcome = Box::pin(apply_and_watch(connection, region, apply, &project, bake)).await;
+        outcome.inspect_err(|_| {
+            let (done, left) = (
+                listed(&apply.regions[..at]),
+                listed(&apply.regions[at + 1..]),
+            );
+            eprintln!("stopped in region {region}; done: {done}; not touched: {left}");
+        })?;
+    }
+    Ok(())
+}
+
+async fn fits(connection: &Connection, mut project: Project, prune: bool) -> Result<(), Error> {
+    let (_, found) = survey(connection, &mut project, prune).await?;
+    check(&plan::plan(&project, &found, prune))
+}
+
+async fn apply_and_watch(
+    connection: &Connection,
+    region: &str,
+    apply: &Apply,
+    project: &Project,
+    bake: Duration,
+) -> Result<(), Error> {
+    let before = alarms(connection).await?;
+    let rollouts = apply_in(connection, Some(region), apply, project.clone()).await?;
+    if apply.dry_run {
+        return Ok(());
+    }
+    // With the exit code of a rollout that has failed.
+    let worse = |why: String| Error::Ended {
+        code: 4,
+        failure: Some(format!("region {region} has got worse: {why}")),
+    };
+    if let Some(rollout) = rollouts.iter().find(|one| one.receipt.is_worse()) {
+        return Err(worse(format!(
+            "the new revision of {} fails more often or is slower",
+            rollout.service
+        )));
+    }
+    if !bake.is_zero() {
+        eprintln!(
+            "watching its alarms for {}",
+            humantime::format_duration(bake)
+        );
+    }
+    let begun = Instant::now();
+    loop {
+        if let Some(alarm) = alarms(connection).await?.difference(&before).next() {
+            return Err(worse(format!("alarm {alarm} has gone off")));
+        }
+        if begun.elapsed() >= bake {
+            return Ok(());
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// Returns the alarms that have gone off. One that scales a service is no sign of trouble.
+async fn alarms(connection: &Connection) -> Result<BTreeSet<String>, Error> {
+    let found = connection
+        .alarms("DescribeAlarms", json!({"StateValue": "ALARM"}))
+        .await?;
+    let alarms = found["MetricAlarms"].as_array().into_iter().flatten();
+    let troubles = alarms.filter(|alarm| {
+        !alarm["AlarmActions"]
+            .to_string()
+            .contains(":scalingPolicy:")
+    });
+    Ok(troubles
+        .filter_map(|alarm| Some(alarm["AlarmName"].as_str()?.to_owned()))
+        .collect())
+}
+
+fn listed(regions: &[String]) -> String {
+    match regions {
+        [] => "none".to_owned(),
+        some => some.join(", "),
+    }
+}

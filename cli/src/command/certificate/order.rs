@@ -1,0 +1,169 @@
+//! The commands of `ctl certificate` that order certificates from an authority, by ACME.
+
+use std::time::{Duration, Instant};
+
+use clap::Subcommand;
+use roadstead_client::proto::acm::acme_client::AcmeClient;
+use roadstead_client::proto::acm::{
+    Account, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
+    RequestCertificateRequest,
+};
+
+use super::describe;
+use crate::command::name;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::{input, output};
+
+const LOOK: Duration = Duration::from_millis(200);
+const PATIENCE: Duration = Duration::from_secs(300);
+/// One with each method, which follow each other at once.
+const ATTEMPTS: u32 = 2;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Make the account with the authority from which certificates are requested.
+    Register {
+        /// Its ACME directory; that of Let's Encrypt is https://acme-v02.api.letsencrypt.org/directory.
+        #[arg(long, value_name = "URL")]
+        directory: String,
+        /// Where the authority may write to.
+        #[arg(long, value_name = "ADDRESS")]
+        email: Option<String>,
+        /// You agree to the authority's terms; without this you are told where they are.
+        #[arg(long)]
+        agree_to_terms: bool,
+        /// PEM file with the root of the directory's own certificate, if the servers do not trust it.
+        #[arg(long, value_name = "FILE")]
+        ca_bundle: Option<String>,
+    },
+    /// Show the account with the authority.
+    Account,
+    /// Get a certificate from the authority, which is then renewed by itself.
+    Request {
+        /// Names that lead to the load balancers.
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// Do not wait until it is issued.
+        #[arg(long)]
+        no_wait: bool,
+    },
+    /// Order a requested certificate again now, and wait for it.
+    Renew {
+        /// ARN or domain name.
+        certificate: String,
+    },
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    let view = |account: &Account| format!("account {} at {}", account.url(), account.directory());
+    match command {
+        Command::Register {
+            directory,
+            email,
+            agree_to_terms,
+            ca_bundle,
+        } => {
+            let request = RegisterAccountRequest {
+                directory: Some(directory),
+                email,
+                agree_to_terms: Some(agree_to_terms),
+                ca_bundle: ca_bundle.as_deref().map(input::read_text).transpose()?,
+            };
+            let call = async |channel| {
+                AcmeClient::new(channel)
+                    .register_account(request.clone())
+                    .await
+            };
+            connection.show(&connection.call(call).await?, view)
+        }
+        Command::Account => {
+            let call = async |channel| {
+                AcmeClient::new(channel)
+                    .describe_account(DescribeAccountRequest {})
+                    .await
+            };
+            connection.show(&connection.call(call).await?, view)
+        }
+        Command::Request { names, no_wait } => {
+            let arn = request(connection, &names).await?;
+            if !no_wait {
+                until_issued(connection, &arn, None).await?;
+            }
+            show(connection, &arn).await
+        }
+        Command::Renew { certificate } => {
+            let arn = name::certificate(connection, &certificate).await?;
+            let before = describe(connection, &arn)
+                .await?
+                .certificate
+                .unwrap_or_default();
+            renew(connection, &arn).await?;
+            until_issued(connection, &arn, before.imported_at).await?;
+            show(connection, &arn).await
+        }
+    }
+}
+
+/// Returns the ARN of the certificate for these names.
+pub(in crate::command) async fn request(
+    connection: &Connection,
+    names: &[String],
+) -> Result<String, Error> {
+    let request = RequestCertificateRequest {
+        domain_name: names.first().cloned(),
+        subject_alternative_names: names.iter().skip(1).cloned().collect(),
+    };
+    let response = connection
+        .acm(async |mut acm| acm.request_certificate(request.clone()).await)
+        .await?;
+    Ok(response.certificate_arn.unwrap_or_default())
+}
+
+async fn renew(connection: &Connection, arn: &str) -> Result<(), Error> {
+    let request = RenewCertificateRequest {
+        certificate_arn: Some(arn.to_owned()),
+    };
+    connection
+        .acm(async |mut acm| acm.renew_certificate(request.clone()).await)
+        .await
+        .map(drop)
+}
+
+/// Waits for a valid certificate that is newer than `than`. An order that has failed before is tried again at once.
+pub(in crate::command) async fn until_issued(
+    connection: &Connection,
+    arn: &str,
+    than: Option<f64>,
+) -> Result<(), Error> {
+    let (begun, mut is_first) = (Instant::now(), true);
+    loop {
+        let certificate = describe(connection, arn)
+            .await?
+            .certificate
+            .unwrap_or_default();
+        if certificate.status() == "ISSUED" && certificate.imported_at > than {
+            return Ok(());
+        }
+        let order = certificate.order.clone().unwrap_or_default();
+        if std::mem::take(&mut is_first) && order.failures() > 0 {
+            renew(connection, arn).await?;
+        } else if order.failures() >= ATTEMPTS || begun.elapsed() > PATIENCE {
+            let (name, why) = (
+                certificate.domain_name(),
+                order.failure.as_deref().unwrap_or("no answer"),
+            );
+            return Err(Error::Unfit(format!(
+                "the certificate for {name} is not issued: {why}\nhint: the name must lead to the load balancers, on port 80 or 443; \
+                 the order is repeated by itself, or now if you repeat this command"
+            )));
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+async fn show(connection: &Connection, arn: &str) -> Result<(), Error> {
+    connection.show(&describe(connection, arn).await?, |response| {
+        output::certificate::detail(response.certificate.as_ref())
+    })
+}

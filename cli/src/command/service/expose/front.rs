@@ -1,0 +1,184 @@
+//! The listeners and rules of an exposed host. No rule that is there is changed.
+
+use roadstead_client::proto::elb::{
+    Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
+    CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
+    RedirectActionConfig, Rule, RuleCondition,
+};
+
+use crate::command::{load_balancer, name};
+use crate::connection::Connection;
+use crate::error::Error;
+
+pub(super) struct Front<'a> {
+    pub(super) connection: &'a Connection,
+    /// It gets the listeners that are missing.
+    pub(super) load_balancer: &'a str,
+    pub(super) host: &'a str,
+}
+
+impl Front<'_> {
+    /// Returns the ARN of the listener on this port, which speaks HTTPS if it is to have a certificate.
+    pub(super) async fn listener(
+        &self,
+        port: u16,
+        certificate: Option<&str>,
+    ) -> Result<String, Error> {
+        let protocol = certificate.map_or("HTTP", |_| "HTTPS");
+        let certificates = Vec::from_iter(certificate.map(|arn| Certificate {
+            certificate_arn: Some(arn.to_owned()),
+            is_default: None,
+        }));
+        let Some(known) = self.find(port).await? else {
+            return self.create(port, protocol, certificates).await;
+        };
+        if known.protocol() != protocol {
+            let flag = protocol.to_lowercase();
+            return Err(Error::Unfit(format!(
+                "the listener on port {port} does not speak {protocol}; choose another --{flag}-port"
+            )));
+        }
+        if !certificates.is_empty() {
+            let request = AddListenerCertificatesRequest {
+                listener_arn: known.listener_arn.clone(),
+                certificates,
+            };
+            self.connection
+                .elb(async |mut elb| elb.add_listener_certificates(request.clone()).await)
+                .await?;
+        }
+        Ok(known.listener_arn.unwrap_or_default())
+    }
+
+    async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
+        let mut all = Vec::new();
+        for owner in load_balancer::list(self.connection, Vec::new())
+            .await?
+            .load_balancers
+        {
+            let arn = owner.load_balancer_arn.unwrap_or_default();
+            all.extend(name::listeners(self.connection, arn).await?.listeners);
+        }
+        Ok(all.into_iter().find(|one| one.port == Some(port.into())))
+    }
+
+    async fn create(
+        &self,
+        port: u16,
+        protocol: &str,
+        certificates: Vec<Certificate>,
+    ) -> Result<String, Error> {
+        let (connection, owner) = (self.connection, self.load_balancer);
+        let known = load_balancer::list(connection, Vec::new())
+            .await?
+            .load_balancers;
+        if !known.iter().any(|one| one.load_balancer_name() == owner) {
+            let request = CreateLoadBalancerRequest {
+                name: Some(owner.to_owned()),
+                ..Default::default()
+            };
+            connection
+                .elb(async |mut elb| elb.create_load_balancer(request.clone()).await)
+                .await?;
+        }
+        let not_found = FixedResponseActionConfig {
+            status_code: Some("404".to_owned()),
+            ..Default::default()
+        };
+        let request = CreateListenerRequest {
+            load_balancer_arn: Some(name::load_balancer(connection, owner).await?),
+            protocol: Some(protocol.to_owned()),
+            port: Some(port.into()),
+            certificates,
+            default_actions: vec![Action {
+                fixed_response_config: Some(not_found),
+                ..action("fixed-response")
+            }],
+            ..Default::default()
+        };
+        connection
+            .elb(async |mut elb| elb.create_listener(request.clone()).await)
+            .await?;
+        eprintln!("created listener {owner}:{port}");
+        name::listener(connection, &format!("{owner}:{port}")).await
+    }
+
+    pub(super) async fn forward(&self, listener: &str, group: &str) -> Result<(), Error> {
+        let forward = Action {
+            target_group_arn: Some(group.to_owned()),
+            ..action("forward")
+        };
+        let leads_there = |action: &Action| {
+            let mut groups = action
+                .forward_config
+                .iter()
+                .flat_map(|one| &one.target_groups);
+            action.target_group_arn() == group || groups.any(|one| one.target_group_arn() == group)
+        };
+        match self.add_rule(listener, forward).await? {
+            Some(known) if !known.actions.iter().any(leads_there) => Err(Error::Unfit(format!(
+                "a rule leads {} elsewhere; `ctl rule delete {}` frees the name",
+                self.host,
+                known.rule_arn()
+            ))),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    pub(super) async fn redirect(&self, listener: &str, port: u16) -> Result<(), Error> {
+        let to = RedirectActionConfig {
+            protocol: Some("HTTPS".to_owned()),
+            port: Some(port.to_string()),
+            status_code: Some("HTTP_301".to_owned()),
+            ..Default::default()
+        };
+        let redirect = Action {
+            redirect_config: Some(to),
+            ..action("redirect")
+        };
+        self.add_rule(listener, redirect).await.map(drop)
+    }
+
+    /// Adds a rule for the host behind all others, or returns the one that asks for nothing but the host.
+    async fn add_rule(&self, listener: &str, action: Action) -> Result<Option<Rule>, Error> {
+        let rules = name::rules(self.connection, listener.to_owned())
+            .await?
+            .rules;
+        let has_host = |condition: &RuleCondition| {
+            let mut hosts = condition
+                .host_header_config
+                .iter()
+                .flat_map(|one| &one.values);
+            hosts.any(|host| host.eq_ignore_ascii_case(self.host))
+        };
+        let is_own = |rule: &&Rule| matches!(rule.conditions.as_slice(), [only] if has_host(only));
+        if let Some(known) = rules.iter().find(is_own) {
+            return Ok(Some(known.clone()));
+        }
+        let priorities = rules
+            .iter()
+            .filter_map(|one| one.priority().parse::<i32>().ok());
+        let request = CreateRuleRequest {
+            listener_arn: Some(listener.to_owned()),
+            priority: Some(priorities.max().unwrap_or(0) + 10),
+            conditions: vec![RuleCondition {
+                field: Some("host-header".to_owned()),
+                values: vec![self.host.to_owned()],
+                ..Default::default()
+            }],
+            actions: vec![action],
+            tags: Vec::new(),
+        };
+        self.connection
+            .elb(async |mut elb| elb.create_rule(request.clone()).await)
+            .await?;
+        Ok(None)
+    }
+}
+
+fn action(kind: &str) -> Action {
+    Action {
+        r#type: Some(kind.to_owned()),
+        ..Action::default()
+    }
+}

@@ -1,0 +1,96 @@
+//! Requests that do not go to a group's own tasks: to the load balancers of another region, or to another group.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::{TargetGroupSpec, TargetProtocol, group_not_found};
+use crate::id::TargetGroupName;
+use crate::state::ClusterState;
+use crate::{Exception, Rejection};
+
+const MOST_ADDRESSES: usize = 32;
+
+/// Where a group leads, other than to tasks.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Elsewhere {
+    /// Listeners of another control plane, which are the group's targets.
+    pub remote: BTreeSet<SocketAddr>,
+    /// The host that health checks ask for, since rules over there choose by it; empty: the target's address.
+    pub health_check_host: String,
+    /// It takes the requests while no target of this group is healthy.
+    pub failover: Option<TargetGroupName>,
+}
+
+impl ClusterState {
+    pub(super) fn check_elsewhere(
+        &self,
+        name: &TargetGroupName,
+        spec: &TargetGroupSpec,
+    ) -> Result<(), Rejection> {
+        let refuse = |why: &str| {
+            Err(Rejection::validation(format!(
+                "target group '{name}' {why}"
+            )))
+        };
+        let Elsewhere {
+            remote, failover, ..
+        } = &spec.elsewhere;
+        if remote.is_empty() && failover.is_none() {
+            return Ok(());
+        }
+        // A connection has no header that would keep two regions from passing it back and forth.
+        if spec.protocol == TargetProtocol::Tcp {
+            return refuse("speaks TCP; remote addresses and failover go with HTTP or HTTPS");
+        }
+        if remote.len() > MOST_ADDRESSES {
+            return refuse(&format!(
+                "may have at most {MOST_ADDRESSES} remote addresses"
+            ));
+        }
+        let mut used = self.balancers().flat_map(|(_, one)| one.target_groups());
+        if !remote.is_empty() && used.any(|group| group == name) {
+            return refuse("belongs to a service; give the remote addresses a group of their own");
+        }
+        let Some(failover) = failover else {
+            return Ok(());
+        };
+        if failover == name {
+            return refuse("cannot fail over to itself");
+        }
+        let other = self.target_groups.get(failover);
+        let other = &other.ok_or_else(|| group_not_found(failover))?.spec;
+        if other.protocol == TargetProtocol::Tcp || other.protocol_version != spec.protocol_version
+        {
+            return refuse(
+                "can fail over only to an HTTP or HTTPS group of its own protocol version",
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_none_fails_over_to(&self, name: &TargetGroupName) -> Result<(), Rejection> {
+        let mut groups = self.target_groups.values();
+        match groups.find(|one| one.spec.elsewhere.failover.as_ref() == Some(name)) {
+            None => Ok(()),
+            Some(user) => Err(Rejection::new(
+                Exception::ResourceInUse,
+                format!("Target group '{}' fails over to '{name}'", user.name),
+            )),
+        }
+    }
+
+    pub(in crate::state) fn check_takes_tasks(
+        &self,
+        name: &TargetGroupName,
+    ) -> Result<(), Rejection> {
+        let group = self.target_groups.get(name);
+        if group.is_none_or(|one| one.spec.elsewhere.remote.is_empty()) {
+            return Ok(());
+        }
+        Err(Rejection::invalid(format!(
+            "Target group {name} has remote addresses. Give the service a group of its own."
+        )))
+    }
+}

@@ -1,0 +1,248 @@
+//! Gets and renews certificates by ACME, on the leader.
+//!
+//! An attempt writes its challenges into the order, so that every load balancer answers them, and ends by replacing the certificate.
+//! An attempt that is cut off leaves the order due, and the next leader begins it again.
+
+pub(crate) mod client;
+pub(crate) mod order;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use roadstead_core::{ClusterState, Command, Timestamp};
+use rustls::crypto::ring::default_provider;
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tracing::{info, warn};
+
+use crate::api::status::Refusal;
+use crate::api::{Api, document};
+use crate::leader::{Reign, Reigns};
+use crate::sealing::{self, Sealing};
+use crate::{certificate, clock};
+use client::{Client, encode, list, member};
+use order::{Account, Challenge, Method, Order};
+
+const TICK: Duration = Duration::from_secs(1);
+const AT_ONCE: usize = 4;
+const LONGEST_ATTEMPT: Duration = Duration::from_secs(120);
+/// How long load balancers are waited for. One that is gone must not keep a certificate from being renewed.
+const SPREADING: Duration = Duration::from_secs(5);
+const LONGEST_TOKEN: usize = 128;
+
+/// Only its text is used: it is kept in the order.
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// Carries out the orders that are due.
+pub(crate) struct Orders {
+    api: Api,
+    sealing: Arc<Sealing>,
+    reigns: Reigns,
+}
+
+impl Orders {
+    pub(crate) fn new(api: Api, sealing: &Arc<Sealing>, reigns: &Reigns) -> Self {
+        Self {
+            api,
+            sealing: Arc::clone(sealing),
+            reigns: reigns.clone(),
+        }
+    }
+
+    pub(crate) async fn run(self, stop: CancellationToken) {
+        while stop.run_until_cancelled(sleep(TICK)).await.is_some() {
+            if let Ok(reign) = self.reigns.current() {
+                reign.ended.run_until_cancelled(self.pass(&reign)).await;
+            }
+        }
+    }
+
+    async fn pass(&self, reign: &Reign) {
+        let mut orders = match document::all::<Order>(&self.api.newest()) {
+            Ok(orders) => orders,
+            Err(error) => return warn!(%error, "no certificate is renewed"),
+        };
+        orders.retain(|order| order.due <= clock::now());
+        stream::iter(orders)
+            .for_each_concurrent(AT_ONCE, |order| self.attempt(order, reign))
+            .await;
+    }
+
+    async fn attempt(&self, order: Order, reign: &Reign) {
+        let outcome = timeout(LONGEST_ATTEMPT, Box::pin(self.obtain(&order, reign))).await;
+        let late =
+            |_| Err(format!("the authority has not decided within {LONGEST_ATTEMPT:?}").into());
+        let outcome = outcome.unwrap_or_else(late);
+        let domains = order.domains.join(",");
+        match &outcome {
+            Ok(_) => info!(domains, "certificate issued"),
+            Err(error) => warn!(domains, %error, "certificate not issued"),
+        }
+        let noted = self.change(&order, |order| match &outcome {
+            Ok(not_after) => order.succeeded(*not_after, clock::now()),
+            Err(why) => order.failed(&why.to_string(), clock::now()),
+        });
+        if let Err(error) = noted.await {
+            warn!(domains, %error, "cannot note the attempt, so it is repeated");
+        }
+    }
+
+    /// Returns when the new certificate expires.
+    async fn obtain(&self, order: &Order, reign: &Reign) -> Result<Timestamp, Failure> {
+        let state = self.api.newest();
+        let method = method(&state, order)?;
+        let account = Account::of(&state)?;
+        let key = self.sealing.open(Account::NAME, &account.key).await?;
+        let ca_bundle = account.ca_bundle.as_deref();
+        let mut client =
+            Client::connect(&account.directory, ca_bundle, &key, Some(account.url)).await?;
+
+        let identifier = |name: &String| json!({"type": "dns", "value": name});
+        let identifiers: Vec<_> = order.domains.iter().map(identifier).collect();
+        let url = client
+            .create("newOrder", json!({"identifiers": identifiers}))
+            .await?;
+        let proven = self.prove(&mut client, &url, order, method, reign).await;
+        proven.map_err(|why| format!("{}: {why}", method.name()))?;
+
+        let key = KeyPair::generate()?;
+        let mut wanted = CertificateParams::new(order.domains.clone())?;
+        wanted.distinguished_name = DistinguishedName::new();
+        let request = json!({"csr": encode(wanted.serialize_request(&key)?.der())});
+        let ready = client.accepted(&url).await?;
+        client
+            .post(member(&ready, "finalize")?, Some(request))
+            .await?;
+        let valid = client.accepted(&url).await?;
+        let chain = client.download(member(&valid, "certificate")?).await?;
+        self.keep(order, &chain, key.serialize_pem().as_bytes())
+            .await
+    }
+
+    /// Proves those names of the order at `url` that the authority does not remember as proven.
+    async fn prove(
+        &self,
+        client: &mut Client,
+        url: &str,
+        order: &Order,
+        method: Method,
+        reign: &Reign,
+    ) -> Result<(), Failure> {
+        let placed = client.get(url).await?;
+        let authorizations: Vec<String> = serde_json::from_value(placed["authorizations"].clone())?;
+        let (mut challenges, mut triggers) = (Vec::new(), Vec::new());
+        for url in &authorizations {
+            let authorization = client.get(url).await?;
+            if authorization["status"] != "pending" {
+                continue;
+            }
+            let mut offers = list(&authorization, "challenges").iter();
+            let offer = offers.find(|offer| offer["type"] == method.name());
+            let offer = offer.ok_or("the authority does not offer it")?;
+            let domain = member(&authorization["identifier"], "value")?.to_owned();
+            let token = member(offer, "token")?.to_owned();
+            // Both become patterns of a rule.
+            if !order.domains.contains(&domain) || !is_token(&token) {
+                return Err("the challenge has a malformed token, or is for another name".into());
+            }
+            let key_authorization = client.key_authorization(&token);
+            challenges.push(Challenge {
+                method,
+                domain,
+                token,
+                key_authorization,
+            });
+            if offer["status"] == "pending" {
+                triggers.push(member(offer, "url")?.to_owned());
+            }
+        }
+        let published = self.change(order, |order| Order {
+            challenges: challenges.clone(),
+            ..order
+        });
+        let revision = published.await?.routing_version;
+        if timeout(SPREADING, in_force(reign, revision)).await.is_err() {
+            warn!(
+                revision,
+                "not every load balancer has confirmed the challenges"
+            );
+        }
+        for url in &triggers {
+            client.post(url, Some(json!({}))).await?;
+        }
+        for url in &authorizations {
+            client.accepted(url).await?;
+        }
+        Ok(())
+    }
+
+    async fn keep(&self, order: &Order, chain: &[u8], key: &[u8]) -> Result<Timestamp, Failure> {
+        let (id, now) = (&order.certificate, clock::now());
+        let chain = pem::parse_many(chain)?;
+        let (leaf, rest) = chain
+            .split_first()
+            .ok_or("the authority has sent no certificate")?;
+        let (leaf, rest) = (pem::encode(leaf), pem::encode_many(rest));
+        let said = certificate::read(
+            leaf.as_bytes(),
+            key,
+            rest.as_bytes(),
+            &default_provider(),
+            now,
+        )?;
+        let not_after = said.not_after;
+        let sealed = self.sealing.seal(&sealing::certificate(id), key).await?;
+        let import = Command::ImportCertificate {
+            certificate: said.with_key(id.clone(), sealed, now),
+            replaces: true,
+        };
+        self.api.command(import).await.map_err(told)?;
+        Ok(not_after)
+    }
+
+    /// Changes an order, unless it was deleted meanwhile.
+    async fn change(
+        &self,
+        order: &Order,
+        change: impl Fn(Order) -> Order,
+    ) -> Result<Arc<ClusterState>, Failure> {
+        let name = order.certificate.as_str();
+        let changed = document::change(&self.api, name, |_, known| Ok(known.map(&change)));
+        changed.await.map_err(told)
+    }
+}
+
+fn method(state: &ClusterState, order: &Order) -> Result<Method, &'static str> {
+    let listeners = state.listeners.values();
+    let listeners: Vec<_> = listeners
+        .map(|one| (one.protocol.name(), one.port))
+        .collect();
+    let method = order.method(&listeners);
+    method.ok_or("no listener can answer the authority; create one for HTTP on port 80, or for HTTPS on port 443")
+}
+
+async fn in_force(reign: &Reign, revision: u64) {
+    let mut reported = reign.presence.watch();
+    let oldest = || {
+        reign
+            .presence
+            .reports()
+            .iter()
+            .map(|one| one.table_revision)
+            .min()
+    };
+    while oldest() < Some(revision) && reported.changed().await.is_ok() {}
+}
+
+fn is_token(text: &str) -> bool {
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (1..=LONGEST_TOKEN).contains(&text.len()) && text.bytes().all(allowed)
+}
+
+fn told(refusal: Refusal) -> Failure {
+    Status::from(refusal).message().into()
+}

@@ -1,0 +1,198 @@
+//! The requests of ACME (RFC 8555), signed with ES256. Errors are sentences for the operator.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::header::{CONTENT_TYPE, LOCATION};
+use reqwest::{Response, Url};
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::webhook::{self, body_of, failed};
+
+const DEADLINE: Duration = Duration::from_secs(10);
+/// An authority may refuse any nonce, and sends a new one with the refusal.
+const MOST_NONCES: usize = 10;
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+
+/// One conversation with an authority.
+pub(crate) struct Client {
+    http: reqwest::Client,
+    directory_url: Url,
+    directory: Value,
+    key: EcdsaKeyPair,
+    /// The URL of the account, once there is one.
+    account: Option<String>,
+    nonce: Option<String>,
+}
+
+impl Client {
+    /// Reads the directory. `key` is the account's, in PKCS #8.
+    pub(crate) async fn connect(
+        directory: &str,
+        ca_bundle: Option<&str>,
+        key: &[u8],
+        account: Option<String>,
+    ) -> Result<Self, String> {
+        let directory_url = webhook::check(directory)?;
+        if directory_url.scheme() != "https" {
+            return Err("the URL of a directory must begin with https://".to_owned());
+        }
+        let mut http = webhook::client(&directory_url).await?;
+        if let Some(pem) = ca_bundle {
+            let roots = reqwest::Certificate::from_pem_bundle(pem.as_bytes()).ok();
+            let roots = roots.filter(|roots| !roots.is_empty());
+            http = http.tls_certs_only(roots.ok_or("the CA bundle is not PEM with certificates")?);
+        }
+        let http = http.user_agent("roadstead").timeout(DEADLINE);
+        let http = http.build().map_err(failed)?;
+        let response = http.get(directory_url.clone()).send().await;
+        let response = response.and_then(Response::error_for_status);
+        let directory = parse(&body_of(response.map_err(failed)?).await?)?;
+        let key = EcdsaKeyPair::from_pkcs8(&ES256, key, &SystemRandom::new());
+        let key = key.map_err(|error| format!("the account's key cannot be read: {error}"))?;
+        Ok(Self {
+            http,
+            directory_url,
+            directory,
+            key,
+            account,
+            nonce: None,
+        })
+    }
+
+    /// Returns the URL of the terms to which an account must agree.
+    pub(crate) fn terms(&self) -> Option<&str> {
+        self.directory["meta"]["termsOfService"].as_str()
+    }
+
+    /// Creates an account or an order, by its name in the directory; returns its URL.
+    pub(crate) async fn create(&mut self, what: &str, payload: Value) -> Result<String, String> {
+        let url = member(&self.directory, what)?.to_owned();
+        let response = self.post(&url, Some(payload)).await?;
+        header(&response, LOCATION.as_str())
+            .ok_or_else(|| format!("the answer to {what} has no Location"))
+    }
+
+    pub(super) async fn download(&mut self, url: &str) -> Result<Vec<u8>, String> {
+        body_of(self.post(url, None).await?).await
+    }
+
+    pub(super) async fn get(&mut self, url: &str) -> Result<Value, String> {
+        parse(&self.download(url).await?)
+    }
+
+    /// Returns an order or an authorization once the authority has accepted it; the caller sets the deadline.
+    pub(super) async fn accepted(&mut self, url: &str) -> Result<Value, String> {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let object = self.get(url).await?;
+            match member(&object, "status")? {
+                "pending" | "processing" => tokio::time::sleep(pause).await,
+                "ready" | "valid" => return Ok(object),
+                status => {
+                    let mut parts = list(&object, "challenges").iter().chain([&object]);
+                    let why = parts.find_map(|part| part["error"]["detail"].as_str());
+                    return Err(format!("the authority says: {}", why.unwrap_or(status)));
+                }
+            }
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    /// Sends a signed request; without a payload it only reads.
+    pub(super) async fn post(
+        &mut self,
+        url: &str,
+        payload: Option<Value>,
+    ) -> Result<Response, String> {
+        for _ in 0..MOST_NONCES {
+            let nonce = self.take_nonce().await?;
+            let request = self.http.post(self.own(url)?);
+            let request = request.header(CONTENT_TYPE, "application/jose+json");
+            let request = request.body(self.sign(url, &nonce, payload.as_ref())?);
+            let response = request.send().await.map_err(failed)?;
+            self.nonce = header(&response, "replay-nonce");
+            let status = response.status();
+            if status.is_success() {
+                return Ok(response);
+            }
+            // A proxy before the authority sends no JSON, and then the status is all there is.
+            let problem = parse(&body_of(response).await?).unwrap_or_default();
+            if problem["type"] != "urn:ietf:params:acme:error:badNonce" {
+                let detail = problem["detail"].as_str().unwrap_or("no reason");
+                return Err(format!("the authority answers {status}: {detail}"));
+            }
+        }
+        Err(format!("the authority has refused {MOST_NONCES} nonces"))
+    }
+
+    /// Returns what proves that this account has the token (8.1).
+    pub(super) fn key_authorization(&self, token: &str) -> String {
+        format!("{token}.{}", encode(Sha256::digest(self.jwk().to_string())))
+    }
+
+    /// Refuses a URL on another host, whose addresses were not checked.
+    fn own(&self, url: &str) -> Result<Url, String> {
+        let parsed = Url::parse(url).ok();
+        let own = parsed.filter(|url| url.origin() == self.directory_url.origin());
+        own.ok_or_else(|| {
+            format!("the authority names {url}, which is not on its directory's host")
+        })
+    }
+
+    async fn take_nonce(&mut self) -> Result<String, String> {
+        if let Some(nonce) = self.nonce.take() {
+            return Ok(nonce);
+        }
+        let url = self.own(member(&self.directory, "newNonce")?)?;
+        let response = self.http.head(url).send().await.map_err(failed)?;
+        header(&response, "replay-nonce").ok_or_else(|| "the authority gives no nonce".to_owned())
+    }
+
+    /// The members stand in the order that a thumbprint needs (RFC 7638 3.2).
+    fn jwk(&self) -> Value {
+        let (x, y) = self.key.public_key().as_ref()[1..].split_at(32);
+        json!({"crv": "P-256", "kty": "EC", "x": encode(x), "y": encode(y)})
+    }
+
+    fn sign(&self, url: &str, nonce: &str, payload: Option<&Value>) -> Result<String, String> {
+        let mut protected = json!({"alg": "ES256", "nonce": nonce, "url": url});
+        match &self.account {
+            Some(account) => protected["kid"] = json!(account),
+            None => protected["jwk"] = self.jwk(),
+        }
+        let protected = encode(protected.to_string());
+        let payload = encode(payload.map(Value::to_string).unwrap_or_default());
+        let signed = format!("{protected}.{payload}");
+        let signature = self.key.sign(&SystemRandom::new(), signed.as_bytes());
+        let signature = encode(signature.map_err(|_| "the system gives no random numbers")?);
+        Ok(json!({"protected": protected, "payload": payload, "signature": signature}).to_string())
+    }
+}
+
+pub(super) fn encode(bytes: impl AsRef<[u8]>) -> String {
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+pub(super) fn member<'a>(object: &'a Value, name: &str) -> Result<&'a str, String> {
+    let text = object[name].as_str();
+    text.ok_or_else(|| format!("the authority's answer has no {name}"))
+}
+
+pub(super) fn list<'a>(object: &'a Value, name: &str) -> &'a [Value] {
+    object[name].as_array().map_or(&[], Vec::as_slice)
+}
+
+fn parse(body: &[u8]) -> Result<Value, String> {
+    serde_json::from_slice(body)
+        .map_err(|error| format!("the authority's answer is not JSON: {error}"))
+}
+
+fn header(response: &Response, name: &str) -> Option<String> {
+    Some(response.headers().get(name)?.to_str().ok()?.to_owned())
+}

@@ -1,0 +1,139 @@
+//! Answers one query as an authoritative server: there is neither recursion nor a transfer.
+
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
+use hickory_proto::op::{
+    DEFAULT_MAX_PAYLOAD_LEN, Edns, Message, MessageType, Metadata, OpCode, ResponseCode,
+};
+use hickory_proto::rr::{DNSClass, Name, Record, RecordType};
+use ipnet::IpNet;
+use rand::seq::SliceRandom as _;
+
+use super::{Entry, Zone, Zones};
+use crate::balance::drawn;
+
+/// As Route 53 gives.
+const MOST_ADDRESSES: usize = 8;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Over {
+    Udp,
+    Tcp,
+}
+
+impl Zones {
+    /// Returns `None` for what is no query: two servers must not answer each other's answers.
+    pub(crate) fn respond(&self, query: &[u8], client: IpAddr, over: Over) -> Option<Vec<u8>> {
+        let query = Message::from_vec(query).ok()?;
+        if query.metadata.message_type != MessageType::Query {
+            return None;
+        }
+        let mut response = Message::response(query.metadata.id, query.metadata.op_code);
+        response.metadata = Metadata::response_from_request(&query.metadata);
+        if query.edns.is_some() {
+            response
+                .edns
+                .insert(Edns::new())
+                .set_max_payload(DEFAULT_MAX_PAYLOAD_LEN);
+        }
+        response.metadata.response_code = self.fill(&mut response, &query, client.to_canonical());
+        let bytes = response.to_vec().ok()?;
+        let room = query.max_payload().min(DEFAULT_MAX_PAYLOAD_LEN);
+        if over == Over::Udp && bytes.len() > usize::from(room) {
+            return response.truncate().to_vec().ok();
+        }
+        Some(bytes)
+    }
+
+    fn fill(&self, response: &mut Message, query: &Message, client: IpAddr) -> ResponseCode {
+        if query.metadata.op_code != OpCode::Query {
+            return ResponseCode::NotImp;
+        }
+        let [question] = query.queries.as_slice() else {
+            return ResponseCode::FormErr;
+        };
+        response.add_query(question.clone());
+        if query.version() > 0 {
+            return ResponseCode::BADVERS;
+        }
+        let (name, kind) = (question.name(), question.query_type());
+        let is_served = question.query_class() == DNSClass::IN
+            && ![RecordType::AXFR, RecordType::IXFR].contains(&kind);
+        let zone = self.zones.iter().find(|zone| zone.soa.name.zone_of(name));
+        let Some(zone) = zone.filter(|_| is_served) else {
+            return ResponseCode::Refused;
+        };
+        response.metadata.authoritative = true;
+        let entries = zone.find(name);
+        let chosen = choose(entries.unwrap_or_default(), kind, client);
+        // The records of one answer have one TTL (RFC 2181 5.2).
+        if let Some(ttl) = chosen.iter().map(|one| one.ttl).min() {
+            let record = |one: &Entry| Record::from_rdata(name.clone(), ttl, one.data.clone());
+            response.add_answers(chosen.into_iter().map(record));
+        } else {
+            response.add_authority(zone.soa.clone());
+        }
+        entries.map_or(ResponseCode::NXDomain, |_| ResponseCode::NoError)
+    }
+}
+
+impl Zone {
+    /// Returns the records of a name, or those of the wildcard below its closest ancestor that exists (RFC 4592).
+    fn find(&self, name: &Name) -> Option<&[Entry]> {
+        if let Some(own) = self.names.get(name) {
+            return Some(own);
+        }
+        // From the apex down, so that a name of many labels costs no more than the zone is deep.
+        let ancestors =
+            (self.soa.name.iter().len()..name.iter().len()).map(|labels| name.trim_to(labels));
+        let closest = ancestors
+            .take_while(|one| self.names.contains_key(one))
+            .last()?;
+        Some(self.names.get(&closest.prepend_label("*").ok()?)?)
+    }
+}
+
+fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
+    // An alias answers for every type, and ANY gets one type (RFC 8482).
+    let first = entries.first().map(|one| one.data.record_type());
+    let kind = first
+        .filter(|first| *first == RecordType::CNAME || asked == RecordType::ANY)
+        .unwrap_or(asked);
+    let of_kind = entries.iter().filter(|one| one.data.record_type() == kind);
+    if !kind.is_ip_addr() {
+        return of_kind.collect();
+    }
+    let ranked: Vec<_> = of_kind.map(|one| (rank(one, client), one)).collect();
+    let least = ranked.iter().map(|(rank, _)| rank).min();
+    let best = ranked.iter().filter(|(rank, _)| Some(rank) == least);
+    let mut best: Vec<&Entry> = best.map(|(_, one)| *one).collect();
+    if best.iter().any(|one| one.weight != best[0].weight) {
+        // Resolvers reorder what they get, so only a single address keeps to the weights.
+        let weighted = best.iter().map(|one| (*one, one.weight));
+        return Vec::from_iter(drawn(rand::random(), weighted));
+    }
+    best.shuffle(&mut rand::rng());
+    best.truncate(MOST_ADDRESSES);
+    best
+}
+
+/// The addresses of the least rank are given. So a name whose addresses all fail still has an answer: the check may be wrong.
+fn rank(entry: &Entry, client: IpAddr) -> impl Ord + use<> {
+    let fails = entry
+        .check
+        .as_ref()
+        .is_some_and(|check| !check.is_healthy());
+    let around = entry
+        .near
+        .iter()
+        .filter(|network| network.contains(&client));
+    let narrowest = Reverse(around.map(IpNet::prefix_len).max());
+    (
+        fails,
+        entry.weight == 0,
+        entry.standby,
+        narrowest,
+        entry.far,
+    )
+}
