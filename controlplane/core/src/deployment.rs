@@ -207,6 +207,11 @@ fn new_task(
     definition: &TaskDefinition,
     container_instance: ContainerInstanceId,
 ) -> NewTask {
+    let settings = &service.spec.settings;
+    let former = deployment
+        .connectivity
+        .as_ref()
+        .map(|one| one.within(settings));
     NewTask {
         id,
         cluster: service.id.cluster.clone(),
@@ -221,7 +226,10 @@ fn new_task(
         group: None,
         started_by: Some(deployment.id.to_string()),
         overrides: Vec::new(),
-        settings: service.spec.settings.of_task(&service.id, definition),
+        settings: former
+            .as_ref()
+            .unwrap_or(settings)
+            .of_task(&service.id, definition),
     }
 }
 

@@ -33,7 +33,7 @@ use crate::scheduler::Strategy;
 pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
-pub use discovery::{ClientAlias, ServiceConnect, ServiceRegistry, is_dns_name};
+pub use discovery::{ClientAlias, Connectivity, ServiceConnect, ServiceRegistry, is_dns_name};
 pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;
@@ -251,6 +251,9 @@ pub struct Deployment {
     pub failure: Option<Failure>,
     #[serde(default)]
     pub rolled_back_by: Option<DeploymentId>,
+    /// What it had, where the service has another by now.
+    #[serde(default)]
+    pub connectivity: Option<Arc<Connectivity>>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -372,6 +375,7 @@ impl Deployment {
             comparison: None,
             failure: None,
             rolled_back_by: None,
+            connectivity: None,
         }
     }
 }

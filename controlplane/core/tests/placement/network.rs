@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use roadstead_core::id::{ContainerInstanceId, NodeId, TaskId};
+use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId, TaskId};
 use roadstead_core::network::links::{Judge, Received};
 use roadstead_core::network::{names, nodes, problems};
 use roadstead_core::state::network::{HostFacts, Link, NetworkChange, NetworkSettings, Transport};
 use roadstead_core::state::node::Location;
+use roadstead_core::state::service::{
+    DeploymentChange, Failure, NetworkConfiguration, ServiceUpdate,
+};
 use roadstead_core::state::task::{
     DesiredStatus, HealthStatus, LastStatus, NewTask, StopCode, TaskSettings,
 };
@@ -296,4 +299,47 @@ fn containers_use_a_load_balancer_of_their_zone_unless_it_is_silent() {
         NodeId::new("a"),
     )));
     assert!(!nodes::sources(&fleet.state).contains(&address(8)));
+}
+
+#[test]
+fn a_rollback_brings_the_security_groups_back() {
+    let within = |group: &str| {
+        Some(NetworkConfiguration {
+            subnets: Vec::new(),
+            security_groups: vec![group.to_owned()],
+            assign_public_ip: None,
+        })
+    };
+    let mut fleet = Fleet::of_two();
+    fleet.create("db", 0, |spec| {
+        spec.settings.network_configuration = within("good")
+    });
+    for command in fleet.decide() {
+        fleet.apply(command);
+    }
+    let (id, deployment, at) = (service("db"), DeploymentId(1), fleet.now);
+    let update = ServiceUpdate {
+        network_configuration: within("bad"),
+        ..ServiceUpdate::default()
+    };
+    fleet.apply(Command::UpdateService {
+        id: id.clone(),
+        update,
+        deployment,
+        at,
+    });
+    let change = DeploymentChange::Fail {
+        failure: Failure::Stopped,
+        rollback: Some(DeploymentId(2)),
+    };
+    fleet.apply(Command::ChangeDeployment {
+        service: id.clone(),
+        deployment,
+        change,
+        at,
+    });
+    assert_eq!(
+        fleet.state.services[&id].spec.settings.security_groups(),
+        ["good"]
+    );
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::ServiceSettings;
+use super::{NetworkConfiguration, ServiceSettings};
 use crate::Rejection;
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
 
@@ -38,6 +38,39 @@ pub struct ClientAlias {
     pub port: Option<u16>,
     /// The name of a port mapping.
     pub port_name: String,
+}
+
+/// What decides whether the tasks of a service are reached. A mistake in it fails a deployment, so a rollback undoes it too.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Connectivity {
+    network_configuration: Option<NetworkConfiguration>,
+    registries: Vec<ServiceRegistry>,
+    service_connect: Option<ServiceConnect>,
+}
+
+impl Connectivity {
+    pub(super) fn of(settings: &ServiceSettings) -> Self {
+        Self {
+            network_configuration: settings.network_configuration.clone(),
+            registries: settings.registries.clone(),
+            service_connect: settings.service_connect.clone(),
+        }
+    }
+
+    /// Returns the settings with this in the place of their own.
+    pub(crate) fn within(&self, settings: &ServiceSettings) -> ServiceSettings {
+        let Self {
+            network_configuration,
+            registries,
+            service_connect,
+        } = self.clone();
+        ServiceSettings {
+            network_configuration,
+            registries,
+            service_connect,
+            ..settings.clone()
+        }
+    }
 }
 
 impl ClientAlias {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Attempts, Deployment, ResolvedImage, RolloutState, Service, Stage};
+use super::{Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Service, Stage};
 use crate::deployment::analysis::Comparison;
 use crate::deployment::{circuit_breaker, healthy_by_time, incumbent};
 use crate::id::{DeploymentId, ServiceId, TaskDefinitionId, TaskId};
@@ -47,6 +47,7 @@ pub(super) struct WayBack {
     images: Vec<ResolvedImage>,
     /// The deployment whose tasks may still run.
     deployment: Option<DeploymentId>,
+    connectivity: Option<Arc<Connectivity>>,
 }
 
 impl ClusterState {
@@ -159,6 +160,7 @@ impl ClusterState {
                 task_definition: last.task_definition.clone(),
                 images: last.images.clone(),
                 deployment: Some(last.id),
+                connectivity: last.connectivity.clone(),
             });
         }
         let last = service.completed.first()?;
@@ -166,6 +168,7 @@ impl ClusterState {
             task_definition: last.clone(),
             images: Vec::new(),
             deployment: None,
+            connectivity: None,
         })
     }
 
@@ -237,6 +240,9 @@ impl Service {
     /// A rollback has no steps: it waits for no hook and no bake time.
     fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
         self.spec.task_definition = way_back.task_definition;
+        if let Some(connectivity) = way_back.connectivity {
+            self.spec.settings = connectivity.within(&self.spec.settings);
+        }
         self.problem = None;
         self.forgive();
         self.older_starts = Attempts::default();

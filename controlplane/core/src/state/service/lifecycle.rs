@@ -6,8 +6,8 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use super::{
-    Attempts, Counts, Deployment, DeploymentConfiguration, RolloutState, Service, ServiceSettings,
-    ServiceSpec, ServiceStatus, ServiceUpdate, validate,
+    Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
+    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, validate,
 };
 use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
@@ -199,12 +199,11 @@ impl ClusterState {
             },
         };
         self.check_placement(&spec)?;
+        let connectivity = Connectivity::of(&before.settings);
         let rolls = update.force_new_deployment
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
-            || spec.settings.registries != before.settings.registries
-            || spec.settings.service_connect != before.settings.service_connect
-            || spec.settings.network_configuration != before.settings.network_configuration
+            || Connectivity::of(&spec.settings) != connectivity
             || spec.settings.platform_version != before.settings.platform_version;
         if spec == *before && !rolls {
             return Ok(Vec::new());
@@ -241,6 +240,16 @@ impl ClusterState {
             .map(Arc::make_mut)
             .expect("the service was found above");
         let before = std::mem::replace(&mut service.spec, spec);
+        // Logs from before the task network must replay as they ran.
+        if Connectivity::of(&service.spec.settings) != connectivity
+            && !self.network.hosts.is_empty()
+        {
+            for older in &mut service.deployments {
+                older
+                    .connectivity
+                    .get_or_insert_with(|| Arc::new(connectivity.clone()));
+            }
+        }
         let breaker = |spec: &ServiceSpec| spec.deployment_configuration.circuit_breaker;
         if breaker(&before) != breaker(&service.spec) {
             // It counts from now on.
