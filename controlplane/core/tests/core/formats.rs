@@ -12,7 +12,7 @@ use roadstead_core::deployment::analysis::Verdict;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 8;
+const NEWEST: u32 = 9;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -52,6 +52,10 @@ fn eventful() -> World {
     world.keep_logs_for_a_week();
     world.keep_secrets();
     world.keep_a_volume();
+    world.keep_a_task_network();
+    world.make_web_scalable();
+    world.take(&Step::Remember);
+    world.take(&Step::PolicyScales(7));
     world.keep_a_schedule_and_a_daemon();
     world.keep_what_terraform_makes();
     let minute = std::time::Duration::from_secs(60);
@@ -86,6 +90,7 @@ fn every_stored_state_and_log_still_loads() {
         assert_eq!(state.roles.is_empty(), version < 6);
         assert_eq!(state.documents.is_empty(), version < 7);
         assert_eq!(state.schedules.is_empty(), version < 8);
+        assert_eq!(state.scaling_activities.is_empty(), version < 9);
         let mut services = state.services.values();
         assert_eq!(services.all(|one| one.history.is_empty()), version < 8);
         assert!(!state.tasks.is_empty() && !state.services.is_empty() && !log.is_empty());
@@ -95,6 +100,13 @@ fn every_stored_state_and_log_still_loads() {
         for command in log {
             // A rejection is part of the history.
             drop(replica.apply(command));
+        }
+        for state in [&state, &replica] {
+            let mut tasks = state.tasks.values();
+            assert_eq!(
+                tasks.all(|task| task.assigned_address.is_none()),
+                version < 9
+            );
         }
         assert!(
             !replica.tasks.is_empty(),

@@ -3,6 +3,7 @@
 mod agents;
 mod aws;
 mod daemon;
+mod network;
 mod scaling;
 mod setup;
 mod steps;

@@ -36,7 +36,7 @@ use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::{SERVICES, Step, World, cluster, group, revision, service_id};
 
-fn definition(family: &str, host_port: u16) -> NewTaskDefinition {
+pub(super) fn definition(family: &str, host_port: u16) -> NewTaskDefinition {
     NewTaskDefinition {
         family: Family::new(family),
         network_mode: NetworkMode::Bridge,
@@ -212,6 +212,7 @@ impl World {
                 [
                     ("ecs.cpu-architecture", architecture),
                     ("roadstead.capability.image-by-digest", ""),
+                    ("ecs.capability.task-eni", ""),
                     ("roadstead.capability.advanced-parameters", ""),
                 ]
                 .map(|(name, value)| (name.to_owned(), value.to_owned())),
