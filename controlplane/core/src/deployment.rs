@@ -35,8 +35,8 @@ use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 
-pub(crate) use health::healthy_by_time;
 pub use health::{Fitness, fitness};
+pub(crate) use health::{healthy_by_time, passes_checks};
 use incumbent::Start;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{Reported, monitor};

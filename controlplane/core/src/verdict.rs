@@ -36,7 +36,7 @@ pub struct Reports {
     pub views: BTreeMap<NodeId, Arc<NodeView>>,
     /// Those that have not said anything for a while.
     pub silent: BTreeSet<NodeId>,
-    /// Every host answers with the names of this time, or with newer ones.
+    /// Every answer of a resolver that a client may still have is of this time or newer.
     pub names_in_force: Timestamp,
 }
 

@@ -35,6 +35,16 @@ pub fn fitness(state: &ClusterState, service: &Service, task: &Task, now: Timest
     judge(state, service, task, now).0
 }
 
+/// Tells whether a task shall run, runs, and has passed its checks when they were last heard of.
+pub(crate) fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bool {
+    task.desired_status == DesiredStatus::Running
+        && task.last_status == LastStatus::Running
+        && matches!(
+            check_result(state, service, task),
+            CheckResult::Healthy | CheckResult::Unchecked
+        )
+}
+
 /// Returns when a task became healthy that nothing checks: nobody tells.
 pub(crate) fn healthy_by_time(
     state: &ClusterState,

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use crate::deployment::{Fitness, fitness};
+use crate::deployment::passes_checks;
 use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
 use crate::state::task::Task;
 use crate::{ClusterState, Command, Timestamp, weights};
@@ -23,36 +23,40 @@ pub fn named_tasks<'a>(
 ) -> impl Iterator<Item = &'a Task> {
     let side_by_side = service.primary().progress.keeps_old_tasks();
     let share = side_by_side.then(|| weights::shares(state, service).production);
-    state
+    let tasks = state
         .live_tasks_of(&service.id)
         .map(AsRef::as_ref)
-        .filter(move |task| {
+        .filter(|task| {
             let idle_at = if service.is_primary(task) {
                 0
             } else {
                 ALL_TRAFFIC
             };
-            let instance = state.container_instances.get(&task.container_instance);
-            // Judged as after any probation: a task without checks is named as soon as it runs.
-            fitness(state, service, task, Timestamp(i64::MAX)) == Fitness::Healthy
-                && instance.is_some_and(|instance| instance.agent_connected)
-                && share != Some(idle_at)
-        })
+            passes_checks(state, service, task) && share != Some(idle_at)
+        });
+    let (heard, silent): (Vec<_>, Vec<_>) = tasks.partition(|task| {
+        let instance = state.container_instances.get(&task.container_instance);
+        instance.is_some_and(|instance| instance.agent_connected)
+    });
+    // Only their agent may be away, and an empty answer helps nobody.
+    if heard.is_empty() { silent } else { heard }.into_iter()
 }
 
 /// Returns the address that names give for a task: its own, or else that of its host.
 #[must_use]
 pub fn address(state: &ClusterState, task: &Task) -> Option<Ipv4Addr> {
-    task.assigned_address
-        .or_else(|| match state.member(&task.container_instance) {
-            Some(host) => host.address().or(Some(host.subnet.gateway())),
-            None => state
-                .container_instances
-                .get(&task.container_instance)?
-                .address
-                .parse()
-                .ok(),
-        })
+    match state.member(&task.container_instance) {
+        Some(host) => task
+            .assigned_address
+            .or(host.address())
+            .or(Some(host.subnet.gateway())),
+        None => state
+            .container_instances
+            .get(&task.container_instance)?
+            .address
+            .parse()
+            .ok(),
+    }
 }
 
 /// Returns the port of a task's SRV record, which goes with its `address`.
@@ -81,8 +85,8 @@ pub(crate) fn leaves_first(state: &ClusterState, task: &Task) -> bool {
     })
 }
 
-/// Tells whether no client has an answer with this draining task any more. Every host answers with the names of `in_force`, or
-/// with newer ones.
+/// Tells whether no client has an answer with this draining task any more. Every answer that a client may
+/// still have is of `in_force` or newer.
 pub(crate) fn has_left(
     state: &ClusterState,
     task: &Task,
@@ -90,9 +94,7 @@ pub(crate) fn has_left(
     now: Timestamp,
 ) -> bool {
     let since = task.stopping_at.filter(|_| leaves_first(state, task));
-    since.is_none_or(|since| {
-        in_force.since(since) >= TTL + MARGIN || now.since(since) >= LONGEST_WAIT
-    })
+    since.is_none_or(|since| in_force.since(since) >= MARGIN || now.since(since) >= LONGEST_WAIT)
 }
 
 /// Lets the tasks stop that have waited for nothing but their names. `verdict` looks after those in a target group.

@@ -226,15 +226,6 @@ fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
         assert_eq!(fleet.named().len(), named, "{health:?}");
     }
     let at = fleet.now;
-    for connected in [false, true] {
-        fleet.apply(Command::SetAgentConnected {
-            id: task.container_instance.clone(),
-            connected,
-            at,
-        });
-        assert_eq!(fleet.named().len(), usize::from(connected));
-    }
-
     fleet.apply(Command::StopTasks {
         tasks: vec![task.id.clone()],
         code: StopCode::UserInitiated,
@@ -247,7 +238,7 @@ fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
         DesiredStatus::Running
     );
     let after = |seconds| at.after(Duration::from_secs(seconds));
-    for (in_force, now, stops) in [(1, 1, 0), (2, 2, 1), (0, 9, 0), (0, 10, 1)] {
+    for (in_force, now, stops) in [(0, 1, 0), (1, 2, 1), (0, 9, 0), (0, 10, 1)] {
         assert_eq!(
             names::finish_drains(&fleet.state, after(in_force), after(now)).len(),
             stops,
@@ -342,4 +333,24 @@ fn a_rollback_brings_the_security_groups_back() {
         fleet.state.services[&id].spec.settings.security_groups(),
         ["good"]
     );
+}
+
+#[test]
+fn the_tasks_of_a_silent_host_are_named_only_when_no_other_is_left() {
+    let mut fleet = Fleet::of_two();
+    fleet.create("db", 2, |_| {});
+    for command in fleet.decide() {
+        fleet.apply(command);
+    }
+    for task in fleet.state.tasks.clone().keys() {
+        fleet.report(task, LastStatus::Running, HealthStatus::Healthy);
+    }
+    for (host, named) in [("a", 1), ("b", 2)] {
+        fleet.apply(Command::SetAgentConnected {
+            id: id(host),
+            connected: false,
+            at: fleet.now,
+        });
+        assert_eq!(fleet.named().len(), named);
+    }
 }

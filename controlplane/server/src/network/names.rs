@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use roadstead_core::id::{ClusterName, LoadBalancerName};
 use roadstead_core::network::Member;
 use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
-use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::agent::{AliasScope, Names, Records, ServiceRecord};
@@ -15,28 +15,28 @@ use tracing::warn;
 use crate::api::cloud_map::{self, service::DnsName};
 
 const OF_LOAD_BALANCERS: &str = "elb.internal";
+/// Unknown names below other clusters are passed on: `prod.internal` may be the operator's domain too.
+const OWN_ZONES: [&str; 2] = ["default.internal", OF_LOAD_BALANCERS];
 
 /// Returns the names that are the same on every host.
 pub(super) fn of(state: &ClusterState) -> Names {
-    let clusters = state.clusters.values().filter(|cluster| cluster.active);
     let mut names = Names {
-        zones: clusters
-            .map(|cluster| zone(&cluster.name))
-            .chain([OF_LOAD_BALANCERS.to_owned()])
-            .collect(),
+        zones: OWN_ZONES.map(str::to_owned).into(),
         ttl_seconds: TTL.as_secs(),
-        aliases: aliases(state),
         ..Names::default()
     };
+    let mut scopes = BTreeMap::new();
     for service in state
         .services
         .values()
-        .filter(|one| one.status == ServiceStatus::Active)
+        .filter(|one| one.status != ServiceStatus::Inactive)
     {
         let tasks: Vec<&Task> = named_tasks(state, service).collect();
         let name = format!("{}.{}", service.id.service, zone(&service.id.cluster));
         add(&mut names.records, &name, addresses(state, &tasks));
+        add_aliases(&mut scopes, state, service, &tasks);
     }
+    names.aliases = scopes.into_values().collect();
     if let Err(error) = add_cloud_map(&mut names, state) {
         warn!(%error, "some names of Cloud Map are not answered");
     }
@@ -101,44 +101,42 @@ fn add_cloud_map(names: &mut Names, state: &ClusterState) -> Result<(), Rejectio
     Ok(())
 }
 
-fn aliases(state: &ClusterState) -> Vec<AliasScope> {
-    let mut scopes: BTreeMap<&str, AliasScope> = BTreeMap::new();
-    for service in state
-        .services
-        .values()
-        .filter(|one| one.status != ServiceStatus::Inactive)
+/// Adds the tasks of a service to their namespaces: all as clients, and the named ones behind their aliases.
+fn add_aliases<'a>(
+    scopes: &mut BTreeMap<&'a str, AliasScope>,
+    state: &ClusterState,
+    service: &'a Service,
+    named: &[&Task],
+) {
+    let connected = |task: &Task| {
+        let connect = service.service_connect_of(task)?;
+        Some((
+            connect.namespace.as_deref()?,
+            task.assigned_address?,
+            &connect.aliases,
+        ))
+    };
+    for (namespace, address, _) in state
+        .live_tasks_of(&service.id)
+        .filter_map(|task| connected(task))
     {
-        let Some(namespace) = service.spec.settings.namespace() else {
-            continue;
-        };
-        let scope = scopes.entry(namespace).or_default();
-        scope.clients.extend(
-            state
-                .live_tasks_of(&service.id)
-                .filter_map(|task| task.assigned_address)
-                .map(u32::from),
-        );
-        for alias in service.spec.settings.aliases() {
-            // A task of an older revision may lack the port.
-            let has_port = |task: &&Task| {
-                state
-                    .task_definitions
-                    .get(&task.task_definition)
-                    .is_some_and(|one| alias.ports(one).is_some())
-            };
-            let tasks = named_tasks(state, service).filter(has_port);
-            let known = &mut add(
-                &mut scope.records,
-                &alias.dns_name,
-                tasks.filter_map(|task| task.assigned_address),
-            )
-            .addresses;
-            // Aliases of several ports may have one name.
-            known.sort_unstable();
-            known.dedup();
+        scopes
+            .entry(namespace)
+            .or_default()
+            .clients
+            .push(address.into());
+    }
+    for (namespace, address, aliases) in named.iter().copied().filter_map(connected) {
+        let records = &mut scopes.entry(namespace).or_default().records;
+        // Aliases of several ports may have one name.
+        for name in aliases
+            .iter()
+            .map(|alias| &alias.dns_name)
+            .collect::<BTreeSet<_>>()
+        {
+            add(records, name, [address]);
         }
     }
-    scopes.into_values().collect()
 }
 
 fn add<'a>(

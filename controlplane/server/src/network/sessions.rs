@@ -1,10 +1,11 @@
 //! What the leader remembers of each agent in the task network: the view that it has issued, and what the agent has reported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::network::links::Received;
+use roadstead_core::network::names::TTL;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::agent::{NetworkReport, NetworkView};
 use tokio::sync::watch;
@@ -44,8 +45,9 @@ pub(crate) struct Sessions(Mutex<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
-    /// Until then, every change has been issued.
-    issued: Timestamp,
+    /// When passes ended, and up to which time all hosts had carried out every change then. Only those of the last TTL.
+    recent: VecDeque<(Timestamp, Timestamp)>,
+    in_force: Timestamp,
 }
 
 #[derive(Debug)]
@@ -75,10 +77,6 @@ impl Sessions {
         }
     }
 
-    pub(crate) fn note_issued(&self, until: Timestamp) {
-        self.0.lock().issued = until;
-    }
-
     pub(crate) fn agents(&self) -> Vec<(ContainerInstanceId, ViewSender)> {
         let agents = &mut self.0.lock().agents;
         agents.retain(|_, agent| !agent.view.0.is_closed());
@@ -96,15 +94,24 @@ impl Sessions {
             .collect()
     }
 
-    /// Returns the time up to which every connected host has carried out all changes.
-    pub(crate) fn in_force(&self, state: &ClusterState) -> Timestamp {
-        let inner = self.0.lock();
+    /// Returns a time that no answer of a resolver is older than, of all that clients may still have.
+    pub(crate) fn in_force(&self) -> Timestamp {
+        self.0.lock().in_force
+    }
+
+    /// Every change up to `issued` is in the views.
+    pub(crate) fn note_issued(&self, state: &ClusterState, issued: Timestamp, now: Timestamp) {
+        let mut inner = self.0.lock();
         let hosts = state.members().filter(|host| host.instance.agent_connected);
         let times = hosts.map(|host| match inner.agents.get(&host.instance.id) {
-            Some(agent) if agent.view.issued_at() == Some(agent.in_force) => inner.issued,
+            Some(agent) if agent.view.issued_at() == Some(agent.in_force) => issued,
             Some(agent) => Timestamp(agent.in_force),
             None => Timestamp::default(),
         });
-        times.min().unwrap_or(inner.issued)
+        let carried_out = times.min().unwrap_or(issued);
+        inner.recent.push_back((now, carried_out));
+        while let Some((_, in_force)) = inner.recent.pop_front_if(|(at, _)| now.since(*at) >= TTL) {
+            inner.in_force = in_force;
+        }
     }
 }

@@ -85,7 +85,8 @@ fn ports_on(state: &ClusterState, host: &Member) -> Vec<Port> {
         let aliases = state
             .service_of(task)
             .into_iter()
-            .flat_map(|one| one.spec.settings.aliases());
+            .filter_map(|one| one.service_connect_of(task))
+            .flat_map(|one| &one.aliases);
         let aliases = aliases.filter_map(|alias| alias.ports(definition?));
         let bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
         ports.extend(bindings.map(|binding| {

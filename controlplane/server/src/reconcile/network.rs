@@ -26,11 +26,7 @@ const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 pub(super) fn decide(state: &ClusterState, reign: &Reign, links: &mut Judge) -> Vec<Command> {
     let now = clock::now();
     let mut commands = links.decide(state, &reign.network.received(), now);
-    commands.extend(names::finish_drains(
-        state,
-        reign.network.in_force(state),
-        now,
-    ));
+    commands.extend(names::finish_drains(state, reign.network.in_force(), now));
     let former = state.network.former_nodes.keys();
     let gone = former.filter(|node| reign.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);
     commands.extend(
@@ -53,6 +49,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
                 state.member(id).is_some() && (issued != current || view.is_awaited())
             });
             if is_due {
+                let state = Arc::clone(&state);
                 let issue = spawn_blocking(move || {
                     let views = Views::of(&state, &silent);
                     for (host, agent) in agents
@@ -69,7 +66,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
                 }
                 issued = current;
             }
-            reign.network.note_issued(now);
+            reign.network.note_issued(&state, now, clock::now());
             sleep(SHORTEST_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
             if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
                 return;

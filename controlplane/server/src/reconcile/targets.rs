@@ -18,7 +18,7 @@ pub(super) fn decide(state: &ClusterState, reign: &Reign) -> Vec<Command> {
     let reports = Reports {
         views: reign.presence.views(),
         silent: silent_nodes(state, reign),
-        names_in_force: reign.network.in_force(state),
+        names_in_force: reign.network.in_force(),
     };
     verdict::judge(state, &reports, clock::now())
 }

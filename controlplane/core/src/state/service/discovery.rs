@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NetworkConfiguration, ServiceSettings};
+use super::{NetworkConfiguration, Service, ServiceSettings};
 use crate::Rejection;
+use crate::state::task::Task;
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
 
 const MOST_ALIASES: usize = 50;
@@ -73,6 +74,21 @@ impl Connectivity {
     }
 }
 
+impl Service {
+    /// Returns what the deployment of a task has said of Service Connect, so that a change of it rolls out with the tasks.
+    #[must_use]
+    pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {
+        let own = task.service.as_ref()?.deployment;
+        let deployment = self.deployments.iter().find(|one| one.id == own);
+        let former = deployment.and_then(|one| one.connectivity.as_ref());
+        former
+            .map_or(&self.spec.settings.service_connect, |one| {
+                &one.service_connect
+            })
+            .as_ref()
+    }
+}
+
 impl ClientAlias {
     /// Returns the port that clients connect to, and the container's port that it leads to.
     #[must_use]
@@ -103,8 +119,7 @@ pub fn is_dns_name(text: &str) -> bool {
 
 impl ServiceSettings {
     /// Returns the aliases by which the tasks of its namespace reach the service.
-    #[must_use]
-    pub fn aliases(&self) -> &[ClientAlias] {
+    fn aliases(&self) -> &[ClientAlias] {
         self.service_connect
             .as_ref()
             .map_or(&[], |connect| &connect.aliases)
