@@ -303,7 +303,7 @@ fn a_rollback_brings_the_security_groups_back() {
     };
     let mut fleet = Fleet::of_two();
     fleet.create("db", 0, |spec| {
-        spec.settings.network_configuration = within("good")
+        spec.settings.network_configuration = within("good");
     });
     for command in fleet.decide() {
         fleet.apply(command);
