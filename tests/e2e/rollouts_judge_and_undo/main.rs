@@ -132,10 +132,14 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
         shop.ctl(0, "service deployments web")?
             .contains("a user stopped it")
     );
-    let listed: Value = shop.ctl(0, "-o json service deployments web")?.parse()?;
-    let failed = &listed["serviceDeployments"][3];
+    // The leader adds the counts within a second of a deployment's end.
+    let failed = roadstead_tests::eventually(Duration::from_secs(10), "the receipt", async || {
+        let listed: Value = shop.ctl(0, "-o json service deployments web")?.parse()?;
+        let failed = &listed["serviceDeployments"][3];
+        Ok((failed["report"]["served"].as_u64() > Some(0)).then(|| failed.clone()))
+    })
+    .await?;
     assert_eq!(failed["status"], "ROLLBACK_SUCCESSFUL");
-    assert!(failed["report"]["served"].as_u64() > Some(0));
     assert_eq!(failed["report"]["comparison"]["verdict"], "MORE_ERRORS");
     assert!(!shop.ctl(0, "service rollback web")?.contains("bakes"));
     shop.cluster.finish().await
