@@ -30,13 +30,12 @@ pub(crate) struct ControlPlane {
     report: watch::Sender<TaskReport>,
     pub registered: Mutex<Option<Register>>,
     instructions: broadcast::Sender<Instruction>,
-    pushes: mpsc::Sender<LogPush>,
-    pushed: tokio::sync::Mutex<mpsc::Receiver<LogPush>>,
+    /// Where the log goes that was asked for last.
+    pushes: Mutex<Option<mpsc::Sender<LogPush>>>,
 }
 
 impl ControlPlane {
     pub(crate) fn start(socket: &Path) -> Arc<Self> {
-        let (pushes, pushed) = mpsc::channel(1024);
         let this = Arc::new(Self {
             desired: watch::Sender::new(DesiredTasks {
                 revision: 1,
@@ -48,8 +47,7 @@ impl ControlPlane {
             report: watch::Sender::new(TaskReport::default()),
             registered: Mutex::new(None),
             instructions: broadcast::Sender::new(8),
-            pushes,
-            pushed: tokio::sync::Mutex::new(pushed),
+            pushes: Mutex::default(),
         });
         let listener = UnixListener::bind(socket).expect("the socket can be bound");
         let service = AgentSessionServer::new(Service(Arc::clone(&this)));
@@ -123,16 +121,27 @@ impl ControlPlane {
         assert!(gone.is_ok(), "task {id} is still reported");
     }
 
-    /// Asks for a log; its chunks are then taken by `next_push`.
-    pub(crate) fn open_logs(&self, request: OpenLogs) {
+    /// Asks for a log, and waits until the agent has begun to send it.
+    pub(crate) async fn open_logs(&self, request: OpenLogs) -> Log {
+        let (pushes, pushed) = mpsc::channel(1024);
+        *self.pushes.lock() = Some(pushes);
+        let request_id = request.request_id.clone();
         self.send(Instruction::OpenLogs(request));
+        let mut log = Log(pushed);
+        // The first chunk alone names the request.
+        assert_eq!(log.next_push().await.request_id, request_id);
+        log
     }
+}
 
-    pub(crate) async fn next_push(&self) -> LogPush {
-        let mut pushed = self.pushed.lock().await;
-        let push = timeout(DEADLINE, pushed.recv()).await;
+/// The chunks of one log.
+pub(crate) struct Log(mpsc::Receiver<LogPush>);
+
+impl Log {
+    pub(crate) async fn next_push(&mut self) -> LogPush {
+        let push = timeout(DEADLINE, self.0.recv()).await;
         push.expect("a chunk arrives in time")
-            .expect("the server lives")
+            .expect("the log goes on")
     }
 }
 
@@ -230,9 +239,10 @@ impl AgentSession for Service {
         &self,
         request: Request<Streaming<LogPush>>,
     ) -> Result<Response<PushLogsResponse>, Status> {
+        let log = self.0.pushes.lock().take().expect("a log was asked for");
         let mut pushes = request.into_inner();
         while let Some(push) = pushes.message().await? {
-            let sent = self.0.pushes.send(push).await;
+            let sent = log.send(push).await;
             sent.map_err(|_| Status::cancelled("nobody reads"))?;
         }
         Ok(Response::new(PushLogsResponse {}))

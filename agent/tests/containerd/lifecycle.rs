@@ -138,18 +138,18 @@ async fn a_container_gets_what_its_definition_says() {
     let host_port = running.containers[1].port_bindings[0].host_port;
     assert_eq!(i32::try_from(host_port).unwrap(), static_port);
     until("reached", || get("127.0.0.1", host_port).is_some()).await;
-    instance.control_plane.open_logs(OpenLogs {
+    let request = OpenLogs {
         request_id: "r1".into(),
         task_id: id(1),
         container: "one".into(),
         follow: true,
         tail: 0,
         ..OpenLogs::default()
-    });
-    assert_eq!(instance.control_plane.next_push().await.request_id, "r1");
+    };
+    let mut log = instance.control_plane.open_logs(request).await;
     let mut lines = Vec::new();
     while lines.len() < 4 {
-        let push = instance.control_plane.next_push().await;
+        let push = log.next_push().await;
         if push.stream == "stdout" {
             lines.push(push.message);
         }
@@ -216,20 +216,20 @@ async fn a_log_is_read_from_its_tail_and_followed_to_its_end() {
             == 3
     })
     .await;
-    instance.control_plane.open_logs(OpenLogs {
+    let request = OpenLogs {
         request_id: "r1".into(),
         task_id: id(1),
         container: String::new(),
         follow: true,
         tail: 1,
         ..OpenLogs::default()
-    });
-    assert_eq!(instance.control_plane.next_push().await.request_id, "r1");
-    let line = instance.control_plane.next_push().await;
+    };
+    let mut log = instance.control_plane.open_logs(request).await;
+    let line = log.next_push().await;
     assert_eq!((&*line.stream, &*line.message), ("stderr", "three"));
     let pid = &instance.pids(&format!("{}-0", id(1)))[0];
     std::fs::write(format!("/proc/{pid}/root/tmp/go"), "").unwrap();
-    let line = instance.control_plane.next_push().await;
+    let line = log.next_push().await;
     assert_eq!((&*line.stream, &*line.message), ("stdout", "last"));
     assert!(line.timestamp > 0);
     instance.remove().await;
@@ -253,16 +253,16 @@ async fn the_log_of_a_crashed_task_can_be_read_after_the_task_has_left() {
     instance.start_agent();
     instance.control_plane.status(&id(2), "RUNNING").await;
     instance.control_plane.gone(&id(1)).await;
-    instance.control_plane.open_logs(OpenLogs {
+    let request = OpenLogs {
         request_id: "r1".into(),
         task_id: id(1),
         container: String::new(),
         follow: true,
         tail: 0,
         ..OpenLogs::default()
-    });
-    assert_eq!(instance.control_plane.next_push().await.request_id, "r1");
-    assert_eq!(instance.control_plane.next_push().await.message, "why");
+    };
+    let mut log = instance.control_plane.open_logs(request).await;
+    assert_eq!(log.next_push().await.message, "why");
     instance.remove().await;
 }
 

@@ -134,20 +134,17 @@ async fn printed(
     change(&mut desired);
     instance.control_plane.desire(vec![desired]);
     instance.control_plane.status(&id(number), "RUNNING").await;
-    let request_id = format!("r{number}");
-    instance.control_plane.open_logs(OpenLogs {
-        request_id: request_id.clone(),
+    let request = OpenLogs {
+        request_id: format!("r{number}"),
         task_id: id(number),
         container: "one".into(),
         follow: true,
         ..OpenLogs::default()
-    });
-    // The first chunk alone names the request.
-    let first = instance.control_plane.next_push().await;
-    assert_eq!(first.request_id, request_id);
+    };
+    let mut log = instance.control_plane.open_logs(request).await;
     let mut lines = Vec::new();
     loop {
-        let push = instance.control_plane.next_push().await;
+        let push = log.next_push().await;
         if push.message.trim_end() == "the end" {
             return lines;
         }
