@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::error::Error;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use parking_lot::Mutex;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{ContainerRequest, ContainerResponse, HttpHeader};
 use roadstead_client::{ControlPlane, with_causes};
-use tokio::net::{TcpListener, TcpStream};
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
@@ -29,6 +31,7 @@ pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
 pub(crate) const PORT: u16 = 51679;
 const LARGEST_BODY: usize = 1 << 20;
 const MOST_CONNECTIONS: usize = 256;
+const BACKLOG: u32 = 128;
 const DEADLINE: Duration = Duration::from_secs(10);
 const BETWEEN_TRIES: Duration = Duration::from_secs(5);
 /// Of a few KiB each.
@@ -62,7 +65,7 @@ impl TaskEndpoint {
         let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
         let mut told = false;
         loop {
-            let listener = match TcpListener::bind((gateway, PORT)).await {
+            let listener = match listen(gateway) {
                 Ok(listener) => listener,
                 Err(error) => {
                     if !std::mem::replace(&mut told, true) {
@@ -168,6 +171,15 @@ impl TaskEndpoint {
         let answered = timeout(DEADLINE, client.answer_container(request)).await??;
         Ok(answered.into_inner())
     }
+}
+
+/// Listens also before the bridge has its address, so that the first container finds somebody there.
+fn listen(gateway: Ipv4Addr) -> io::Result<TcpListener> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    SockRef::from(&socket).set_freebind_v4(true)?;
+    socket.bind((gateway, PORT).into())?;
+    socket.listen(BACKLOG)
 }
 
 fn refusal(status: StatusCode, text: &str) -> Response<Vec<u8>> {
