@@ -13,17 +13,20 @@ mod probes;
 mod routes;
 mod rules;
 mod security_groups;
+mod silence;
 mod topology;
 mod views;
 mod vxlan;
 mod wireguard;
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::proto::agent::{NetworkView, Transport};
 use roadstead_client::with_causes;
+use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
@@ -51,6 +54,8 @@ pub(crate) struct TaskNetwork {
     resolver: resolver::Process,
     wireguard: WireGuard,
     probes: Option<Probes>,
+    /// The peers whose probes have stopped.
+    silent: watch::Sender<BTreeSet<String>>,
     /// The view that is in force as a whole.
     done: Option<Arc<NetworkView>>,
 }
@@ -70,6 +75,7 @@ impl TaskNetwork {
             resolver: resolver::Process::new(config.logger.clone(), network.resolver.clone()),
             wireguard: WireGuard::new(&config.data_dir),
             probes: None,
+            silent: watch::Sender::default(),
             done: None,
             network,
         };
@@ -79,12 +85,14 @@ impl TaskNetwork {
 
     pub(crate) async fn run(mut self) {
         let mut views = self.network.views.wanted();
+        let mut silent = self.silent.subscribe();
         let mut resync = interval(RESYNC);
         resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 _ = resync.tick() => {}
                 Ok(()) = views.changed() => {}
+                Ok(()) = silent.changed() => self.done = None,
             }
             let view = views.borrow_and_update().clone();
             let outcome = Box::pin(self.pass(view.as_ref())).await;
@@ -125,7 +133,8 @@ impl TaskNetwork {
                 network.subnet,
             );
             network.firewall.set_network(table).await?;
-            let written = network.resolver.write_view(view);
+            let named = silence::avoiding(view, &topology, &self.silent.borrow());
+            let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
             self.done = Some(Arc::clone(view));
         }
@@ -219,7 +228,7 @@ impl TaskNetwork {
             info!(subnet = %own.subnet, "this host is in the task network");
         }
         if self.probes.is_none() {
-            let probes = Probes::start(&self.network, own);
+            let probes = Probes::start(&self.network, own, self.silent.clone());
             self.probes = Some(
                 probes
                     .map_err(|cause| NetworkError::System("open the sockets of probes", cause))?,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::eventually;
 use serde_json::json;
@@ -21,6 +22,41 @@ async fn five_agents(tasks: u32) -> anyhow::Result<Shop> {
     Ok(shop)
 }
 
+/// Cuts a host off, sees its task leave the names in time, and returns when it was cut.
+async fn cut_off(shop: &Shop, host: usize) -> anyhow::Result<Instant> {
+    let id = shop.hosts[host].container_instance_id()?;
+    let tasks = shop.client.tasks("db", "RUNNING").await?;
+    let lost = tasks
+        .iter()
+        .filter(|task| task.container_instance_arn().ends_with(&id))
+        .find_map(address)
+        .context("the host has no task")?
+        .to_string();
+
+    shop.hosts[host].cut_off()?;
+    let cut = Instant::now();
+    eventually(STALE, "an answer without the lost task", async || {
+        Ok((!shop.dig(WEB, "db.default.internal")?.contains(&lost)).then_some(()))
+    })
+    .await?;
+    println!("the name was gone after {:?}", cut.elapsed());
+    Ok(cut)
+}
+
+#[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
+async fn the_leader_s_host_leaves_the_names_as_fast_as_any_other() -> anyhow::Result<()> {
+    let shop = five_agents(5).await?;
+    let leader = shop.hosts.leader().await?;
+    cut_off(&shop, leader).await?;
+    shop.hosts[leader].heal()?;
+    eventually(DEADLINE, "its return", async || {
+        shop.check(&["db"]).await.map(Some)
+    })
+    .await?;
+    shop.hosts.finish().await
+}
+
 /// `AWAY_SECONDS` keeps the host away for longer.
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
@@ -30,21 +66,7 @@ async fn a_host_that_is_cut_off_leaves_the_names_and_catches_up_when_it_is_back(
         Duration::from_secs(std::env::var("AWAY_SECONDS").map_or(Ok(15), |text| text.parse())?);
     let mut shop = five_agents(5).await?;
     let id = shop.hosts[DB].container_instance_id()?;
-    let tasks = shop.client.tasks("db", "RUNNING").await?;
-    let lost = tasks
-        .iter()
-        .filter(|task| task.container_instance_arn().ends_with(&id))
-        .find_map(address)
-        .unwrap()
-        .to_string();
-
-    shop.hosts[DB].cut_off()?;
-    let cut = Instant::now();
-    eventually(STALE, "an answer without the lost task", async || {
-        Ok((!shop.dig(WEB, "db.default.internal")?.contains(&lost)).then_some(()))
-    })
-    .await?;
-    println!("the name was gone after {:?}", cut.elapsed());
+    let cut = cut_off(&shop, DB).await?;
 
     // Meanwhile another host leaves for good, the leader changes, and all tasks are replaced.
     shop.ctl(&format!(

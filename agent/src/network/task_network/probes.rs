@@ -2,7 +2,7 @@
 //!
 //! A probe is a datagram of zeros that must not be fragmented. Its source says who sent it and which way, and nobody answers it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -26,6 +26,8 @@ const HEADERS: usize = 28;
 const COMMON_MTUS: [u32; 5] = [1500, 1450, 1400, 1350, 1280];
 /// A probe counts for so many rounds.
 const ROUNDS: u32 = 3;
+/// A peer is silent when it has missed two probes.
+const SILENT_ROUNDS: f32 = 2.3;
 
 /// Probes for as long as it is held.
 #[derive(Debug)]
@@ -38,7 +40,11 @@ pub(super) struct Probes {
 type Arrivals = BTreeMap<(String, Transport, u32), Instant>;
 
 impl Probes {
-    pub(super) fn start(network: &Arc<Network>, own: Host) -> io::Result<Self> {
+    pub(super) fn start(
+        network: &Arc<Network>,
+        own: Host,
+        silent: watch::Sender<BTreeSet<String>>,
+    ) -> io::Result<Self> {
         let open = |address: Ipv4Addr| {
             let socket = namespace::open_in(&network.resolver.namespace(), || {
                 std::net::UdpSocket::bind((address, PORT))
@@ -47,12 +53,14 @@ impl Probes {
             socket.set_nonblocking(true)?;
             UdpSocket::from_std(socket)
         };
-        let sockets = Sockets {
+        let prober = Prober {
             routes: open(own.routes_probe)?,
             tunnel: open(own.tunnel_probe)?,
+            silent_from: BTreeMap::new(),
+            silent,
         };
         let (topology, followed) = watch::channel(None);
-        let task = tokio::spawn(sockets.run(Arc::clone(network), followed));
+        let task = tokio::spawn(prober.run(Arc::clone(network), followed));
         Ok(Self {
             topology,
             _task: AbortOnDropHandle::new(task),
@@ -65,14 +73,17 @@ impl Probes {
     }
 }
 
-struct Sockets {
+struct Prober {
     routes: UdpSocket,
     tunnel: UdpSocket,
+    /// For each peer that was ever heard, unless another probe comes.
+    silent_from: BTreeMap<String, Instant>,
+    silent: watch::Sender<BTreeSet<String>>,
 }
 
-impl Sockets {
+impl Prober {
     async fn run(
-        self,
+        mut self,
         network: Arc<Network>,
         mut followed: watch::Receiver<Option<Arc<Topology>>>,
     ) {
@@ -92,6 +103,8 @@ impl Sockets {
                 self.receive(&topology, &mut arrivals, Instant::now() + pause)
                     .await;
             }
+            self.silent_from
+                .retain(|id, _| topology.peers.iter().any(|peer| peer.id == *id));
             arrivals.retain(|_, at| at.elapsed() < topology.probe_interval * ROUNDS);
             network
                 .views
@@ -115,18 +128,41 @@ impl Sockets {
         }
     }
 
-    async fn receive(&self, topology: &Topology, arrivals: &mut Arrivals, until: Instant) {
+    async fn receive(&mut self, topology: &Topology, arrivals: &mut Arrivals, until: Instant) {
         let (mut one, mut other) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-        loop {
+        while Instant::now() < until {
+            let wake = self.tell_silence().map_or(until, |next| next.min(until));
             let (length, from) = tokio::select! {
-                () = sleep_until(until) => return,
+                () = sleep_until(wake) => continue,
                 Ok(received) = self.routes.recv_from(&mut one) => received,
                 Ok(received) = self.tunnel.recv_from(&mut other) => received,
             };
             if let Some(probe) = identify(topology, from, length) {
+                self.silent_from.insert(
+                    probe.0.clone(),
+                    Instant::now() + topology.probe_interval.mul_f32(SILENT_ROUNDS),
+                );
                 arrivals.insert(probe, Instant::now());
             }
         }
+    }
+
+    /// Tells which peers are silent, and returns when the next one would be.
+    fn tell_silence(&self) -> Option<Instant> {
+        let now = Instant::now();
+        let silent = self
+            .silent_from
+            .iter()
+            .filter(|(_, from)| **from <= now)
+            .map(|(id, _)| id);
+        if !silent.clone().eq(self.silent.borrow().iter()) {
+            self.silent.send_replace(silent.cloned().collect());
+        }
+        self.silent_from
+            .values()
+            .copied()
+            .filter(|from| *from > now)
+            .min()
     }
 }
 
