@@ -79,6 +79,8 @@ for_mode() {
             python3 -c 'import boto3' 2>/dev/null || need_package python3-boto3 "an SDK of AWS, which must find its way here"
             need_command docker-registry docker-registry "a real registry to pull from, on loopback"
             need_command htpasswd apache2-utils "makes the registry's password file"
+            need_command rpmbuild rpm "makes package databases, which the scanner must read as rpm does"
+            need_package perl "writes one of them in Berkeley DB's format"
             need_command systemd-nspawn systemd-container "starts the hosts of the provisioning script's test"
             need_package systemd-sysv "what those hosts boot"
             need_package dbus "through which systemd tells those hosts' units"

@@ -1,0 +1,119 @@
+//! Finds the OSV records in a zip archive, a directory or a JSON file.
+
+use std::{
+    fmt,
+    fs::{self, File},
+    io::{self, BufRead, BufReader, Read},
+    path::Path,
+};
+
+use serde::{
+    Deserializer as _,
+    de::{SeqAccess, Visitor},
+};
+use zip::ZipArchive;
+
+use super::record::Record;
+use crate::ScanError;
+
+/// A file is read whole up to this size, which parses faster. A larger one streams.
+const BUFFERED_BYTES: u64 = 32 << 20;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+type Visit<'a> = &'a mut dyn FnMut(Record);
+
+pub(super) fn read(path: &Path, visit: Visit) -> Result<(), ScanError> {
+    if path.is_dir() {
+        return directory(path, visit);
+    }
+    let mut file = BufReader::new(File::open(path).map_err(naming(path))?);
+    if file.fill_buf().map_err(naming(path))?.starts_with(b"PK") {
+        return archive(path, file, visit);
+    }
+    json(&mut file, visit).map_err(naming(path))
+}
+
+fn directory(path: &Path, visit: Visit) -> Result<(), ScanError> {
+    let entries = fs::read_dir(path).map_err(naming(path))?;
+    let mut paths = entries
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<Vec<_>>>()
+        .map_err(naming(path))?;
+    paths.sort();
+    for path in paths {
+        // A link to a directory could form a loop.
+        let wanted = if path.is_dir() {
+            !path.is_symlink()
+        } else {
+            is_json(&path)
+        };
+        if wanted && !is_hidden(&path) {
+            read(&path, visit)?;
+        }
+    }
+    Ok(())
+}
+
+fn archive(path: &Path, file: BufReader<File>, visit: Visit) -> Result<(), ScanError> {
+    let mut archive = ZipArchive::new(file).map_err(naming(path))?;
+    for index in 0..archive.len() {
+        let mut entry = archive.by_index(index).map_err(naming(path))?;
+        let name = path.join(entry.name().trim_start_matches('/'));
+        if entry.is_file() && is_json(&name) && !is_hidden(&name) {
+            json(&mut entry, visit).map_err(naming(&name))?;
+        }
+    }
+    Ok(())
+}
+
+fn json(file: &mut dyn Read, visit: Visit) -> io::Result<()> {
+    let mut start = Vec::new();
+    let is_whole = (file.take(BUFFERED_BYTES).read_to_end(&mut start)? as u64) < BUFFERED_BYTES;
+    let start = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
+    let stream = BufReader::new(start.chain(file));
+    if start.trim_ascii_start().starts_with(b"[") {
+        let mut array = serde_json::Deserializer::from_reader(stream);
+        array.deserialize_seq(EachRecord(visit))?;
+        array.end()?;
+    } else if is_whole {
+        visit(serde_json::from_slice(start)?);
+    } else {
+        visit(serde_json::from_reader(stream)?);
+    }
+    Ok(())
+}
+
+struct EachRecord<'a>(Visit<'a>);
+
+impl<'de> Visitor<'de> for EachRecord<'_> {
+    type Value = ();
+
+    fn expecting(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
+        formatter.write_str("an array of OSV records")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut records: A) -> Result<(), A::Error> {
+        while let Some(record) = records.next_element()? {
+            (self.0)(record);
+        }
+        Ok(())
+    }
+}
+
+fn is_json(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
+}
+
+/// Such as `.git`, and the `._` files of macOS.
+fn is_hidden(path: &Path) -> bool {
+    path.file_name()
+        .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+}
+
+fn naming<E: Into<io::Error>>(path: &Path) -> impl Fn(E) -> ScanError {
+    move |cause| ScanError::Import {
+        file: path.display().to_string(),
+        cause: cause.into(),
+    }
+}
