@@ -23,6 +23,7 @@ use crate::state::load_balancer::{
 };
 use crate::state::network::NetworkChange;
 use crate::state::parameter::NewParameter;
+use crate::state::registry::RegistryChange;
 use crate::state::role::{Role, RoleChange};
 use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
@@ -482,6 +483,12 @@ pub enum Command {
 
     // The task network
     ChangeNetwork(NetworkChange),
+
+    // The registry
+    ChangeRegistry {
+        change: RegistryChange,
+        at: Timestamp,
+    },
 
     // Log groups
     CreateLogGroup {

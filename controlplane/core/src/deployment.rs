@@ -20,6 +20,7 @@ mod health;
 mod incumbent;
 mod monitor;
 mod pass;
+pub mod prefetch;
 mod rebalance;
 mod resting;
 mod sides;

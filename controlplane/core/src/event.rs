@@ -40,6 +40,7 @@ pub enum Event {
     ContainerInstanceForgotten(ContainerInstanceId),
     RoutingChanged,
     NetworkChanged,
+    RegistryChanged,
     LoadBalancerNodeRegistered(NodeId),
     LoadBalancerNodeForgotten(NodeId),
     JoinTokenCreated(JoinTokenId),

@@ -18,6 +18,7 @@ pub mod id;
 pub mod network;
 pub mod plan;
 pub mod policy;
+pub mod registry;
 pub mod rejection;
 pub mod resources;
 pub mod scaling;

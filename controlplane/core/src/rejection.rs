@@ -44,6 +44,16 @@ pub enum Exception {
     ResourceAlreadyExistsException,
     InvalidRequestException,
     ServiceDeploymentNotFoundException,
+    RepositoryNotFoundException,
+    RepositoryNotEmptyException,
+    ImageNotFoundException,
+    ImageTagAlreadyExistsException,
+    ImageReferencedByManifestList,
+    ReferencedImagesNotFoundException,
+    LayersNotFoundException,
+    UploadNotFoundException,
+    InvalidLayerException,
+    InvalidLayerPartException,
 }
 
 impl Exception {
@@ -91,6 +101,16 @@ impl Exception {
             Self::MalformedPolicyDocument => "MalformedPolicyDocument",
             Self::ResourceAlreadyExistsException => "ResourceAlreadyExistsException",
             Self::InvalidRequestException => "InvalidRequestException",
+            Self::RepositoryNotFoundException => "RepositoryNotFoundException",
+            Self::RepositoryNotEmptyException => "RepositoryNotEmptyException",
+            Self::ImageNotFoundException => "ImageNotFoundException",
+            Self::ImageTagAlreadyExistsException => "ImageTagAlreadyExistsException",
+            Self::ImageReferencedByManifestList => "ImageReferencedByManifestList",
+            Self::ReferencedImagesNotFoundException => "ReferencedImagesNotFoundException",
+            Self::LayersNotFoundException => "LayersNotFoundException",
+            Self::UploadNotFoundException => "UploadNotFoundException",
+            Self::InvalidLayerException => "InvalidLayerException",
+            Self::InvalidLayerPartException => "InvalidLayerPartException",
         }
     }
 }

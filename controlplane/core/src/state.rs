@@ -17,6 +17,7 @@ pub mod log_group;
 pub mod network;
 pub mod node;
 pub mod parameter;
+pub mod registry;
 pub mod role;
 pub mod schedule;
 pub mod sealed;
@@ -54,6 +55,7 @@ use log_group::LogGroup;
 use network::Network;
 use node::LoadBalancerNode;
 use parameter::Parameter;
+use registry::Registry;
 use role::Role;
 use schedule::{Schedule, ScheduleId};
 use secret::Secret;
@@ -124,6 +126,8 @@ pub struct ClusterState {
     pub documents: OrdMap<DocumentId, Arc<str>>,
     #[serde(default)]
     pub network: Network,
+    #[serde(default)]
+    pub registry: Registry,
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
     #[serde(skip)]
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
@@ -298,6 +302,7 @@ impl ClusterState {
             Command::FinishDrain { task } => self.finish_drain(&task),
 
             Command::ChangeNetwork(change) => self.change_network(change),
+            Command::ChangeRegistry { change, at } => self.change_registry(change, at),
 
             Command::SetAlarmState { name, change } => self.set_alarm_state(name, change),
             Command::FinishAlarmCall {

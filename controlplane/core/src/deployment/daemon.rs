@@ -134,7 +134,7 @@ impl Look<'_, '_> {
         let Some(definition) = definition.filter(|_| !self.has_failed() && !pass.is_held()) else {
             return;
         };
-        if self.sleeps_until(self.baked_at()) {
+        if pass.awaits_images || self.sleeps_until(self.baked_at()) {
             self.waits = true;
             return;
         }

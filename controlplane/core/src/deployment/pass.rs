@@ -72,6 +72,8 @@ pub(super) struct Pass<'a> {
     alone: bool,
     /// Whether any instance of the cluster takes tasks.
     has_room: bool,
+    /// Whether hosts still fetch the images that are to replace its healthy tasks.
+    pub(super) awaits_images: bool,
     /// Until when the same state looks the same; `None` is for ever.
     pub(super) until: Option<Timestamp>,
     /// Where a daemon belongs; its tasks elsewhere are no members.
@@ -95,10 +97,12 @@ impl<'a> Pass<'a> {
         let (floor, ceiling) = floor_and_ceiling(spec.desired_count, spec.deployment_configuration);
         let (mut members, mut leaving, mut others) = (Vec::new(), 0, 0);
         let progress = &service.primary().progress;
+        let awaits_images = service.awaits_images(state, now);
         let times = [
             service.retry_at,
             service.older_starts.retry_at,
             progress.deadline(),
+            awaits_images,
         ];
         let mut until = times.into_iter().flatten().filter(|at| now < *at).min();
         for task in state.live_tasks_of(&service.id) {
@@ -140,6 +144,7 @@ impl<'a> Pass<'a> {
         let definition = state.task_definitions.get(&spec.task_definition);
         let writes = definition.is_some_and(|one| one.content.writes_to_shared_volume());
         Self {
+            awaits_images: awaits_images.is_some(),
             alone: writes && ceiling <= desired,
             has_room: state.container_instances.values().any(takes_tasks),
             incumbent: incumbent(state, service).filter(|_| !progress.keeps_old_tasks()),
@@ -264,7 +269,10 @@ impl<'a> Pass<'a> {
 
     /// Says so when the deployment's limits let it neither start nor stop anything.
     pub(super) fn stuck(&self) -> Option<String> {
-        let wanted = self.desired > self.staying() && self.desired > 0 && !self.is_held();
+        let wanted = self.desired > self.staying()
+            && self.desired > 0
+            && !self.is_held()
+            && !self.awaits_images;
         let quiet = self.leaving == 0 && self.members.iter().all(Member::healthy);
         let full = self.members.len() >= self.ceiling;
         (wanted && quiet && full && self.may_stop(0).is_empty()).then(|| {

@@ -10,6 +10,7 @@ mod history;
 mod image;
 mod lifecycle;
 mod pause;
+mod prefetch;
 mod progress;
 mod retry;
 mod rollout;
@@ -38,6 +39,7 @@ pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;
 pub use image::ResolvedImage;
+pub use prefetch::{Prefetch, PrefetchChange};
 pub use progress::{Activity, HookStatus, Progress};
 pub use retry::Attempts;
 pub use rollout::{
@@ -254,6 +256,8 @@ pub struct Deployment {
     /// What it had, where the service has another by now.
     #[serde(default)]
     pub connectivity: Option<Arc<Connectivity>>,
+    #[serde(default)]
+    pub prefetch: Option<Prefetch>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -376,6 +380,7 @@ impl Deployment {
             failure: None,
             rolled_back_by: None,
             connectivity: None,
+            prefetch: None,
         }
     }
 }

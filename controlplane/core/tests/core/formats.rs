@@ -12,7 +12,7 @@ use roadstead_core::deployment::analysis::Verdict;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 9;
+const NEWEST: u32 = 10;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -58,6 +58,7 @@ fn eventful() -> World {
     world.take(&Step::PolicyScales(7));
     world.keep_a_schedule_and_a_daemon();
     world.keep_what_terraform_makes();
+    world.keep_images().expect("no rule refuses them");
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -102,6 +103,7 @@ fn every_stored_state_and_log_still_loads() {
             drop(replica.apply(command));
         }
         for state in [&state, &replica] {
+            assert_eq!(state.registry.blobs.is_empty(), version < 10);
             let mut tasks = state.tasks.values();
             assert_eq!(
                 tasks.all(|task| task.assigned_address.is_none()),

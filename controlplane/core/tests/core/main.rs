@@ -10,6 +10,7 @@ mod lost_hosts;
 mod pauses;
 mod ports;
 mod properties;
+mod registry;
 mod retries;
 mod scaling;
 mod schedules;

@@ -4,6 +4,7 @@ mod agents;
 mod aws;
 mod daemon;
 mod network;
+pub(crate) mod registry;
 mod scaling;
 mod setup;
 mod steps;
@@ -27,11 +28,11 @@ pub(crate) use agents::digest;
 pub(crate) use steps::Step;
 
 pub(crate) struct World {
-    state: ClusterState,
+    pub(crate) state: ClusterState,
     /// A state of some steps ago.
     old: ClusterState,
     log: Vec<Command>,
-    now: Timestamp,
+    pub(crate) now: Timestamp,
     next_id: u64,
     resting: Resting,
     instances: Vec<ContainerInstanceId>,

@@ -5,5 +5,6 @@ mod daemons;
 mod fleet;
 mod network;
 mod plans;
+mod prefetch;
 mod rebalancing;
 mod stories;

@@ -101,6 +101,8 @@ fn code(exception: Exception) -> Code {
         Exception::ClientException
         | Exception::InvalidParameterException
         | Exception::ValidationError
+        | Exception::InvalidLayerException
+        | Exception::InvalidLayerPartException
         | Exception::MalformedPolicyDocument => Code::InvalidArgument,
         Exception::ClusterNotFoundException
         | Exception::ServiceNotFoundException
@@ -113,6 +115,11 @@ fn code(exception: Exception) -> Code {
         | Exception::CertificateNotFound
         | Exception::ResourceNotFoundException
         | Exception::ParameterNotFound
+        | Exception::RepositoryNotFoundException
+        | Exception::ImageNotFoundException
+        | Exception::ReferencedImagesNotFoundException
+        | Exception::LayersNotFoundException
+        | Exception::UploadNotFoundException
         | Exception::NoSuchEntity => Code::NotFound,
         Exception::DuplicateLoadBalancerName
         | Exception::DuplicateTargetGroupName
@@ -121,6 +128,7 @@ fn code(exception: Exception) -> Code {
         | Exception::ConflictException
         | Exception::ResourceExistsException
         | Exception::ParameterAlreadyExists
+        | Exception::ImageTagAlreadyExistsException
         | Exception::EntityAlreadyExists
         | Exception::ResourceAlreadyExistsException => Code::AlreadyExists,
         Exception::ClusterContainsServicesException
@@ -131,6 +139,8 @@ fn code(exception: Exception) -> Code {
         | Exception::OperationNotPermitted
         | Exception::ResourceInUse
         | Exception::InvalidRequestException
+        | Exception::RepositoryNotEmptyException
+        | Exception::ImageReferencedByManifestList
         | Exception::DeleteConflict => Code::FailedPrecondition,
         Exception::TooManyRules | Exception::TooManyCertificates | Exception::LimitExceeded => {
             Code::ResourceExhausted

@@ -85,6 +85,7 @@ impl<'a> Pass<'a> {
             .iter()
             .filter(|member| member.healthy() && !member.at_home)
             .filter(|member| !member.protected)
+            .filter(|member| !self.awaits_images || !member.stands_in())
             .collect();
         outgoing.sort_by_key(|one| (!one.drains, one.task.created_at, &one.task.id));
         for (gone, member) in outgoing.into_iter().enumerate() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Deployment, Failure, HookStatus, Service};
+use super::{Deployment, Failure, HookStatus, PrefetchChange, Service};
 use crate::deployment::analysis::Comparison;
 use crate::deployment::steps;
 use crate::id::{DeploymentId, ServiceId};
@@ -26,6 +26,7 @@ pub enum DeploymentChange {
     },
     Pause,
     Resume,
+    Prefetch(PrefetchChange),
     /// The new revision answers worse than the old one.
     ReportWorse(Comparison),
     /// `rollback` is the deployment that brings the old revision back.
@@ -79,6 +80,7 @@ impl ClusterState {
                 status,
                 reason,
             } => changed.end_hook(step, status, reason)?,
+            DeploymentChange::Prefetch(change) => return self.change_prefetch(id, change, at),
             DeploymentChange::Pause => {
                 changed.progress.paused = true;
                 "is paused until it is continued".to_owned()

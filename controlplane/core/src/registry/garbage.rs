@@ -1,0 +1,74 @@
+//! What the registry lets go of. `apply` checks each piece again, so a push or a deployment that comes in between wins.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::lifecycle::LifecyclePolicy;
+use super::{Digest, Users};
+use crate::state::registry::{Contents, RegistryChange, RepositoryChange};
+use crate::{ClusterState, Timestamp};
+
+/// A cached image without a tag stays for so long after it was fetched.
+const CACHED_FOR: Duration = Duration::from_hours(7 * 24);
+/// In one command; the next pass has the rest.
+const AT_ONCE: usize = 1_000;
+
+/// Returns the changes that remove expired images, and links and blobs whose grace period is over.
+#[must_use]
+pub fn collect(
+    state: &ClusterState,
+    policies: &BTreeMap<String, LifecyclePolicy>,
+    now: Timestamp,
+) -> Vec<RegistryChange> {
+    let grace = state.registry.settings.grace_period;
+    let mut changes = Vec::new();
+    for (name, contents) in &state.registry.repositories {
+        let mut expired = orphans(contents, now);
+        expired.extend(
+            policies
+                .get(name)
+                .into_iter()
+                .flat_map(|policy| policy.expired(contents, now).into_keys()),
+        );
+        // A new image may still get its index, its subject or its task definition.
+        expired.retain(|digest| now.since(contents.images[*digest].pushed_at) >= grace);
+        if !expired.is_empty() {
+            let users = Users::of(state, name);
+            let unused = expired.into_iter().filter(|digest| !users.uses(digest));
+            let images =
+                some(unused.map(|digest| (digest.clone(), contents.images[digest].pushed_at)));
+            changes.extend(images.map(|images| RepositoryChange::ExpireImages(images).of(name)));
+        }
+        let links = contents
+            .links
+            .iter()
+            .filter(|(_, link)| link.is_garbage(grace, now));
+        changes.extend(
+            some(links.map(|(digest, _)| digest.clone()))
+                .map(|links| RepositoryChange::CollectLinks(links).of(name)),
+        );
+    }
+    let blobs = state
+        .registry
+        .blobs
+        .iter()
+        .filter(|(_, blob)| blob.is_garbage(grace, now));
+    changes.extend(some(blobs.map(|(digest, _)| digest.clone())).map(RegistryChange::CollectBlobs));
+    changes
+}
+
+/// Returns the untagged images that need no policy to go: referrers without their subject, and old ones in a cache.
+fn orphans(contents: &Contents, now: Timestamp) -> BTreeSet<&Digest> {
+    let mut kept = contents.parts();
+    kept.extend(contents.tags.values());
+    let orphans = contents.images.iter().filter(|(digest, image)| {
+        !kept.contains(digest)
+            && (image.subject.is_some()
+                || (image.is_cached && now.since(image.pushed_at) >= CACHED_FOR))
+    });
+    orphans.map(|(digest, _)| digest).collect()
+}
+
+fn some<T>(all: impl Iterator<Item = T>) -> Option<Vec<T>> {
+    Some(all.take(AT_ONCE).collect::<Vec<_>>()).filter(|some| !some.is_empty())
+}

@@ -1,0 +1,222 @@
+//! Who uses the images of a repository: services, their past revisions, tasks, and active task definitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use super::{Digest, Reference};
+use crate::id::{ServiceId, TaskDefinitionId, TaskId};
+use crate::state::registry::Contents;
+use crate::state::service::{Deployment, ServiceStatus};
+use crate::state::task::DesiredStatus;
+use crate::{ClusterState, Exception, Rejection};
+
+/// A sentence names so many users.
+const NAMED: usize = 3;
+
+/// Something that needs an image.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum User {
+    Service(ServiceId),
+    Task(TaskId),
+    TaskDefinition(TaskDefinitionId),
+    /// A rollback may need it.
+    PastRevision(ServiceId),
+}
+
+/// The users of each tag and each image of one repository.
+#[derive(Debug, Default)]
+pub struct Users {
+    by_reference: BTreeMap<Reference, BTreeSet<User>>,
+    /// What the current deployments and tasks of services have pulled.
+    deployed: BTreeSet<Digest>,
+}
+
+/// For each task definition that names the repository, what each of its containers names.
+type Named<'a> = BTreeMap<&'a TaskDefinitionId, BTreeMap<&'a str, Reference>>;
+
+impl Users {
+    /// Finds the users of a repository.
+    #[must_use]
+    pub fn of(state: &ClusterState, repository: &str) -> Self {
+        let (mut users, named) = (Self::default(), named(state, repository));
+        for (id, containers) in named
+            .iter()
+            .filter(|(id, _)| state.task_definitions[**id].active())
+        {
+            users.add(
+                containers.values().cloned(),
+                &User::TaskDefinition((*id).clone()),
+            );
+        }
+        for service in state
+            .services
+            .values()
+            .filter(|service| service.status == ServiceStatus::Active)
+        {
+            for deployment in &service.deployments {
+                users.add_deployment(&named, deployment, &User::Service(service.id.clone()));
+                users.deployed.extend(resolved(&named, deployment));
+            }
+            let past = service.history.iter().map(|past| &past.deployment);
+            for deployment in past.filter(|past| {
+                service
+                    .deployments
+                    .iter()
+                    .all(|current| current.id != past.id)
+            }) {
+                users.add_deployment(&named, deployment, &User::PastRevision(service.id.clone()));
+            }
+        }
+        for task in state
+            .tasks
+            .values()
+            .filter(|task| task.desired_status == DesiredStatus::Running && !task.stopped())
+        {
+            let Some(containers) = named.get(&task.task_definition) else {
+                continue;
+            };
+            let pulled = task
+                .containers
+                .iter()
+                .filter(|one| containers.contains_key(one.name.as_str()));
+            let pulled = pulled.filter_map(|one| one.image_digest.as_ref()?.parse().ok());
+            users
+                .deployed
+                .extend(pulled.clone().filter(|_| task.service.is_some()));
+            let user = task
+                .service_id()
+                .map_or_else(|| User::Task(task.id.clone()), User::Service);
+            users.add(
+                containers
+                    .values()
+                    .cloned()
+                    .chain(pulled.map(Reference::Digest)),
+                &user,
+            );
+        }
+        if let Some(contents) = state.registry.repositories.get(repository) {
+            users.follow(contents);
+        }
+        users
+    }
+
+    /// Returns whether anything needs an image.
+    #[must_use]
+    pub fn uses(&self, digest: &Digest) -> bool {
+        self.by_reference.contains_key(&digest.clone().into())
+    }
+
+    /// Returns whether a service runs an image already.
+    #[must_use]
+    pub fn is_deployed(&self, digest: &Digest) -> bool {
+        self.deployed.contains(digest)
+    }
+
+    /// Names the users of a tag or an image, if it has any.
+    #[must_use]
+    pub fn describe(&self, reference: &Reference) -> Option<String> {
+        let users = self.by_reference.get(reference)?;
+        let named: Vec<_> = users.iter().take(NAMED).map(ToString::to_string).collect();
+        Some(match users.len().saturating_sub(NAMED) {
+            0 => named.join(", "),
+            more => format!("{} and {more} more", named.join(", ")),
+        })
+    }
+
+    pub(crate) fn check_unused(&self, reference: &Reference) -> Result<(), Rejection> {
+        self.describe(reference).map_or(Ok(()), |users| {
+            let message = format!("Image '{reference}' is in use by {users}. It can be deleted when nothing names it any more.");
+            Err(Rejection::new(Exception::ResourceInUse, message))
+        })
+    }
+
+    fn add(&mut self, references: impl Iterator<Item = Reference>, user: &User) {
+        for reference in references {
+            self.by_reference
+                .entry(reference)
+                .or_default()
+                .insert(user.clone());
+        }
+    }
+
+    fn add_deployment(&mut self, named: &Named<'_>, deployment: &Deployment, user: &User) {
+        if let Some(containers) = named.get(&deployment.task_definition) {
+            self.add(
+                containers
+                    .values()
+                    .cloned()
+                    .chain(resolved(named, deployment).map(Reference::Digest)),
+                user,
+            );
+        }
+    }
+
+    /// Who uses a tag uses its image. Who uses a manifest uses its index, which has the signature and the other platforms.
+    fn follow(&mut self, contents: &Contents) {
+        let tags = contents
+            .tags
+            .iter()
+            .map(|(tag, digest)| (Reference::Tag(tag.clone()), digest));
+        let children = || {
+            contents.images.iter().flat_map(|(index, image)| {
+                image
+                    .children
+                    .iter()
+                    .map(move |child| (index, &child.digest))
+            })
+        };
+        let up = children().map(|(index, child)| (child.clone().into(), index));
+        let down = children().map(|(index, child)| (index.clone().into(), child));
+        for (from, to) in tags.chain(up).chain(down) {
+            if let Some(users) = self.by_reference.get(&from).cloned() {
+                self.by_reference
+                    .entry(to.clone().into())
+                    .or_default()
+                    .extend(users);
+            }
+        }
+    }
+}
+
+fn named<'a>(state: &'a ClusterState, repository: &str) -> Named<'a> {
+    // Every name of its images has this, so most definitions need no closer look.
+    let last_part = repository.rsplit('/').next().unwrap_or_default();
+    let mut named = Named::new();
+    for (id, definition) in &state.task_definitions {
+        for container in definition
+            .content
+            .containers
+            .iter()
+            .filter(|one| one.image.contains(last_part))
+        {
+            let image = state.registry.settings.served_image(&container.image);
+            if let Some(image) = image.filter(|image| image.repository == repository) {
+                named
+                    .entry(id)
+                    .or_default()
+                    .insert(&container.name, image.reference);
+            }
+        }
+    }
+    named
+}
+
+/// Returns the images of the repository that the tags of a deployment have led to.
+fn resolved(named: &Named<'_>, deployment: &Deployment) -> impl Iterator<Item = Digest> {
+    let containers = named.get(&deployment.task_definition);
+    let own = deployment.images.iter().filter(move |image| {
+        containers.is_some_and(|all| all.contains_key(image.container.as_str()))
+    });
+    own.filter_map(|image| image.digest.parse().ok())
+}
+
+impl fmt::Display for User {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Service(id) => write!(formatter, "service {id}"),
+            Self::Task(id) => write!(formatter, "task {id}"),
+            Self::TaskDefinition(id) => write!(formatter, "task definition {id}"),
+            Self::PastRevision(id) => write!(formatter, "a past revision of service {id}"),
+        }
+    }
+}

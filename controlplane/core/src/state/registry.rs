@@ -1,0 +1,241 @@
+//! What raft knows of the registry: names, references, and where the bytes are.
+//!
+//!     tag ──► image ──► link ──► blob ──► copies on servers, or in a bucket
+//!
+//! A link says that a repository has a blob. Links and blobs count their references, so `apply` decides a collection without a search.
+//! The settings of a repository are a document.
+
+mod blob;
+mod image;
+mod scan;
+mod settings;
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::document::{DocumentId, DocumentKind};
+use crate::registry::{Digest, Reference};
+use crate::{Event, Exception, Rejection, Timestamp};
+pub use blob::{Blob, BlobId, Link, Location};
+pub use image::{Child, Image};
+pub use scan::{Advisories, Scan, Severity};
+pub use settings::{Bucket, CacheRule, RegistrySettings};
+
+/// All images of a control plane.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Registry {
+    pub settings: Arc<RegistrySettings>,
+    /// By name; only those that have had a push.
+    pub repositories: OrdMap<String, Contents>,
+    pub blobs: OrdMap<Digest, Blob>,
+    /// That of the newest blob.
+    pub generation: u64,
+    /// By the release of a distribution, such as `Debian:12`.
+    pub advisories: OrdMap<String, Advisories>,
+}
+
+/// What one repository has.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Contents {
+    pub images: OrdMap<Digest, Arc<Image>>,
+    pub tags: OrdMap<String, Digest>,
+    pub links: OrdMap<Digest, Link>,
+}
+
+/// One write to the registry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RegistryChange {
+    Configure {
+        before: Arc<RegistrySettings>,
+        after: Arc<RegistrySettings>,
+    },
+    /// Gives a blob its generation, before any copy is written.
+    ReserveBlob {
+        digest: Digest,
+        size: u64,
+    },
+    AddCopies {
+        blob: BlobId,
+        locations: Vec<Location>,
+    },
+    RemoveCopy {
+        blob: BlobId,
+        location: Location,
+    },
+    /// Forgets those of these blobs that are still garbage.
+    CollectBlobs(Vec<Digest>),
+    PutAdvisories {
+        release: String,
+        digest: Digest,
+        count: u64,
+    },
+    Repository(String, RepositoryChange),
+}
+
+/// One write to a repository.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RepositoryChange {
+    /// Also begins the grace period of a link anew.
+    Link(Digest),
+    Unlink(Digest),
+    /// Forgets those of these links that are still garbage.
+    CollectLinks(Vec<Digest>),
+    /// `may_move` lets the tag leave another image.
+    PutImage {
+        digest: Digest,
+        image: Arc<Image>,
+        tag: Option<String>,
+        may_move: bool,
+    },
+    /// Removes a tag, and leaves its image.
+    Untag(String),
+    /// As in ECR, an image that is named by a tag goes only with its last one.
+    DeleteImage(Reference),
+    /// Deletes those of these images that nothing needs, and that were not pushed again since the time beside each.
+    ExpireImages(Vec<(Digest, Timestamp)>),
+    SetScan {
+        image: Digest,
+        scan: Scan,
+    },
+    /// `force` deletes its images too, unless one is in use.
+    Delete {
+        force: bool,
+    },
+}
+
+impl RepositoryChange {
+    /// Returns this change of one repository.
+    #[must_use]
+    pub fn of(self, repository: &str) -> RegistryChange {
+        RegistryChange::Repository(repository.to_owned(), self)
+    }
+}
+
+impl ClusterState {
+    /// Returns what a repository has.
+    ///
+    /// # Errors
+    /// Fails when there is none of this name.
+    pub fn repository(&self, name: &str) -> Result<Contents, Rejection> {
+        if !self.documents.contains_key(&document(name)) {
+            return Err(unknown_repository(name));
+        }
+        Ok(self
+            .registry
+            .repositories
+            .get(name)
+            .cloned()
+            .unwrap_or_default())
+    }
+
+    pub(super) fn change_registry(
+        &mut self,
+        change: RegistryChange,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        // The copy is cheap, and a rejection drops it.
+        let mut registry = self.registry.clone();
+        match change {
+            RegistryChange::Configure { before, after } => {
+                self.check_addresses_stay(&after)?;
+                registry.configure(&before, after)?;
+            }
+            RegistryChange::ReserveBlob { digest, size } => registry.reserve(digest, size, at),
+            RegistryChange::AddCopies { blob, locations } => {
+                registry.add_copies(&blob, locations, at)?;
+            }
+            RegistryChange::RemoveCopy { blob, location } => {
+                registry.remove_copy(&blob, location)?;
+            }
+            RegistryChange::CollectBlobs(digests) => registry.collect(&digests, at),
+            RegistryChange::PutAdvisories {
+                release,
+                digest,
+                count,
+            } => {
+                registry.put_advisories(
+                    release,
+                    Advisories {
+                        digest,
+                        count,
+                        imported_at: at,
+                    },
+                )?;
+            }
+            RegistryChange::Repository(name, change) => {
+                let edit = Edit {
+                    state: self,
+                    registry: &mut registry,
+                    name: &name,
+                    contents: self.repository(&name)?,
+                    at,
+                };
+                if let Some(contents) = edit.apply(change)? {
+                    registry.repositories.insert(name, contents);
+                } else {
+                    registry.repositories.remove(&name);
+                    self.documents.remove(&document(&name));
+                }
+            }
+        }
+        self.registry = registry;
+        Ok(vec![Event::RegistryChanged])
+    }
+}
+
+/// A change of one repository, under way.
+struct Edit<'a> {
+    /// As it was before.
+    state: &'a ClusterState,
+    registry: &'a mut Registry,
+    name: &'a str,
+    contents: Contents,
+    at: Timestamp,
+}
+
+impl Edit<'_> {
+    /// Returns what the repository has afterwards, unless it is deleted.
+    fn apply(mut self, change: RepositoryChange) -> Result<Option<Contents>, Rejection> {
+        match change {
+            RepositoryChange::Link(digest) => self.link(digest)?,
+            RepositoryChange::Unlink(digest) => self.unlink(&digest)?,
+            RepositoryChange::CollectLinks(digests) => self.collect_links(&digests),
+            RepositoryChange::PutImage {
+                digest,
+                image,
+                tag,
+                may_move,
+            } => {
+                self.put_image(&digest, image)?;
+                if let Some(tag) = tag {
+                    self.tag(tag, digest, may_move)?;
+                }
+            }
+            RepositoryChange::Untag(tag) => self.untag(&tag)?,
+            RepositoryChange::DeleteImage(reference) => self.delete_image(&reference)?,
+            RepositoryChange::ExpireImages(images) => self.expire(&images),
+            RepositoryChange::SetScan { image, scan } => self.set_scan(&image, scan)?,
+            RepositoryChange::Delete { force } => return self.clear(force).map(|()| None),
+        }
+        Ok(Some(self.contents))
+    }
+}
+
+/// Returns ECR's refusal of a repository that nobody has created.
+#[must_use]
+pub fn unknown_repository(name: &str) -> Rejection {
+    let message = format!(
+        "The repository with name '{name}' does not exist in the registry; `ctl repository create` makes one"
+    );
+    Rejection::new(Exception::RepositoryNotFoundException, message)
+}
+
+fn document(name: &str) -> DocumentId {
+    DocumentId {
+        kind: DocumentKind::Repository,
+        name: name.to_owned(),
+    }
+}

@@ -1,0 +1,297 @@
+//! Images and their tags. No write here removes what is in use.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Contents, Edit, Scan};
+use crate::registry::{Digest, Reference, Users};
+use crate::{Exception, Rejection, Timestamp};
+
+/// Of images, and of tags, in one repository.
+const MOST: usize = 20_000;
+/// Of all its images together. Every server has them in memory.
+const MOST_REFERENCES: usize = 400_000;
+
+/// What a manifest refers to. As in ECR, an index and an artifact are images too.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Image {
+    pub media_type: String,
+    pub artifact_type: Option<String>,
+    /// Its configuration, then its layers.
+    pub blobs: Vec<Digest>,
+    /// The manifests of an index.
+    pub children: Vec<Child>,
+    pub subject: Option<Digest>,
+    /// Whether its layers make a file system.
+    pub is_runnable: bool,
+    /// Whether it came from an upstream registry. Such an index may lack the children that nobody has pulled.
+    pub is_cached: bool,
+    pub pushed_at: Timestamp,
+    pub scan: Option<Scan>,
+}
+
+/// One manifest of an index.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Child {
+    pub digest: Digest,
+    /// Such as `linux/amd64`.
+    pub platform: Option<String>,
+}
+
+impl Contents {
+    /// Returns the image that a tag or a digest leads to.
+    ///
+    /// # Errors
+    /// Fails when there is none.
+    pub fn image(&self, reference: &Reference) -> Result<(&Digest, &Arc<Image>), Rejection> {
+        let digest = match reference {
+            Reference::Tag(tag) => self.tags.get(tag),
+            Reference::Digest(digest) => Some(digest),
+        };
+        digest.and_then(|digest| self.images.get_key_value(digest)).ok_or_else(|| {
+            let message = format!("The repository has no image '{reference}'; `ctl repository images` lists what it has.");
+            Rejection::new(Exception::ImageNotFoundException, message)
+        })
+    }
+
+    /// Returns the tags of each image that has any.
+    #[must_use]
+    pub fn tags_by_image(&self) -> BTreeMap<&Digest, Vec<String>> {
+        let mut tags: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (tag, digest) in &self.tags {
+            tags.entry(digest).or_default().push(tag.clone());
+        }
+        tags
+    }
+
+    /// Returns the images of containers that a digest stands for: itself, or those of an index.
+    #[must_use]
+    pub fn runnable(&self, digest: &Digest) -> Vec<Child> {
+        let children = self
+            .images
+            .get(digest)
+            .into_iter()
+            .flat_map(|image| image.children.clone());
+        let all = children.chain([Child {
+            digest: digest.clone(),
+            platform: None,
+        }]);
+        all.filter(|one| {
+            self.images
+                .get(&one.digest)
+                .is_some_and(|image| image.is_runnable)
+        })
+        .collect()
+    }
+
+    /// Returns the indexes that list an image.
+    pub fn indexes_of(&self, digest: &Digest) -> impl Iterator<Item = &Digest> {
+        let indexes = self
+            .images
+            .iter()
+            .filter(move |(_, image)| image.children.iter().any(|child| child.digest == *digest));
+        indexes.map(|(index, _)| index)
+    }
+
+    /// Returns the images whose subject is this digest.
+    pub fn referrers(&self, subject: &Digest) -> impl Iterator<Item = (&Digest, &Arc<Image>)> {
+        self.images
+            .iter()
+            .filter(move |(_, image)| image.subject.as_ref() == Some(subject))
+    }
+
+    /// Returns the images that belong to another one here: the children of an index, referrers, and what cosign attaches by a tag.
+    #[must_use]
+    pub fn parts(&self) -> BTreeSet<&Digest> {
+        let mut parts = BTreeSet::new();
+        for (digest, image) in &self.images {
+            parts.extend(image.children.iter().map(|child| &child.digest));
+            parts.extend(
+                image
+                    .subject
+                    .iter()
+                    .filter(|subject| self.images.contains_key(*subject))
+                    .map(|_| digest),
+            );
+        }
+        for (tag, digest) in &self.tags {
+            if Digest::of_attachment(tag).is_some_and(|subject| self.images.contains_key(&subject))
+            {
+                parts.insert(digest);
+            }
+        }
+        parts
+    }
+}
+
+impl Edit<'_> {
+    pub(super) fn put_image(
+        &mut self,
+        digest: &Digest,
+        image: Arc<Image>,
+    ) -> Result<(), Rejection> {
+        for blob in &image.blobs {
+            self.registry.linked_blob(&self.contents, blob)?;
+        }
+        let missing = image
+            .children
+            .iter()
+            .find(|child| !self.contents.images.contains_key(&child.digest));
+        if let Some(child) = missing.filter(|_| !image.is_cached) {
+            let message = format!(
+                "The repository does not have image {}; push it before its index.",
+                child.digest
+            );
+            return Err(Rejection::new(
+                Exception::ReferencedImagesNotFoundException,
+                message,
+            ));
+        }
+        if !self.contents.images.contains_key(digest) {
+            self.check_room(self.contents.images.len(), MOST, "images")?;
+            let references = self
+                .contents
+                .images
+                .values()
+                .map(|one| one.blobs.len() + one.children.len());
+            self.check_room(references.sum(), MOST_REFERENCES, "layers in its images")?;
+            self.registry.add_reference(digest)?;
+            for blob in &image.blobs {
+                self.contents.links[blob].references += 1;
+            }
+        }
+        let scan = image.scan.clone();
+        let kept = Arc::make_mut(self.contents.images.entry(digest.clone()).or_insert(image));
+        kept.pushed_at = self.at;
+        kept.scan = kept.scan.take().or(scan);
+        Ok(())
+    }
+
+    pub(super) fn tag(
+        &mut self,
+        tag: String,
+        digest: Digest,
+        may_move: bool,
+    ) -> Result<(), Rejection> {
+        match self.contents.tags.get(&tag) {
+            None => self.check_room(self.contents.tags.len(), MOST, "tags")?,
+            Some(known) if may_move || *known == digest => {}
+            Some(_) => {
+                let message = format!(
+                    "The image tag '{tag}' already exists in the '{}' repository and cannot be overwritten because the tag is immutable.",
+                    self.name
+                );
+                return Err(Rejection::new(
+                    Exception::ImageTagAlreadyExistsException,
+                    message,
+                ));
+            }
+        }
+        self.contents.tags.insert(tag, digest);
+        Ok(())
+    }
+
+    pub(super) fn untag(&mut self, tag: &str) -> Result<(), Rejection> {
+        let reference = Reference::Tag(tag.to_owned());
+        self.contents.image(&reference)?;
+        self.users().check_unused(&reference)?;
+        self.contents.tags.remove(tag);
+        Ok(())
+    }
+
+    pub(super) fn delete_image(&mut self, reference: &Reference) -> Result<(), Rejection> {
+        let digest = self.contents.image(reference)?.0.clone();
+        let index = self.contents.indexes_of(&digest).next().cloned();
+        if let Reference::Tag(tag) = reference {
+            self.untag(tag)?;
+            if index.is_some() || self.contents.tags.values().any(|other| *other == digest) {
+                return Ok(());
+            }
+        }
+        self.users().check_unused(&digest.clone().into())?;
+        if let Some(index) = index {
+            let message =
+                format!("Image {digest} is a part of index {index}; delete that index first.");
+            return Err(Rejection::new(
+                Exception::ImageReferencedByManifestList,
+                message,
+            ));
+        }
+        self.remove_images(&[digest].into());
+        Ok(())
+    }
+
+    pub(super) fn expire(&mut self, images: &[(Digest, Timestamp)]) {
+        let (users, parts) = (self.users(), self.contents.parts());
+        let expired = images.iter().filter(|(digest, pushed_at)| {
+            let is_unchanged = self
+                .contents
+                .images
+                .get(digest)
+                .is_some_and(|image| image.pushed_at == *pushed_at);
+            is_unchanged && !parts.contains(digest) && !users.uses(digest)
+        });
+        self.remove_images(&expired.map(|(digest, _)| digest.clone()).collect());
+    }
+
+    pub(super) fn clear(&mut self, force: bool) -> Result<(), Rejection> {
+        if !force && !self.contents.images.is_empty() {
+            let message = format!(
+                "The repository with name '{}' cannot be deleted because it still contains images; --force deletes them too.",
+                self.name
+            );
+            return Err(Rejection::new(
+                Exception::RepositoryNotEmptyException,
+                message,
+            ));
+        }
+        let (users, before) = (self.users(), self.contents.clone());
+        for digest in before.images.keys() {
+            users.check_unused(&digest.clone().into())?;
+        }
+        self.remove_images(&before.images.keys().cloned().collect());
+        for digest in before.links.keys() {
+            self.remove_link(digest);
+        }
+        Ok(())
+    }
+
+    fn remove_images(&mut self, digests: &BTreeSet<Digest>) {
+        for (tag, digest) in &self.contents.tags.clone() {
+            if digests.contains(digest) {
+                self.contents.tags.remove(tag);
+            }
+        }
+        for digest in digests {
+            let Some(image) = self.contents.images.remove(digest) else {
+                continue;
+            };
+            for own in image.scan.iter().filter_map(Scan::report).chain([digest]) {
+                self.registry.remove_reference(own, self.at);
+            }
+            // The links stay for a grace period, so a pull that has the manifest still ends well.
+            for blob in &image.blobs {
+                let link = &mut self.contents.links[blob];
+                link.references -= 1;
+                link.needed_at = self.at;
+            }
+        }
+    }
+
+    fn users(&self) -> Users {
+        Users::of(self.state, self.name)
+    }
+
+    fn check_room(&self, count: usize, most: usize, what: &str) -> Result<(), Rejection> {
+        if count < most {
+            return Ok(());
+        }
+        let message = format!(
+            "Repository {} has {most} {what} already; delete some, or give it a lifecycle policy.",
+            self.name
+        );
+        Err(Rejection::new(Exception::LimitExceeded, message))
+    }
+}

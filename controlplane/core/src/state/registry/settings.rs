@@ -1,0 +1,206 @@
+//! The settings of the registry as a whole.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Location, Registry, Severity};
+use crate::registry::{check_address, check_repository_name, is_at_ecr};
+use crate::state::service::ServiceStatus;
+use crate::{ClusterState, Rejection, Timestamp};
+
+/// Of addresses, and of cache rules.
+const MOST: usize = 50;
+
+/// The settings of the registry as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegistrySettings {
+    /// The address that clients are told; without one it is that by which they have come.
+    pub address: Option<String>,
+    /// The name of an image that begins with one of these means this registry.
+    pub addresses: BTreeSet<String>,
+    /// A blob that nothing refers to stays for so long.
+    pub grace_period: Duration,
+    /// The blobs of a server that is away for so long are copied again.
+    pub repair_after: Duration,
+    /// An image with a finding of this severity or a higher one does not start.
+    pub refused_severity: Option<Severity>,
+    pub bucket: Option<Bucket>,
+    /// By the prefix of their repositories.
+    pub cache_rules: BTreeMap<String, CacheRule>,
+}
+
+/// S3-compatible storage, which takes the place of the servers' disks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bucket {
+    /// `https://HOST/BUCKET`
+    pub url: String,
+    pub region: String,
+    /// Names the secret with its access key.
+    pub secret: String,
+}
+
+/// Repositories below a prefix are copies of those of an upstream registry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CacheRule {
+    /// `HOST[:PORT]`, or a URL without a path.
+    pub upstream: String,
+    /// Names the secret with which it is asked.
+    pub secret: Option<String>,
+    pub created_at: Timestamp,
+}
+
+impl Default for RegistrySettings {
+    fn default() -> Self {
+        Self {
+            address: None,
+            addresses: BTreeSet::new(),
+            grace_period: Duration::from_hours(1),
+            repair_after: Duration::from_mins(10),
+            refused_severity: None,
+            bucket: None,
+            cache_rules: BTreeMap::new(),
+        }
+    }
+}
+
+impl CacheRule {
+    /// Returns the upstream registry as names of images have it.
+    #[must_use]
+    pub fn address(&self) -> &str {
+        let url = self.upstream.trim_end_matches('/');
+        let address = url.strip_prefix("https://").or(url.strip_prefix("http://"));
+        crate::registry::usual_address(address.unwrap_or(url))
+    }
+}
+
+impl RegistrySettings {
+    /// Returns the rule that fills a repository, with the name that the repository has upstream.
+    #[must_use]
+    pub fn cache_rule<'a>(&self, repository: &'a str) -> Option<(&CacheRule, &'a str)> {
+        // The longest prefix is the last.
+        let mut rules = self.cache_rules.iter().rev();
+        rules.find_map(|(prefix, rule)| {
+            Some((
+                rule,
+                repository
+                    .strip_prefix(prefix.as_str())?
+                    .strip_prefix('/')?,
+            ))
+        })
+    }
+
+    fn check(&self) -> Result<(), Rejection> {
+        if self.addresses.len().max(self.cache_rules.len()) > MOST {
+            return Err(Rejection::invalid(format!(
+                "The registry may have {MOST} addresses and {MOST} cache rules; `ctl registry describe` lists them."
+            )));
+        }
+        if self.grace_period.min(self.repair_after) < Duration::from_secs(1) {
+            return Err(Rejection::invalid(
+                "The grace period and the time before a repair must be 1 s at least.",
+            ));
+        }
+        self.addresses
+            .iter()
+            .try_for_each(|address| check_address(address))?;
+        for (prefix, rule) in &self.cache_rules {
+            check_repository_name(prefix)?;
+            check_address(rule.address())?;
+            if self.addresses.contains(rule.address()) {
+                return Err(Rejection::invalid(format!(
+                    "{} cannot be both this registry and its upstream.",
+                    rule.address()
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ClusterState {
+    /// Without its address an image could not be pulled, and would count as unused. A name of ECR goes back to ECR.
+    pub(super) fn check_addresses_stay(&self, after: &RegistrySettings) -> Result<(), Rejection> {
+        let before = &self.registry.settings;
+        if before.addresses.is_subset(&after.addresses) {
+            return Ok(());
+        }
+        let services = self
+            .services
+            .values()
+            .filter(|one| one.status == ServiceStatus::Active);
+        let deployed: BTreeSet<_> = services
+            .flat_map(|one| &one.deployments)
+            .map(|one| &one.task_definition)
+            .collect();
+        for definition in self
+            .task_definitions
+            .values()
+            .filter(|one| one.active() || deployed.contains(&one.id))
+        {
+            let mut images = definition.content.containers.iter().map(|one| &one.image);
+            if let Some(image) = images.find(|image| {
+                before.own_image(image).is_some()
+                    && after.own_image(image).is_none()
+                    && !is_at_ecr(image)
+            }) {
+                return Err(Rejection::invalid(format!(
+                    "Task definition {} names {image}, so that address must stay until no service has it and it is deregistered.",
+                    definition.id
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Registry {
+    pub(super) fn configure(
+        &mut self,
+        before: &RegistrySettings,
+        after: Arc<RegistrySettings>,
+    ) -> Result<(), Rejection> {
+        if *self.settings != *before {
+            return Err(Rejection::stale(
+                "the settings of the registry have changed meanwhile; try again",
+            ));
+        }
+        after.check()?;
+        if let Some(bucket) = &before.bucket
+            && after
+                .bucket
+                .as_ref()
+                .is_none_or(|new| new.url != bucket.url)
+            && self
+                .blobs
+                .values()
+                .any(|blob| blob.copies.contains(&Location::Bucket))
+        {
+            return Err(Rejection::invalid(format!(
+                "Images are stored in {}, so no other bucket can take its place.",
+                bucket.url
+            )));
+        }
+        for prefix in after
+            .cache_rules
+            .keys()
+            .filter(|prefix| !before.cache_rules.contains_key(*prefix))
+        {
+            let mut below = self
+                .repositories
+                .iter()
+                .filter(|(name, _)| name.starts_with(&format!("{prefix}/")));
+            if let Some((name, _)) =
+                below.find(|(_, contents)| contents.images.values().any(|image| !image.is_cached))
+            {
+                return Err(Rejection::invalid(format!(
+                    "Repository {name} has pushed images; choose another prefix for the cache."
+                )));
+            }
+        }
+        self.settings = after;
+        Ok(())
+    }
+}
