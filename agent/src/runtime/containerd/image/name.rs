@@ -2,12 +2,26 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::LazyLock;
 
 use oci_client::Reference;
+use regex_lite::Regex;
 
 const DOCKER_HUB: &str = "docker.io";
-/// How a name begins that says it is on Docker Hub.
-const AT_DOCKER_HUB: [&str; 2] = ["docker.io/", "index.docker.io/"];
+const LONGEST_REPOSITORY: usize = 255;
+
+/// Registry, repository, tag and digest. The parser of `Reference` has a pattern for all of Unicode, which takes tens of megabytes and
+/// stops the agent while it is compiled.
+static NAME: LazyLock<Regex> = LazyLock::new(|| {
+    let label = "[a-zA-Z0-9]+(?:[-_]+[a-zA-Z0-9]+)*";
+    let registry = format!(r"localhost|{label}(?:\.{label})*(?:\.{label}|:\d+)");
+    let repository = "[a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*";
+    let digest = "sha256:[[:xdigit:]]{64}|sha384:[[:xdigit:]]{96}|sha512:[[:xdigit:]]{128}";
+    Regex::new(&format!(
+        r"^(?:({registry})/)?({repository})(?::(\w[\w.-]{{0,127}}))?(?:@({digest}))?$"
+    ))
+    .expect("it is a pattern")
+});
 
 /// A complete name of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,13 +78,33 @@ impl FromStr for ImageName {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        let written = text.parse().ok();
-        // The parser lets letters of all languages into a tag, and registries do not.
-        let written: Reference = written
-            .filter(|_| text.is_ascii())
+        let parts = NAME
+            .captures(text)
+            .filter(|parts| parts[2].len() <= LONGEST_REPOSITORY)
             .ok_or_else(|| NameError(text.to_owned()))?;
-        let has_registry = written.registry() != DOCKER_HUB
-            || AT_DOCKER_HUB.iter().any(|hub| text.starts_with(hub));
+        let [registry, tag, digest] =
+            [1, 3, 4].map(|at| parts.get(at).map(|part| part.as_str().to_owned()));
+        let has_registry = registry.is_some();
+        let registry = registry
+            .filter(|one| one != "index.docker.io")
+            .unwrap_or_else(|| DOCKER_HUB.to_owned());
+        let library = if registry == DOCKER_HUB && !parts[2].contains('/') {
+            "library/"
+        } else {
+            ""
+        };
+        let repository = format!("{library}{}", &parts[2]);
+        let written = match (tag, digest) {
+            (tag, None) => Reference::with_tag(
+                registry,
+                repository,
+                tag.unwrap_or_else(|| "latest".to_owned()),
+            ),
+            (None, Some(digest)) => Reference::with_digest(registry, repository, digest),
+            (Some(tag), Some(digest)) => {
+                Reference::with_tag_and_digest(registry, repository, tag, digest)
+            }
+        };
         Ok(Self {
             written,
             has_registry,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use oci_spec::distribution::Reference;
+use roadstead_core::registry::is_at_ecr;
 use roadstead_core::state::task_definition::{
     ContainerDefinition, LogConfiguration, LogDriver, NetworkMode, NewTaskDefinition,
 };
@@ -77,11 +77,6 @@ fn log_apis(log: &LogConfiguration) -> Vec<u8> {
     }
 }
 
-/// `ACCOUNT.dkr.ecr.REGION.amazonaws.com/NAME`
 fn from_ecr(container: &ContainerDefinition) -> bool {
-    let image = container.image.parse::<Reference>();
-    image.is_ok_and(|image| {
-        let registry = image.registry();
-        registry.contains(".dkr.ecr.") && registry.contains(".amazonaws.com")
-    })
+    is_at_ecr(&container.image)
 }
