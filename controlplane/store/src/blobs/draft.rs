@@ -1,0 +1,97 @@
+//! A blob that is being written. It is removed when it is dropped.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::path::Path;
+
+use futures_util::TryStreamExt as _;
+use ring::digest::{Context, SHA256};
+use tempfile::{NamedTempFile, TempPath};
+
+use super::{CHUNK, Chunks, Disk, blocking, hex};
+
+/// A file is flushed after so many bytes. One flush of a whole layer would hold up raft's log on the same disk.
+const BETWEEN_FLUSHES: u64 = 8 << 20;
+
+/// All bytes of a blob, under no name yet.
+#[derive(Debug)]
+pub struct Draft {
+    path: TempPath,
+    /// Its SHA-256.
+    pub hex: String,
+    pub size: u64,
+}
+
+impl Disk {
+    /// Writes chunks into a draft.
+    ///
+    /// # Errors
+    /// Fails when the chunks or the disk do.
+    pub async fn receive(&self, mut chunks: Chunks) -> io::Result<Draft> {
+        let disk = self.clone();
+        let mut file = blocking(move || disk.new_draft()).await?;
+        while let Some(chunk) = chunks.try_next().await? {
+            file = blocking(move || append(file.as_file(), &chunk).map(|_| file)).await?;
+        }
+        blocking(move || Draft::of(file.into_temp_path())).await
+    }
+
+    /// Makes a draft a blob, which is on the disk when this returns.
+    ///
+    /// # Errors
+    /// Fails when the disk does.
+    pub async fn commit(&self, draft: Draft, name: &str) -> io::Result<()> {
+        let (directory, path) = (self.blobs.clone(), self.blobs.join(name));
+        let flush = |path: &Path| File::open(path)?.sync_all();
+        blocking(move || {
+            flush(&draft.path)?;
+            if !fs::exists(&directory)? {
+                fs::create_dir_all(&directory)?;
+                directory.ancestors().skip(1).take(2).try_for_each(flush)?;
+            }
+            draft.path.persist(path)?;
+            flush(&directory)
+        })
+        .await
+    }
+
+    pub(super) fn new_draft(&self) -> io::Result<NamedTempFile> {
+        fs::create_dir_all(&self.drafts)?;
+        NamedTempFile::new_in(&self.drafts)
+    }
+}
+
+impl Draft {
+    pub(super) fn of(path: TempPath) -> io::Result<Self> {
+        let mut file = BufReader::with_capacity(CHUNK, File::open(&path)?);
+        let (mut hash, mut size) = (Context::new(&SHA256), 0);
+        while let length @ 1.. = file.fill_buf()?.len() {
+            hash.update(file.buffer());
+            size += length as u64;
+            file.consume(length);
+        }
+        Ok(Self {
+            path,
+            hex: hex(hash.finish()),
+            size,
+        })
+    }
+
+    /// Reads it.
+    ///
+    /// # Errors
+    /// Fails when the disk does.
+    pub async fn read(&self) -> io::Result<Chunks> {
+        super::read(self.path.to_path_buf(), 0, None).await
+    }
+}
+
+/// Writes to the end of a file, and returns its size.
+pub(super) fn append(mut file: &File, bytes: &[u8]) -> io::Result<u64> {
+    file.write_all(bytes)?;
+    let size = file.metadata()?.len();
+    if size % BETWEEN_FLUSHES < bytes.len() as u64 {
+        file.sync_data()?;
+    }
+    Ok(size)
+}
