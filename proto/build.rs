@@ -26,6 +26,9 @@ const FILES: &[&str] = &[
     "v1/raft.proto",
     "v1/metrics.proto",
     "v1/metric_copies.proto",
+    "v1/blob_copies.proto",
+    "v1/images.proto",
+    "v1/registry.proto",
     "v1/join.proto",
     "v1/stream.proto",
 ];
@@ -83,7 +86,7 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 13] = [
+const SECRET: [&str; 14] = [
     "roadstead.acm.v1.ImportCertificateRequest",
     "roadstead.secretsmanager.v1.CreateSecretRequest",
     "roadstead.secretsmanager.v1.PutSecretValueRequest",
@@ -91,6 +94,7 @@ const SECRET: [&str; 13] = [
     "roadstead.ssm.v1.PutParameterRequest",
     "roadstead.ssm.v1.Parameter",
     "roadstead.console.v1.PutEnvironmentFileRequest",
+    "roadstead.console.v1.RegistryLogin",
     "roadstead.iam.v1.AccessKey",
     "roadstead.agent.v1.ContainerSecrets",
     "roadstead.agent.v1.RegistryCredentials",

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::allocation::Pool;
+use crate::cluster_registry::{ClusterRegistry, prefetch};
 use crate::config::{self, Config, ConfigError};
 use crate::end_notice;
 use crate::engine::{Engine, EngineError};
@@ -123,10 +124,15 @@ pub async fn run(
         stop.clone()
             .run_until_cancelled_owned(Box::pin(task_network.run())),
     );
-    let Some(runtime) = until(&ending.asked, connect(&config, &network)).await else {
+    let container_instance = identity.container_instance_id.clone();
+    let registry = Arc::new(ClusterRegistry::new(
+        control_plane.clone(),
+        container_instance.clone(),
+        config.address,
+    ));
+    let Some(runtime) = until(&ending.asked, connect(&config, &network, &registry)).await else {
         return Ok(());
     };
-    let container_instance = identity.container_instance_id.clone();
     let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance);
     tokio::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
     let runtime = Arc::new(runtime);
@@ -138,11 +144,13 @@ pub async fn run(
         data_dir: config.data_dir.clone(),
     };
     tokio::spawn(keep_images(images, stop.clone()));
+    let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(prefetches));
     serve(
         &config,
         identity,
         runtime,
-        Some(network),
+        Some((network, registry)),
         control_plane,
         &ending,
     )
@@ -186,7 +194,7 @@ async fn serve<R: Runtime>(
     config: &Config,
     identity: Identity,
     runtime: Arc<R>,
-    network: Option<Arc<Network>>,
+    of_containerd: Option<(Arc<Network>, Arc<ClusterRegistry>)>,
     control_plane: ControlPlane,
     ending: &Ending,
 ) -> Result<(), AgentError> {
@@ -220,9 +228,16 @@ async fn serve<R: Runtime>(
     let (open_stream, asked) = mpsc::channel(STREAMS_ASKED_AT_ONCE);
     let (ask_usage, usage_asked) = mpsc::channel(USAGE_ASKED_AT_ONCE);
     let newest = reported.clone();
+    let (network, registry) = of_containerd.unzip();
+    let mut register = machine::register(config, &identity.container_instance_id);
+    if registry.is_some() {
+        register
+            .attributes
+            .insert(prefetch::CAPABILITY.to_owned(), String::new());
+    }
     let session = Session {
         control_plane,
-        register: machine::register(config, &identity.container_instance_id),
+        register,
         identity,
         records,
         volumes,
@@ -234,6 +249,7 @@ async fn serve<R: Runtime>(
         streams: open_stream,
         usage: ask_usage,
         network,
+        registry,
         revision: 0,
     };
     info!(
@@ -286,7 +302,7 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
             // It alone knows the shims that still run.
             own.ensure().await?;
         }
-        let runtime = Containerd::connect(config, Arc::clone(&network)).await?;
+        let runtime = Containerd::connect(config, Arc::clone(&network), None).await?;
         runtime.sweep().await.map_err(AgentError::Sweep)?;
         if let Some(own) = own {
             own.stop().await?;
@@ -340,10 +356,14 @@ async fn stored_images(config: &Config) -> Result<Images, AgentError> {
     Ok(images(config).await?)
 }
 
-async fn connect(config: &Config, network: &Arc<Network>) -> Containerd {
+async fn connect(
+    config: &Config,
+    network: &Arc<Network>,
+    registry: &Arc<ClusterRegistry>,
+) -> Containerd {
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
     loop {
-        match Containerd::connect(config, Arc::clone(network)).await {
+        match Containerd::connect(config, Arc::clone(network), Some(Arc::clone(registry))).await {
             Ok(runtime) => return runtime,
             Err(error) => warn!(error = with_causes(&error), "waiting for containerd"),
         }

@@ -7,10 +7,11 @@
 //! `logger` is the process beside each container, and `init` the first one in those that ask for it.
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
-//! `end_notice` finds out that the host is about to end.
+//! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
 
 mod agent;
 mod allocation;
+mod cluster_registry;
 mod config;
 mod end_notice;
 mod engine;

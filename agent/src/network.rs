@@ -71,7 +71,7 @@ pub enum NetworkError {
 
 /// The bridge network of one agent.
 #[derive(Debug)]
-pub struct Network {
+pub(crate) struct Network {
     bridge: String,
     subnet: Subnet,
     namespaces: PathBuf,
@@ -87,7 +87,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel gives no netlink socket.
-    pub fn new(config: &Config) -> Result<Self, NetworkError> {
+    pub(crate) fn new(config: &Config) -> Result<Self, NetworkError> {
         Ok(Self {
             bridge: config.bridge(),
             subnet: config.subnet.unwrap_or_default(),
@@ -105,7 +105,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel refuses something.
-    pub async fn restore(
+    pub(crate) async fn restore(
         &self,
         attached: &BTreeMap<ContainerId, Attachment>,
     ) -> Result<(), NetworkError> {
@@ -134,7 +134,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel does not tell of changes.
-    pub async fn keep(&self) -> Result<(), NetworkError> {
+    pub(crate) async fn keep(&self) -> Result<(), NetworkError> {
         self.firewall.keep().await
     }
 
@@ -146,7 +146,7 @@ impl Network {
 
     /// Returns where a container's namespace is held.
     #[must_use]
-    pub fn path(&self, id: &ContainerId) -> PathBuf {
+    pub(crate) fn path(&self, id: &ContainerId) -> PathBuf {
         self.namespaces.join(id.to_string())
     }
 
@@ -155,7 +155,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel refuses something; `detach` clears what is left.
-    pub async fn attach(
+    pub(crate) async fn attach(
         &self,
         id: &ContainerId,
         address: Ipv4Addr,
@@ -197,7 +197,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel refuses a port.
-    pub async fn join(
+    pub(crate) async fn join(
         &self,
         address: Ipv4Addr,
         attachment: &Attachment,
@@ -209,7 +209,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel refuses something.
-    pub async fn detach(
+    pub(crate) async fn detach(
         &self,
         id: &ContainerId,
         attachment: &Attachment,
@@ -224,7 +224,7 @@ impl Network {
     ///
     /// # Errors
     /// Fails when the kernel refuses something.
-    pub async fn remove(&self) -> Result<(), NetworkError> {
+    pub(crate) async fn remove(&self) -> Result<(), NetworkError> {
         self.firewall.remove().await?;
         task_network::remove(self).await?;
         for name in self.namespace_names()? {

@@ -25,6 +25,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tracing::{debug, error, info, warn};
 
+use crate::cluster_registry::ClusterRegistry;
 use crate::engine::Desired;
 use crate::identity::{Identity, IdentityError};
 use crate::network::Network;
@@ -80,6 +81,8 @@ pub(crate) struct Session {
     pub(crate) usage: mpsc::Sender<usage::Asked>,
     /// Absent with a runtime that has no network.
     pub(crate) network: Option<Arc<Network>>,
+    /// Absent with a runtime that pulls nothing.
+    pub(crate) registry: Option<Arc<ClusterRegistry>>,
     /// The newest revision that was taken in.
     pub(crate) revision: u64,
 }
@@ -217,6 +220,11 @@ impl Session {
         let (volumes, removed) = (self.volumes.clone(), set.removed_volumes);
         if !removed.is_empty() {
             tokio::spawn(async move { volumes.remove(&removed).await });
+        }
+        if let Some(registry) = &self.registry {
+            registry
+                .desired
+                .send_replace(Some(set.images.unwrap_or_default()));
         }
         self.secrets.take(&mut set.tasks);
         self.desired.send_replace(Some(Arc::new(set.tasks)));

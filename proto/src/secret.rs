@@ -24,6 +24,7 @@ shows_only! {
     crate::ssm::PutParameterRequest { name }
     crate::ssm::Parameter { name, version }
     crate::console::PutEnvironmentFileRequest { arn }
+    crate::console::RegistryLogin { address }
     crate::iam::AccessKey { access_key_id, user_name }
     crate::agent::ContainerSecrets { container }
     crate::agent::RegistryCredentials {}

@@ -35,6 +35,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 use roadstead_client::proto::stream::{End, Execute};
 use tokio_util::sync::CancellationToken;
 
+use crate::cluster_registry::ClusterRegistry;
 use crate::config::{self, Config};
 use crate::health::{Probe, ProbeResult};
 use crate::network::Network;
@@ -77,9 +78,13 @@ impl Containerd {
     ///
     /// # Errors
     /// Fails when containerd does not answer.
-    pub async fn connect(config: &Config, network: Arc<Network>) -> Result<Self, ContainerdError> {
+    pub(crate) async fn connect(
+        config: &Config,
+        network: Arc<Network>,
+        registry: Option<Arc<ClusterRegistry>>,
+    ) -> Result<Self, ContainerdError> {
         let client = connect(config).await?;
-        let images = Images::new(client.clone(), registries(config));
+        let images = Images::new(client.clone(), registries(config), registry);
         Ok(Self {
             client,
             images: Arc::new(images),
@@ -122,7 +127,7 @@ impl Containerd {
 /// Connects to the images alone.
 pub(crate) async fn images(config: &Config) -> Result<Images, ContainerdError> {
     let client = connect(config).await?;
-    Ok(Images::new(client, registries(config)))
+    Ok(Images::new(client, registries(config), None))
 }
 
 fn registries(config: &Config) -> Registries {

@@ -24,6 +24,7 @@ fn session(directory: &std::path::Path) -> Session {
         usage: mpsc::channel(1).0,
         revision: 0,
         network: None,
+        registry: None,
     }
 }
 
@@ -34,6 +35,7 @@ fn set(control_plane_id: &str, revision: u64) -> DesiredTasks {
         tasks: vec![DesiredTask::default(); usize::try_from(revision).unwrap()],
         servers: Vec::new(),
         removed_volumes: Vec::new(),
+        images: None,
     }
 }
 

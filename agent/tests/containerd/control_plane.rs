@@ -43,6 +43,7 @@ impl ControlPlane {
                 tasks: Vec::new(),
                 servers: Vec::new(),
                 removed_volumes: Vec::new(),
+                images: None,
             }),
             report: watch::Sender::new(TaskReport::default()),
             registered: Mutex::new(None),

@@ -74,6 +74,12 @@ impl ControlPlane {
         }
     }
 
+    /// Returns the credentials of this process, unless it uses a socket of its own host.
+    #[must_use]
+    pub fn credentials(&self) -> Option<&Credentials> {
+        self.credentials.as_deref()
+    }
+
     /// Connects to the server that answered last, or else to the first of the others that accepts.
     ///
     /// # Errors

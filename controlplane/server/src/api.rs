@@ -15,7 +15,7 @@ mod daemon;
 mod dns;
 pub(crate) mod document;
 mod ec2;
-mod ecr;
+pub(crate) mod ecr;
 mod ecs;
 mod elb;
 mod environment_file;
@@ -30,6 +30,7 @@ mod network;
 mod page;
 mod placement;
 mod principal;
+mod registry;
 mod scaling;
 mod schedule;
 mod secretsmanager;
@@ -55,6 +56,7 @@ use crate::issuer::Issuers;
 use crate::leader::Reigns;
 use crate::metrics::Metrics;
 use crate::raft::Node;
+use crate::registry::Registry;
 use crate::sealing::{self, Sealing, SealingError};
 pub(crate) use acm::certificate::tag::CertificateTags;
 pub(crate) use acm::{Acm, Acme};
@@ -98,6 +100,7 @@ pub(crate) use metrics::MetricsConsole;
 pub(crate) use network::Network;
 pub(crate) use placement::Placement;
 pub(crate) use principal::{Principal, Session, of_role as policies_of_role};
+pub(crate) use registry::ImageRegistry;
 pub(crate) use scaling::Scaling;
 pub(crate) use schedule::Schedules;
 pub(crate) use secretsmanager::SecretsManager;
@@ -222,7 +225,7 @@ pub(crate) trait Operations {
 }
 
 /// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
-const MOST_DECISIONS: usize = 100;
+pub(crate) const MOST_DECISIONS: usize = 100;
 
 /// What every handler works with.
 #[derive(Debug, Clone)]
@@ -232,6 +235,7 @@ pub(crate) struct Api {
     reigns: Reigns,
     logs: Arc<ContainerLogs>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) registry: Arc<Registry>,
     issuers: Arc<Issuers>,
     /// Who asks.
     caller: Arc<Principal>,
@@ -251,11 +255,13 @@ impl Api {
         reigns: &Reigns,
         logs: &Arc<ContainerLogs>,
         metrics: &Arc<Metrics>,
+        registry: &Arc<Registry>,
     ) -> Self {
         Self {
             reigns: reigns.clone(),
             logs: Arc::clone(logs),
             metrics: Arc::clone(metrics),
+            registry: Arc::clone(registry),
             node: Arc::clone(node),
             sealing: Arc::clone(sealing),
             issuers: Arc::default(),

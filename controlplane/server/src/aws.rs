@@ -2,13 +2,14 @@
 //!
 //! connection, encrypted for other hosts (`tls`) → head and body → who has signed it (`caller`) → whether they may (`permission`,
 //! `resource`, `task`) → the operation's handler (`dispatch`) → answer. `terminal` is a command in a container, and `task_endpoint` what containers ask.
-//! `prometheus` serves metrics on the same port, to the same access keys.
+//! On the same port, `prometheus` serves metrics and `distribution` images.
 
 mod caller;
 #[cfg(test)]
 mod compatibility;
 mod compression;
 mod dispatch;
+mod distribution;
 mod permission;
 mod prometheus;
 mod resource;
@@ -24,8 +25,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::{Request, Response, StatusCode};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::{Body, Bytes, Incoming};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -42,9 +43,13 @@ use crate::api::Api;
 pub(crate) use dispatch::respond;
 pub(crate) use permission::Origin;
 use tls::Tls;
+pub(crate) use tls::names;
 
-/// More than any request: a secret has 64 KiB.
+/// More than any other request: a secret has 64 KiB.
 const LARGEST_BODY: usize = 1 << 20;
+/// ECR takes 20 MiB, which come in Base64.
+const LARGEST_LAYER_PART: usize = 28 << 20;
+const LAYER_PARTS_AT_ONCE: usize = 8;
 const MOST_CONNECTIONS: usize = 1024;
 /// Each has a connection of its own, which is no longer one of those.
 const MOST_TERMINALS: usize = 256;
@@ -75,6 +80,7 @@ struct Served {
     server: Server,
     tls: Tls,
     terminals: Arc<Semaphore>,
+    layer_parts: Semaphore,
 }
 
 /// Listens and serves until the server stops, and then ends the requests that are under way. Another program may have the port: the
@@ -106,6 +112,7 @@ pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
         server,
         tls,
         terminals,
+        layer_parts: Semaphore::new(LAYER_PARTS_AT_ONCE),
     };
     serve(listener, Arc::new(served)).await;
 }
@@ -154,6 +161,10 @@ async fn welcome(stream: TcpStream, from: SocketAddr, served: &Arc<Served>) {
     if !matches!(peeked, Ok(Ok(1))) {
         return;
     }
+    // The end of a blob must not wait for the acknowledgement of its beginning.
+    if let Err(error) = stream.set_nodelay(true) {
+        debug!(%from, %error, "a connection may be slow");
+    }
     let secure = first == [HANDSHAKE];
     let origin = Origin {
         address: from,
@@ -182,7 +193,11 @@ async fn converse(
 ) {
     let server = &served.server;
     let service = service_fn(async |request| {
-        Ok::<_, Infallible>(answer(served, from, request).await.map(Full::<Bytes>::from))
+        Ok::<_, Infallible>(if from.is_private() && distribution::is_wanted(&request) {
+            Box::pin(distribution::respond(&server.api, from, request)).await
+        } else {
+            answer(served, from, request).await.map(distribution::whole)
+        })
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -208,7 +223,7 @@ async fn converse(
 
 async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Response<Vec<u8>> {
     let server = &served.server;
-    let is_allowed = from.secure || from.address.ip().to_canonical().is_loopback();
+    let is_allowed = from.is_private();
     if is_allowed && terminal::is_wanted(&request) {
         let Ok(place) = Arc::clone(&served.terminals).try_acquire_owned() else {
             let mut response = Response::new(Vec::new());
@@ -218,8 +233,26 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
         return terminal::begin(server, request, place);
     }
     let (head, body) = request.into_parts();
-    let body = if is_allowed {
-        read(body).await
+    let is_layer = head
+        .headers
+        .get("x-amz-target")
+        .is_some_and(|target| target.as_bytes().ends_with(b".UploadLayerPart"));
+    // Its signature can be checked only when all of it is in memory.
+    let place = is_layer.then(|| served.layer_parts.try_acquire());
+    let largest = if is_layer {
+        LARGEST_LAYER_PART
+    } else {
+        LARGEST_BODY
+    };
+    let body = if let Some(Err(_)) = place {
+        Err(Fault::new(
+            "ThrottlingException",
+            format!(
+                "This server takes {LAYER_PARTS_AT_ONCE} parts of layers at a time; try again."
+            ),
+        ))
+    } else if is_allowed {
+        read(body, largest).await
     } else {
         let text = "Other hosts reach this port by https:// alone.";
         Err(Fault::new("InvalidRequest", text))
@@ -232,13 +265,16 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
 
 async fn read(
     body: impl Body<Error: Into<Box<dyn std::error::Error + Send + Sync>>>,
+    largest: usize,
 ) -> Result<Vec<u8>, Fault> {
-    let body = Limited::new(body, LARGEST_BODY).collect();
+    let body = Limited::new(body, largest).collect();
     match timeout(READ_TIMEOUT, body).await {
         Ok(Ok(body)) => Ok(body.to_bytes().into()),
         Ok(Err(error)) => {
-            let text =
-                format!("The body of the request cannot be read: {error}; it may have 1 MiB.");
+            let text = format!(
+                "The body of the request cannot be read: {error}; it may have {} MiB.",
+                largest >> 20
+            );
             Err(Fault::new("RequestEntityTooLarge", text)
                 .with_status(StatusCode::PAYLOAD_TOO_LARGE))
         }

@@ -13,6 +13,8 @@ const LEAST: u64 = 16 << 20;
 const ENOUGH: u64 = 32 << 20;
 /// What containers write must not fill the disk of a server.
 const ENOUGH_FOR_LOGS: u64 = 256 << 20;
+/// Nor must images, and they leave room for logs.
+pub(crate) const ENOUGH_FOR_IMAGES: u64 = 512 << 20;
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// A disk that is full.
@@ -31,6 +33,11 @@ pub(crate) fn check(directory: &Path) -> Result<(), DiskFull> {
 /// Says whether there is room for more than the server itself needs, or would be with so many bytes more.
 pub(crate) fn has_room_for_logs(directory: &Path, more: u64) -> bool {
     check_for(directory, ENOUGH_FOR_LOGS.saturating_sub(more)).is_ok()
+}
+
+/// Says whether so many bytes of images fit.
+pub(crate) fn has_room_for_images(directory: &Path, bytes: u64) -> bool {
+    check_for(directory, ENOUGH_FOR_IMAGES.saturating_add(bytes)).is_ok()
 }
 
 /// Waits until the disk is full.

@@ -30,6 +30,7 @@ mod pki;
 mod presence;
 mod raft;
 mod reconcile;
+mod registry;
 mod sealing;
 mod serve;
 mod session;

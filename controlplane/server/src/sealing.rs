@@ -265,6 +265,11 @@ pub(crate) fn session(id: &AccessKeyId) -> String {
     format!("session/{id}")
 }
 
+/// Returns the name under which a token of the registry is sealed.
+pub(crate) fn registry_token(scope: &str) -> String {
+    format!("registry token {scope}")
+}
+
 /// Returns the name under which an environment file is sealed.
 pub(crate) fn environment_file(object: &str) -> String {
     format!("environment-file/{object}")

@@ -12,10 +12,13 @@ use roadstead_core::state::join::Role;
 use roadstead_proto::acm::acm_server::AcmServer;
 use roadstead_proto::acm::acme_server::AcmeServer;
 use roadstead_proto::agent::agent_session_server::AgentSessionServer;
+use roadstead_proto::agent::blobs_server::BlobsServer;
+use roadstead_proto::agent::image_sources_server::ImageSourcesServer;
 use roadstead_proto::console::actions_server::ActionsServer;
 use roadstead_proto::console::console_server::ConsoleServer;
 use roadstead_proto::console::dns_server::DnsServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
+use roadstead_proto::console::image_registry_server::ImageRegistryServer;
 use roadstead_proto::console::membership_server::MembershipServer;
 use roadstead_proto::console::metrics_server::MetricsServer;
 use roadstead_proto::console::network_server::NetworkServer;
@@ -29,6 +32,7 @@ use roadstead_proto::elb::elb_server::ElbServer;
 use roadstead_proto::iam::iam_server::IamServer;
 use roadstead_proto::join::join_server::JoinServer;
 use roadstead_proto::lb::load_balancer_session_server::LoadBalancerSessionServer;
+use roadstead_proto::raft::blob_copies_server::BlobCopiesServer;
 use roadstead_proto::raft::metric_copies_server::MetricCopiesServer;
 use roadstead_proto::raft::raft_server::RaftServer;
 use roadstead_proto::secretsmanager::secrets_manager_server::SecretsManagerServer;
@@ -46,8 +50,8 @@ use tracing::info;
 
 use crate::actions::Authored;
 use crate::api::{
-    Acm, Acme, Actions, Api, Console, Daemons, Dns, Ecs, Elb, EnvironmentFiles, Iam, Join,
-    Membership, MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager,
+    Acm, Acme, Actions, Api, Console, Daemons, Dns, Ecs, Elb, EnvironmentFiles, Iam, ImageRegistry,
+    Join, Membership, MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager,
     ServiceDeployments, Ssm,
 };
 use crate::container_logs::ContainerLogs;
@@ -56,6 +60,7 @@ use crate::leader::Reigns;
 use crate::metrics::Metrics;
 use crate::pki::PkiError;
 use crate::raft::{MAX_MESSAGE, Node, RaftError, RaftService};
+use crate::registry::{ForAgents, ForServers, Registry};
 use crate::sealing::{self, Sealing};
 use crate::session::{Agents, LoadBalancers, LogRelay, StreamRelay};
 use crate::{Config, acme, aside, authorize, aws, leader, tls};
@@ -135,26 +140,27 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
     let sealing = Arc::new(Sealing::new(&node, &sealing_keys));
     let logs = Arc::new(ContainerLogs::new(&node, config));
-    let api = Api::new(&node, &sealing, &reigns, &logs, &metrics);
-    tasks.spawn(acme::Orders::new(api, &sealing, &reigns).run(stop.clone()));
-    let aws = aws::Address::default();
+    let registry = Arc::new(Registry::new(&node, &sealing, config, stop.clone()));
+    tasks.spawn(Arc::clone(&registry).run());
+    let api = Api::new(&node, &sealing, &reigns, &logs, &metrics, &registry);
+    tasks.spawn(acme::Orders::new(api.clone(), &sealing, &reigns).run(stop.clone()));
     if let Some(at) = config.aws {
         let remote = config.remote.as_ref();
         let host = remote.and_then(|remote| remote.endpoint.host().map(str::to_owned));
         let server = aws::Server {
-            api: Api::new(&node, &sealing, &reigns, &logs, &metrics),
+            api,
             socket: config.socket.clone(),
             host,
             stop: stop.clone(),
         };
-        tasks.spawn(aws::run(at, Arc::clone(&aws), server));
+        tasks.spawn(aws::run(at, Arc::clone(&registry.listening), server));
     }
     let routes = routes(
         &node,
         &reigns,
         &sealing,
         sealing_keys,
-        (&logs, &metrics, &aws),
+        (&logs, &metrics, &registry),
         &stop,
     );
     {
@@ -218,13 +224,13 @@ fn routes(
     reigns: &Reigns,
     sealing: &Arc<Sealing>,
     sealing_keys: Arc<sealing::Store>,
-    (logs, metrics, aws): (&Arc<ContainerLogs>, &Arc<Metrics>, &aws::Address),
+    (logs, metrics, registry): (&Arc<ContainerLogs>, &Arc<Metrics>, &Arc<Registry>),
     stop: &CancellationToken,
 ) -> Routes {
     const USERS: &[Role] = &[Role::Operator];
     let relay = LogRelay::default();
     let (streams, usage) = (StreamRelay::default(), metrics.usage.clone());
-    let api = Api::new(node, sealing, reigns, logs, metrics);
+    let api = Api::new(node, sealing, reigns, logs, metrics, registry);
     let agents = Agents::new(node, reigns, &relay, stop.clone())
         .answering_by(&api)
         .with_logs(logs)
@@ -235,7 +241,7 @@ fn routes(
         node,
         reigns,
         (&relay, &streams, &usage),
-        (logs, aws),
+        (logs, registry),
         stop.clone(),
     );
     let service = RaftService {
@@ -251,6 +257,11 @@ fn routes(
     let agents = AgentSessionServer::new(agents).max_decoding_message_size(MAX_MESSAGE);
     let load_balancers =
         LoadBalancerSessionServer::new(load_balancers).max_decoding_message_size(MAX_MESSAGE);
+    let images =
+        ImageRegistryServer::new(ImageRegistry::new(&api)).max_decoding_message_size(MAX_MESSAGE);
+    let pulls = ForAgents(Arc::clone(registry));
+    let blob_copies = BlobCopiesServer::new(ForServers(Arc::clone(registry)))
+        .max_decoding_message_size(MAX_MESSAGE);
     Routes::new(JoinServer::new(Join::new(node)))
         .add_service(allow(EcsServer::new(Ecs::new(&api)), USERS))
         .add_service(allow(
@@ -282,10 +293,20 @@ fn routes(
             &[Role::Operator, Role::Server],
         ))
         .add_service(allow(
-            MembershipServer::new(Membership(Arc::clone(node))),
+            MembershipServer::new(Membership {
+                node: Arc::clone(node),
+                registry: Arc::clone(registry),
+            }),
             &[Role::Operator, Role::Server],
         ))
         .add_service(allow(agents, &[Role::Agent]))
+        .add_service(allow(images, USERS))
+        .add_service(allow(
+            ImageSourcesServer::new(pulls.clone()),
+            &[Role::Agent],
+        ))
+        .add_service(allow(BlobsServer::new(pulls), &[Role::Agent]))
+        .add_service(allow(blob_copies, &[Role::Server]))
         .add_service(allow(
             ActionsServer::new(Actions(Arc::clone(node))),
             &[Role::Operator, Role::Server],

@@ -401,7 +401,7 @@ def scaling():
 
 def registries():
     ecr, manager = client("ecr"), client("secretsmanager")
-    refused("InvalidParameterException", ecr.get_authorization_token)
+    assert ecr.get_authorization_token()["authorizationData"][0]["proxyEndpoint"] == "https://127.0.0.1:7480"
     registry = {"endpoint": "https://registry.example.com", "password": "hunter2"}
     manager.create_secret(Name="roadstead/registry", SecretString=json.dumps(registry))
     data = ecr.get_authorization_token()["authorizationData"][0]

@@ -7,7 +7,7 @@ use containerd_client::services::v1::content_client::ContentClient;
 use containerd_client::services::v1::{
     InfoRequest, ReadContentRequest, WriteAction, WriteContentRequest,
 };
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, StreamExt, TryStreamExt as _, stream};
 use oci_spec::image::Descriptor;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -15,6 +15,7 @@ use tonic::Code;
 
 use super::client::{Client, ContainerdError, Lease, answer};
 use super::image::{ImageError, size};
+use crate::cluster_registry::Chunks;
 
 /// A pull may take so long in all (ecs-agent: image pull timeout).
 const WRITE_DEADLINE: Duration = Duration::from_secs(2 * 3600);
@@ -56,6 +57,24 @@ impl Client {
             }
         }
         Ok(document)
+    }
+
+    /// Reads a blob in chunks.
+    pub(super) fn read_blob(&self, digest: String) -> Chunks {
+        let request = self.long(
+            ReadContentRequest {
+                digest,
+                ..ReadContentRequest::default()
+            },
+            WRITE_DEADLINE,
+        );
+        let mut content = ContentClient::new(self.channel());
+        let opened = stream::once(async move { content.read(request).await });
+        opened
+            .map_ok(tonic::Response::into_inner)
+            .try_flatten()
+            .map_ok(|chunk| chunk.data)
+            .boxed()
     }
 
     /// Writes a blob that arrives in chunks. containerd checks its size and digest at the end.

@@ -6,6 +6,7 @@
 
 mod archive;
 mod attempts;
+mod cluster;
 mod credentials;
 mod fetch;
 mod identity_token;
@@ -24,12 +25,15 @@ use std::time::Duration;
 
 use oci_spec::image::ImageConfiguration;
 use parking_lot::Mutex;
-use roadstead_client::{Backoff, with_causes};
+use roadstead_client::with_causes;
 use tokio::time::Instant;
+use tonic::{Code, Status};
 use tracing::{info, warn};
 
 use super::client::{Client, ContainerdError};
+use crate::cluster_registry::ClusterRegistry;
 use crate::secrets::Login;
+use attempts::patiently;
 pub(super) use manifest::{size, to_containerd};
 pub(crate) use name::is_registry;
 pub(super) use name::{ImageName, NameError};
@@ -65,6 +69,8 @@ pub enum ImageError {
         #[source]
         cause: Box<ImageError>,
     },
+    #[error("{}", .0.message())]
+    Cluster(Box<Status>),
     #[error("cannot read registry credentials from {path}")]
     Credentials {
         path: PathBuf,
@@ -112,6 +118,12 @@ pub enum ImageError {
     Shared(Arc<ImageError>),
 }
 
+impl From<Status> for ImageError {
+    fn from(status: Status) -> Self {
+        Self::Cluster(Box::new(status))
+    }
+}
+
 impl ImageError {
     /// Tells whether containerd is not there, which says nothing about the image.
     pub(super) fn is_absence(&self) -> bool {
@@ -157,6 +169,8 @@ type Flights = BTreeMap<(String, Option<Login>), Arc<Flight>>;
 pub struct Images {
     pub(super) client: Client,
     registries: Registries,
+    /// Absent where no agent runs.
+    cluster: Option<Arc<ClusterRegistry>>,
     flights: Mutex<Flights>,
     ready: Mutex<BTreeMap<String, Arc<Ready>>>,
     /// When a task has last asked for an image, by its complete name.
@@ -166,10 +180,15 @@ pub struct Images {
 impl Images {
     /// Returns the images in containerd.
     #[must_use]
-    pub(super) fn new(client: Client, registries: Registries) -> Self {
+    pub(super) fn new(
+        client: Client,
+        registries: Registries,
+        cluster: Option<Arc<ClusterRegistry>>,
+    ) -> Self {
         Self {
             client,
             registries,
+            cluster,
             flights: Mutex::new(BTreeMap::new()),
             ready: Mutex::new(BTreeMap::new()),
             pulled: Mutex::default(),
@@ -188,6 +207,11 @@ impl Images {
         let mut last = self.pulled.lock();
         last.insert(name.to_string(), Instant::now());
         pulled
+    }
+
+    /// Makes an image ready that tasks will ask for.
+    pub(crate) async fn prefetch(&self, name: &str) -> Result<(), ImageError> {
+        self.pull(name, None, Instant::now()).await.map(drop)
     }
 
     async fn pull_once(
@@ -240,6 +264,15 @@ impl Images {
         name: &ImageName,
         login: Option<&Login>,
     ) -> Result<Arc<Ready>, ImageError> {
+        // What is here is no way around the cluster's registry, which says whether an image may start.
+        if let Some(cluster) = &self.cluster
+            && name.has_registry()
+            && cluster.has_address(name.registry()).await
+            && let Some(ready) =
+                patiently(name, false, || self.fetch_in_cluster(cluster, name)).await?
+        {
+            return Ok(ready);
+        }
         if let Some(digest) = name.digest()
             && let Some(ready) = self.pinned(name, digest).await?
         {
@@ -260,7 +293,23 @@ impl Images {
         {
             return self.unpacked(&local.digest).await;
         }
-        match self.fetch_patiently(name, login, local.is_some()).await {
+        if let Some(cluster) = self
+            .cluster
+            .as_ref()
+            .filter(|cluster| login.is_none() && cluster.caches(name.registry()))
+        {
+            match Box::pin(self.fetch_in_cluster(cluster, name)).await {
+                Ok(Some(ready)) => return Ok(ready),
+                Ok(None) => {}
+                Err(ImageError::Cluster(status)) if status.code() == Code::PermissionDenied => {
+                    return Err(ImageError::Cluster(status));
+                }
+                Err(error) => {
+                    warn!(image = %name, error = with_causes(&error), "the cache fails; asking the registry itself");
+                }
+            }
+        }
+        match patiently(name, local.is_some(), || self.fetch(name, login)).await {
             Ok(ready) => {
                 info!(image = %name, digest = ready.digest, "image is ready");
                 self.remember(&ready);
@@ -274,36 +323,6 @@ impl Images {
                 }
                 None => Err(error),
             },
-        }
-    }
-
-    /// Fetches an image, again and again while there is hope; `copy` says that an older one is here.
-    async fn fetch_patiently(
-        &self,
-        name: &ImageName,
-        login: Option<&Login>,
-        copy: bool,
-    ) -> Result<Arc<Ready>, ImageError> {
-        let began = Instant::now();
-        let mut backoff = Backoff::new(attempts::FIRST_PAUSE, attempts::LONGEST_PAUSE);
-        let mut retries = 0;
-        loop {
-            let error = match self.fetch(name, login).await {
-                Ok(ready) => return Ok(ready),
-                Err(error) => error,
-            };
-            if !attempts::another(&error, retries + 1, began.elapsed(), copy) {
-                return Err(match retries {
-                    0 => error,
-                    times => ImageError::Retried {
-                        times,
-                        cause: Box::new(error),
-                    },
-                });
-            }
-            retries += 1;
-            warn!(image = %name, error = with_causes(&error), "a pull failed; trying again");
-            tokio::time::sleep(backoff.pause()).await;
         }
     }
 

@@ -263,6 +263,7 @@ pub(super) fn control_plane() -> DescribeControlPlaneResponse {
     };
     DescribeControlPlaneResponse {
         network_problems: Vec::new(),
+        registry_problems: Vec::new(),
         members: vec![
             member(1, true, None),
             member(2, false, None),

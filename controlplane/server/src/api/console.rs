@@ -44,6 +44,7 @@ use crate::api::{
 use crate::container_logs::ContainerLogs;
 use crate::leader::{Reign, Reigns};
 use crate::raft::{Member, Node};
+use crate::registry::Registry;
 use crate::session::{Half, LogRelay, StreamRelay, UsageRelay};
 use crate::{aws, clock};
 pub(super) use task_logs::container_of;
@@ -69,6 +70,7 @@ pub(crate) struct Console {
     logs: Arc<ContainerLogs>,
     /// Where AWS's tools reach this server.
     aws: aws::Address,
+    registry: Arc<Registry>,
     stop: CancellationToken,
 }
 
@@ -77,7 +79,7 @@ impl Console {
         node: &Arc<Node>,
         reigns: &Reigns,
         (relay, streams, usage): (&LogRelay, &StreamRelay, &UsageRelay),
-        (logs, aws): (&Arc<ContainerLogs>, &aws::Address),
+        (logs, registry): (&Arc<ContainerLogs>, &Arc<Registry>),
         stop: CancellationToken,
     ) -> Self {
         Self {
@@ -87,7 +89,8 @@ impl Console {
             streams: streams.clone(),
             usage: usage.clone(),
             logs: Arc::clone(logs),
-            aws: Arc::clone(aws),
+            aws: Arc::clone(&registry.listening),
+            registry: Arc::clone(registry),
             stop,
         }
     }
@@ -350,6 +353,7 @@ impl Wire for Console {
             members: members.map(describe_member).collect(),
             term: i64::try_from(term).ok(),
             network_problems: crate::network::problems(&state),
+            registry_problems: self.registry.problems().await?,
             load_balancer_nodes: state
                 .load_balancer_nodes
                 .keys()

@@ -64,7 +64,7 @@ pub(crate) async fn change<T: Document>(
 }
 
 /// Returns the command that puts a document in the place of the one that this state has.
-pub(super) fn replacement<T: Document>(
+pub(crate) fn replacement<T: Document>(
     state: &ClusterState,
     name: &str,
     after: &T,

@@ -1,28 +1,36 @@
-//! Repositories of Amazon ECR, as objects, and the way to the registry that the operator names. Nobody calls it by gRPC: its
-//! messages are here.
+//! Amazon ECR over the cluster's registry; its repositories are in this file. Nobody calls it by gRPC: its messages are beside their handlers.
 
+pub(super) mod cache;
+mod image;
+mod layer;
+mod login;
 mod policy;
-mod registry;
+mod scan;
 mod tag;
+pub(crate) mod token;
 
+use std::collections::BTreeMap;
+
+use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::api::convert::seconds;
 use crate::api::convert::tag::{Tag, pairs};
-use crate::api::document::{self, Document};
+use crate::api::document;
 use crate::api::given;
 use crate::api::page::{Wanted, page};
 use crate::api::status::Refusal;
 use crate::api::{Api, calls};
-use crate::clock;
+use crate::registry::repository::{Encryption, Exclusion, Repository, Scanning};
 
 calls! {
     /// The operations of Amazon ECR.
     Ecr {
-        GetAuthorizationToken: registry::authorize,
+        GetAuthorizationToken: login::authorize,
         CreateRepository: create,
         DescribeRepositories: describe,
         DeleteRepository: delete,
@@ -37,55 +45,24 @@ calls! {
         ListTagsForResource: tag::list,
         TagResource: tag::add,
         UntagResource: tag::remove,
+        PutImage: image::put,
+        BatchGetImage: image::get,
+        ListImages: image::list,
+        DescribeImages: image::describe,
+        ListImageReferrers: image::list_referrers,
+        BatchDeleteImage: image::delete,
+        BatchCheckLayerAvailability: layer::check,
+        InitiateLayerUpload: layer::initiate,
+        UploadLayerPart: layer::upload_part,
+        CompleteLayerUpload: layer::complete,
+        GetDownloadUrlForLayer: layer::download_url,
+        StartImageScan: scan::start,
+        DescribeImageScanFindings: scan::describe,
+        CreatePullThroughCacheRule: cache::create,
+        DescribePullThroughCacheRules: cache::describe,
+        UpdatePullThroughCacheRule: cache::update,
+        DeletePullThroughCacheRule: cache::delete,
     }
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Scanning {
-    scan_on_push: bool,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Encryption {
-    encryption_type: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kms_key: Option<String>,
-}
-
-impl Default for Encryption {
-    fn default() -> Self {
-        Self {
-            encryption_type: "AES256".to_owned(),
-            kms_key: None,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Exclusion {
-    filter_type: String,
-    filter: String,
-}
-
-/// A repository as it is kept.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct Repository {
-    name: String,
-    created_at: Timestamp,
-    mutability: String,
-    exclusions: Vec<Exclusion>,
-    scanning: Scanning,
-    encryption: Encryption,
-    lifecycle_policy: Option<String>,
-    policy: Option<String>,
-    tags: Vec<(String, String)>,
-}
-
-impl Document for Repository {
-    const KIND: DocumentKind = DocumentKind::Repository;
 }
 
 #[derive(Debug, Serialize)]
@@ -132,15 +109,45 @@ fn arn(state: &ClusterState, name: &str) -> String {
 }
 
 fn unknown(name: &str) -> Refusal {
-    let text = format!("The repository with name '{name}' does not exist in the registry");
-    Fault::new("RepositoryNotFoundException", text).into()
+    unknown_repository(name).into()
 }
 
 fn found(state: &ClusterState, name: &str) -> Result<Repository, Refusal> {
-    document::find(state, name)?.ok_or_else(|| unknown(name))
+    Ok(Repository::find(state, name)?)
 }
 
-async fn change(
+/// Returns an object with the members that name a repository, and without those that are null.
+fn about(state: &ClusterState, repository: &str, mut members: Value) -> Value {
+    members["registryId"] = state.identity.account.as_str().into();
+    members["repositoryName"] = repository.into();
+    without_nulls(members)
+}
+
+fn without_nulls(mut value: Value) -> Value {
+    if let Some(members) = value.as_object_mut() {
+        members.retain(|_, member| !member.is_null());
+    }
+    value
+}
+
+/// Returns one page of a list with unique keys, in the order of these. ECR allows longer pages than are sent here.
+fn page_of<T>(
+    items: impl Iterator<Item = (String, T)>,
+    token: Option<&str>,
+    most: Option<i32>,
+) -> Result<(Vec<T>, Option<String>), Refusal> {
+    let mut items: BTreeMap<_, _> = items.collect();
+    let (keys, next) = page(
+        items.keys().cloned(),
+        &Wanted::hundred(token, most.map(|most| most.min(100))),
+    )?;
+    Ok((
+        keys.iter().filter_map(|key| items.remove(key)).collect(),
+        next,
+    ))
+}
+
+pub(super) async fn change(
     api: &Api,
     name: &str,
     change: impl Fn(&mut Repository) -> Result<(), Refusal>,
@@ -168,19 +175,28 @@ struct CreateRepositoryRequest {
 
 async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneRepository, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?.to_owned();
-    check_name(&name)?;
-    let repository = Repository {
-        name: name.clone(),
-        created_at: clock::now(),
-        mutability: mutability(request.image_tag_mutability)?,
-        exclusions: request.image_tag_mutability_exclusion_filters,
+    let mut repository = Repository {
         scanning: request.image_scanning_configuration.unwrap_or_default(),
         encryption: request.encryption_configuration.unwrap_or_default(),
-        lifecycle_policy: None,
-        policy: None,
         tags: pairs(request.tags),
+        ..Repository::new(&name)?
     };
-    let state = document::change(api, &name, |state, known: Option<Repository>| {
+    repository.set_mutability(
+        request.image_tag_mutability.as_deref(),
+        &request.image_tag_mutability_exclusion_filters,
+    )?;
+    let state = api.read().await?;
+    let host = login::host(api, &state).await?;
+    add(api, &repository).await?;
+    Ok(OneRepository {
+        repository: told(&state, &host, &repository),
+    })
+}
+
+/// Keeps a new repository.
+pub(super) async fn add(api: &Api, repository: &Repository) -> Result<(), Refusal> {
+    let name = &repository.name;
+    let added = document::change(api, name, |state, known: Option<Repository>| {
         if known.is_some() {
             let id = &state.identity.account;
             let text = format!(
@@ -190,42 +206,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
         }
         Ok(Some(repository.clone()))
     });
-    let state = state.await?;
-    let host = registry::host(api, &state).await?;
-    let repository = told(&state, &host, &found(&state, &name)?);
-    Ok(OneRepository { repository })
-}
-
-fn check_name(name: &str) -> Result<(), Fault> {
-    let letter =
-        |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"._/-".contains(&byte);
-    let begins =
-        name.starts_with(|first: char| first.is_ascii_lowercase() || first.is_ascii_digit());
-    if (2..=256).contains(&name.len()) && name.bytes().all(letter) && begins {
-        return Ok(());
-    }
-    let text = format!(
-        "Invalid parameter at 'repositoryName': '{name}' must have 2 to 256 small letters, digits and ._/-, and begin with one of the first two"
-    );
-    Err(Fault::new("InvalidParameterException", text))
-}
-
-fn mutability(given: Option<String>) -> Result<String, Fault> {
-    const KNOWN: [&str; 4] = [
-        "MUTABLE",
-        "IMMUTABLE",
-        "MUTABLE_WITH_EXCLUSION",
-        "IMMUTABLE_WITH_EXCLUSION",
-    ];
-    let given = given.unwrap_or_else(|| KNOWN[0].to_owned());
-    if KNOWN.contains(&given.as_str()) {
-        return Ok(given);
-    }
-    let text = format!(
-        "imageTagMutability must be one of {}, not {given}",
-        KNOWN.join(", ")
-    );
-    Err(Fault::new("InvalidParameterException", text))
+    added.await.map(drop)
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -251,7 +232,7 @@ async fn describe(
     request: DescribeRepositoriesRequest,
 ) -> Result<DescribeRepositoriesResponse, Refusal> {
     let state = api.read().await?;
-    let host = registry::host(api, &state).await?;
+    let host = login::host(api, &state).await?;
     let (names, next_token) = if request.repository_names.is_empty() {
         let names = state.documents_of(DocumentKind::Repository);
         let most = request.max_results.map(|most| most.min(100));
@@ -273,8 +254,7 @@ async fn describe(
 #[serde(rename_all = "camelCase", default)]
 struct DeleteRepositoryRequest {
     repository_name: Option<String>,
-    #[serde(rename = "force")]
-    _force: Option<bool>,
+    force: bool,
     #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
@@ -282,12 +262,16 @@ struct DeleteRepositoryRequest {
 async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = found(&*api.read().await?, name)?;
-    let state = document::change(api, name, |_, known: Option<Repository>| {
-        known.ok_or_else(|| unknown(name))?;
-        Ok(None)
-    });
-    let state = state.await?;
-    let host = registry::host(api, &state).await?;
+    let state = api
+        .registry
+        .change(
+            RepositoryChange::Delete {
+                force: request.force,
+            }
+            .of(name),
+        )
+        .await?;
+    let host = login::host(api, &state).await?;
     Ok(OneRepository {
         repository: told(&state, &host, &before),
     })
@@ -356,12 +340,12 @@ struct PutImageTagMutabilityRequest {
 
 async fn put_mutability(api: &Api, request: PutImageTagMutabilityRequest) -> Result<Said, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
-    let mutability = mutability(request.image_tag_mutability)?;
-    let exclusions = request.image_tag_mutability_exclusion_filters;
+    let (mutability, exclusions) = (
+        request.image_tag_mutability,
+        request.image_tag_mutability_exclusion_filters,
+    );
     let changed = change(api, name, |repository| {
-        repository.mutability.clone_from(&mutability);
-        repository.exclusions.clone_from(&exclusions);
-        Ok(())
+        Ok(repository.set_mutability(mutability.as_deref(), &exclusions)?)
     });
     let repository = changed.await?;
     Ok(Said {

@@ -20,6 +20,7 @@ use crate::api::convert::seconds;
 use crate::api::leader;
 use crate::api::status::Refusal;
 use crate::raft::Node;
+use crate::registry::Registry;
 use crate::{clock, id, pki};
 
 const VALID: Duration = Duration::from_secs(60 * 60);
@@ -27,7 +28,10 @@ const LONGEST_VALID: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Decides who may join, and who is a member.
 #[derive(Debug)]
-pub(crate) struct Membership(pub(crate) Arc<Node>);
+pub(crate) struct Membership {
+    pub(crate) node: Arc<Node>,
+    pub(crate) registry: Arc<Registry>,
+}
 
 #[tonic::async_trait]
 impl membership_server::Membership for Membership {
@@ -35,7 +39,7 @@ impl membership_server::Membership for Membership {
         &self,
         request: Request<CreateJoinTokenRequest>,
     ) -> Result<Response<CreateJoinTokenResponse>, Status> {
-        let made = create_token(&self.0, request.into_inner()).await?;
+        let made = create_token(&self.node, request.into_inner()).await?;
         Ok(Response::new(made))
     }
 
@@ -43,14 +47,14 @@ impl membership_server::Membership for Membership {
         &self,
         _request: Request<ListJoinTokensRequest>,
     ) -> Result<Response<ListJoinTokensResponse>, Status> {
-        Ok(Response::new(list_tokens(&self.0).await?))
+        Ok(Response::new(list_tokens(&self.node).await?))
     }
 
     async fn delete_join_token(
         &self,
         request: Request<DeleteJoinTokenRequest>,
     ) -> Result<Response<DeleteJoinTokenResponse>, Status> {
-        let deleted = delete_token(&self.0, request.into_inner()).await?;
+        let deleted = delete_token(&self.node, request.into_inner()).await?;
         Ok(Response::new(deleted))
     }
 
@@ -58,7 +62,7 @@ impl membership_server::Membership for Membership {
         &self,
         request: Request<RemoveMemberRequest>,
     ) -> Result<Response<RemoveMemberResponse>, Status> {
-        let request = match leader::elsewhere(&self.0, request).await {
+        let request = match leader::elsewhere(&self.node, request).await {
             Ok((leader, request)) => {
                 return MembershipClient::new(leader).remove_member(request).await;
             }
@@ -67,10 +71,11 @@ impl membership_server::Membership for Membership {
         let id = request.id;
         let id = id.and_then(|id| u64::try_from(id).ok());
         let id = id.ok_or_else(|| Status::invalid_argument("id must be a server's number"))?;
+        self.registry.check_can_spare(id).await?;
         // First, so that it does not come back by itself in between.
-        let dismissed = self.0.write(Command::DismissServer { id }).await?;
+        let dismissed = self.node.write(Command::DismissServer { id }).await?;
         dismissed.map_err(|rejection| super::status::rejected(&rejection))?;
-        match self.0.remove_member(id).await? {
+        match self.node.remove_member(id).await? {
             Ok(()) => Ok(Response::new(RemoveMemberResponse {})),
             Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
         }

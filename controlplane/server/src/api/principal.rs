@@ -13,7 +13,7 @@ use crate::api::{
 };
 
 /// Who asks. An operator may do everything: whoever has the socket, a certificate, or an access key whose user nobody has created.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Principal {
     Operator(String),
     User(String),

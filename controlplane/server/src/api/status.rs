@@ -11,7 +11,7 @@ use crate::raft::RaftError;
 use crate::sealing::SealingError;
 
 /// Metadata of a refusal: the name of the exception in AWS's words.
-pub(super) const EXCEPTION_METADATA: &str = "roadstead-error";
+pub(crate) const EXCEPTION_METADATA: &str = "roadstead-error";
 
 /// Why an operation was not carried out; each wire tells it in its own way.
 #[derive(Debug)]
@@ -23,6 +23,13 @@ pub(crate) enum Refusal {
     Pki(PkiError),
     /// In the words of a service that only AWS's protocols reach.
     Fault(Box<Fault>),
+}
+
+impl Refusal {
+    /// Returns what it tells people.
+    pub(crate) fn into_message(self) -> String {
+        Fault::from(self).message
+    }
 }
 
 impl From<Fault> for Refusal {
@@ -62,6 +69,9 @@ impl From<Refusal> for Status {
             Refusal::Raft(error) => error.into(),
             Refusal::Sealing(error) => error.into(),
             Refusal::Pki(error) => Self::internal(error.to_string()),
+            Refusal::Fault(fault) if fault.status == StatusCode::SERVICE_UNAVAILABLE => {
+                Self::unavailable(fault.message)
+            }
             Refusal::Fault(fault) => Self::failed_precondition(fault.message),
         }
     }

@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use roadstead_core::ClusterState;
 use roadstead_core::id::AccessKeyId;
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Call, Protocol, Service};
 use roadstead_wire::signature::{Signature, SignatureError};
+use sha2::{Digest as _, Sha256};
 
 use crate::api::{Api, Opened, Principal, open_session};
 use crate::clock;
@@ -123,6 +127,34 @@ pub(super) async fn identify(
         service: signature.service,
         seen,
     })
+}
+
+/// Returns the user and the password of basic authentication.
+pub(super) fn basic(head: &Parts) -> Option<(String, String)> {
+    let encoded = head
+        .headers
+        .get(AUTHORIZATION)?
+        .as_bytes()
+        .strip_prefix(b"Basic ")?;
+    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
+    text.split_once(':')
+        .map(|(user, password)| (user.to_owned(), password.to_owned()))
+}
+
+/// Returns whose access key it is, if this is its secret.
+pub(super) async fn of_access_key(
+    api: &Api,
+    state: &ClusterState,
+    id: &str,
+    given: &str,
+) -> Result<Option<Principal>, Fault> {
+    let id = AccessKeyId::new(id);
+    let Some(key) = state.access_keys.get(&id).filter(|key| !key.inactive) else {
+        return Ok(None);
+    };
+    let secret = api.open_access_key(&id, key).await?;
+    // How long it takes to compare digests tells nothing of the secret.
+    Ok((Sha256::digest(secret) == Sha256::digest(given)).then(|| Principal::of_key(state, key)))
 }
 
 /// Who has an access key.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use http::StatusCode;
 use roadstead_core::ClusterState;
-use roadstead_core::policy::{self, Context, Decision, Request};
+use roadstead_core::policy::{self, Context, Decision, Policy, Request, Taker};
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Call, Protocol, Service};
 
@@ -12,6 +12,7 @@ use super::resource::{self, Members};
 use super::task;
 use crate::api::{Principal, names_itself};
 use crate::clock;
+use crate::registry::repository::Repository;
 
 /// Where a request comes from.
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +20,13 @@ pub(crate) struct Origin {
     pub(crate) address: SocketAddr,
     /// Whether it came encrypted.
     pub(crate) secure: bool,
+}
+
+impl Origin {
+    /// Returns whether no other host can have read it.
+    pub(super) fn is_private(self) -> bool {
+        self.secure || self.address.ip().to_canonical().is_loopback()
+    }
 }
 
 /// Refuses what the policies of the caller do not allow, in AWS's words.
@@ -63,6 +71,10 @@ pub(super) fn check(
             .then(|| format!("{resource}:*"));
         let decision =
             decision(&resource).max(streams.map_or(Decision::Nothing, |name| decision(&name)));
+        let decision = decision.max(
+            of_repository(state, caller, (&action, &resource), &context)
+                .unwrap_or(Decision::Nothing),
+        );
         let is_trusted = decision == Decision::Nothing
             && call.service == Service::Sts
             && names_itself(state, caller, &resource);
@@ -79,6 +91,23 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Returns what the policy of a repository says. It allows only to whom it names, and denies also to the account as a whole.
+fn of_repository(
+    state: &ClusterState,
+    caller: &Principal,
+    (action, resource): (&str, &str),
+    context: &Context,
+) -> Option<Decision> {
+    let (_, name) = resource
+        .split_once(":repository/")
+        .filter(|_| action.starts_with("ecr:"))?;
+    let policy: Policy = serde_json::from_str(&Repository::find(state, name).ok()?.policy?).ok()?;
+    let of = |names: &[String]| policy.trusts(Taker { kind: "AWS", names }, action, context);
+    Some(of(&caller.names(state)))
+        .filter(|all| *all == Decision::Denied)
+        .or_else(|| Some(of(&caller.own_names(state))))
 }
 
 /// Returns what policies call a service.

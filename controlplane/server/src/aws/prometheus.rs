@@ -4,21 +4,18 @@
 
 mod answer;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
+use http::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{Response, StatusCode};
-use roadstead_core::id::AccessKeyId;
 use roadstead_wire::Fault;
 use roadstead_wire::json::Value;
 use roadstead_wire::protocol::{Call, Protocol, Service};
 use serde_json::json;
-use sha2::{Digest as _, Sha256};
 use tracing::info;
 
+use super::caller;
 use super::permission::{self, Origin};
-use crate::api::{Api, Principal};
+use crate::api::Api;
 
 const SCRAPE: &str = "/metrics";
 const API: &str = "/api/v1/";
@@ -78,39 +75,15 @@ async fn admit(api: &Api, from: Origin, head: &Parts) -> Result<(), Fault> {
         let text = "give an access key as the user and its secret as the password; `ctl access-key create` makes one";
         Fault::new("unauthorized", text).with_status(StatusCode::UNAUTHORIZED)
     };
-    let (id, given) = credentials(head).ok_or_else(unknown)?;
+    let (id, given) = caller::basic(head).ok_or_else(unknown)?;
     let state = api.read().await?;
-    let key = state
-        .access_keys
-        .get(&id)
-        .filter(|key| !key.inactive)
+    let caller = caller::of_access_key(api, &state, &id, &given)
+        .await?
         .ok_or_else(unknown)?;
-    let secret = api.open_access_key(&id, key).await?;
-    // How long it takes to compare digests tells nothing of the secret.
-    if Sha256::digest(secret) != Sha256::digest(given) {
-        return Err(unknown());
-    }
     let call = Call {
         service: Service::CloudWatch,
         operation: "GetMetricData".to_owned(),
         input: Value::Members(Vec::new()),
     };
-    permission::check(
-        &state,
-        &Principal::of_key(&state, key),
-        Protocol::Query,
-        &call,
-        from,
-    )
-}
-
-fn credentials(head: &Parts) -> Option<(AccessKeyId, String)> {
-    let encoded = head
-        .headers
-        .get(AUTHORIZATION)?
-        .as_bytes()
-        .strip_prefix(b"Basic ")?;
-    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
-    let (id, secret) = text.split_once(':')?;
-    Some((AccessKeyId::new(id), secret.to_owned()))
+    permission::check(&state, &caller, Protocol::Query, &call, from)
 }

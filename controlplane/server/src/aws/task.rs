@@ -54,6 +54,16 @@ pub(super) fn needed(state: &ClusterState, call: &Call, members: &Members<'_>) -
             content.execution_role_arn = execution_role_arn.or(content.execution_role_arn);
             of(state, &content)
         }
+        // Its value is sent to a host that the caller names.
+        (Service::Ecr, "CreatePullThroughCacheRule" | "UpdatePullThroughCacheRule") => {
+            let secret = members
+                .text(&["credentialArn"])
+                .and_then(|one| state.find_secret(one));
+            secret
+                .map(|secret| secret_right(state, &secret.name))
+                .into_iter()
+                .collect()
+        }
         // Who may not read one of them reads none.
         (Service::SecretsManager, "BatchGetSecretValue") => {
             let named = members.texts(&["SecretIdList"]).into_iter();

@@ -104,7 +104,7 @@ fn config(chain: &str, key: &[u8]) -> Result<Arc<ServerConfig>, Failure> {
 }
 
 /// Returns the names by which others reach this host.
-pub(super) fn names(bind: IpAddr, remote: Option<&str>) -> Vec<String> {
+pub(crate) fn names(bind: IpAddr, remote: Option<&str>) -> Vec<String> {
     let mut names = vec![
         "localhost".to_owned(),
         "127.0.0.1".to_owned(),

@@ -30,6 +30,10 @@ impl Passes {
         let mut outside = Edge(reign);
         let mut commands = Vec::new();
         for service in self.resting.awake(state) {
+            if let Some(prefetch) = deployment::prefetch::begin(state, service, now) {
+                commands.push(prefetch);
+                continue;
+            }
             let step = deployment::advance(state, &mut scratch, service, now, &mut outside);
             commands.extend(step.commands);
             self.resting.note(&service.id, at_a_tick(step.rest, now));

@@ -90,6 +90,7 @@ pub(super) fn desired_tasks(
         tasks: tasks.collect(),
         servers,
         removed_volumes: removed.collect(),
+        images: Some(crate::registry::desired_images(state, id)),
     }
 }
 

@@ -4,21 +4,54 @@
 use std::time::Duration;
 
 use oci_client::errors::{OciDistributionError, OciEnvelope, OciErrorCode};
+use roadstead_client::{Backoff, with_causes};
+use tokio::time::Instant;
+use tracing::warn;
 
-use super::ImageError;
+use super::{ImageError, ImageName};
+use crate::cluster_registry;
 
 /// ecs-agent: `maximumPullRetries`, and the pauses between.
-pub(super) const MOST: u32 = 5;
-pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(1500);
-pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MOST: u32 = 5;
+const FIRST_PAUSE: Duration = Duration::from_millis(1500);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// No attempt begins later than this after the first one.
 const PATIENCE: Duration = Duration::from_secs(10 * 60);
 /// With an older copy of the image here, a registry that is away must not keep a task from starting.
 const PATIENCE_WITH_COPY: Duration = Duration::from_secs(10);
 
+/// Fetches an image, again and again while there is hope; `copy` says that an older one is here.
+pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
+    name: &ImageName,
+    copy: bool,
+    fetch: impl Fn() -> Fetch,
+) -> Result<T, ImageError> {
+    let began = Instant::now();
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut retries = 0;
+    loop {
+        let error = match Box::pin(fetch()).await {
+            Ok(ready) => return Ok(ready),
+            Err(error) => error,
+        };
+        if !another(&error, retries + 1, began.elapsed(), copy) {
+            return Err(match retries {
+                0 => error,
+                times => ImageError::Retried {
+                    times,
+                    cause: Box::new(error),
+                },
+            });
+        }
+        retries += 1;
+        warn!(image = %name, error = with_causes(&error), "a pull failed; trying again");
+        tokio::time::sleep(backoff.pause()).await;
+    }
+}
+
 /// Tells whether to try again after so many attempts, which took so long in all.
-pub(super) fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> bool {
+fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> bool {
     let patience = if copy { PATIENCE_WITH_COPY } else { PATIENCE };
     attempts < MOST && elapsed < patience && may_pass(error)
 }
@@ -32,6 +65,7 @@ fn may_pass(error: &ImageError) -> bool {
         },
         // One that is away is waited for elsewhere. What it refuses may be a blob that arrived damaged.
         ImageError::Containerd(error) => !error.is_absence(),
+        ImageError::Cluster(status) => !cluster_registry::is_final(status),
         ImageError::Shared(error) => may_pass(error),
         ImageError::Retried { cause, .. } => may_pass(cause),
         ImageError::Name(_)

@@ -23,7 +23,7 @@ use crate::secrets::Login;
 /// Marks images that came from an archive: no registry is asked for them.
 pub(super) const IMPORTED: &str = "roadstead/imported";
 /// Layers that are fetched at once, as Docker does it.
-const CONCURRENT_LAYERS: usize = 3;
+pub(super) const CONCURRENT_LAYERS: usize = 3;
 
 /// An image in containerd's store.
 pub(super) struct Local {

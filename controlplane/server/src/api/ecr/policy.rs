@@ -1,6 +1,7 @@
-//! Policies of repositories: which images go, and who may have them. The registry is the operator's own, so that they are kept as
-//! they are written.
+//! Policies of repositories: which images go, and who may have them.
 
+use roadstead_core::Rejection;
+use roadstead_core::policy::Policy;
 use roadstead_wire::Fault;
 use serde::Deserialize;
 
@@ -8,6 +9,7 @@ use super::{Repository, Said, change, found, said};
 use crate::api::Api;
 use crate::api::given;
 use crate::api::status::Refusal;
+use crate::registry::repository;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -27,7 +29,7 @@ pub(super) async fn put_lifecycle_policy(
         request.lifecycle_policy_text.as_deref(),
         "lifecyclePolicyText",
     )?;
-    check_json(text, "rules", "lifecyclePolicyText")?;
+    repository::lifecycle_policy(text)?;
     let changed = change(api, name, |repository| {
         repository.lifecycle_policy = Some(text.to_owned());
         Ok(())
@@ -98,7 +100,9 @@ pub(super) async fn set_policy(
 ) -> Result<Said, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(request.policy_text.as_deref(), "policyText")?;
-    check_json(text, "Statement", "policyText")?;
+    let read = serde_json::from_str::<Policy>(text).map_err(|error| error.to_string());
+    read.and_then(|policy| policy.check(true))
+        .map_err(|why| Rejection::invalid(format!("policyText is not valid: {why}")))?;
     let changed = change(api, name, |repository| {
         repository.policy = Some(text.to_owned());
         Ok(())
@@ -144,13 +148,4 @@ pub(super) async fn delete_policy(
     });
     changed.await?;
     Ok(before)
-}
-
-fn check_json(text: &str, member: &str, what: &str) -> Result<(), Fault> {
-    let read: Result<serde_json::Value, _> = serde_json::from_str(text);
-    if read.is_ok_and(|value| value.get(member).is_some()) {
-        return Ok(());
-    }
-    let text = format!("Invalid parameter at '{what}': it is no JSON with {member}");
-    Err(Fault::new("InvalidParameterException", text))
 }

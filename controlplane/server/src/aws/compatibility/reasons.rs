@@ -71,8 +71,8 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
     ("ec2", &["*"], ", as there is one network"),
     (
         "ecr",
-        &["*Layer*", "*Image*", "*Scan*", "*Lifecycle*"],
-        ", as the registry is the operator's own",
+        &["*Scan*", "*Lifecycle*", "*Template*", "*CacheRule"],
+        " yet",
     ),
     ("application-autoscaling", &["*"], " yet"),
     ("monitoring", &["*"], " yet"),
@@ -107,7 +107,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 19] = [
     (
         "ecs",
         &["CreateService", "UpdateService"],
@@ -194,9 +194,15 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
     ),
     (
         "ecr",
-        &["CreateRepository", "Put*", "SetRepositoryPolicy"],
-        &["everything"],
-        "the registry is the operator's own",
+        &["CreateRepository"],
+        &["encryptionConfiguration"],
+        "encrypt the disks or the bucket",
+    ),
+    (
+        "ecr",
+        &["BatchGetImage"],
+        &["acceptedMediaTypes"],
+        "a manifest is given as it was pushed",
     ),
     (
         "application-autoscaling",

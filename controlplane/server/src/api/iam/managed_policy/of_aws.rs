@@ -103,7 +103,7 @@ const AWS: [(&str, &[&[&str]]); 35] = [
                 "ecr:Describe*",
                 "ecr:Get*",
                 "ecr:List*",
-                "ecr:Put*",
+                "ecr:PutImage",
                 "ecr:*Upload*",
             ],
         ],
@@ -112,7 +112,10 @@ const AWS: [(&str, &[&[&str]]); 35] = [
         "AmazonEC2ContainerRegistryReadOnly",
         &[&PULL, &["ecr:Describe*", "ecr:Get*", "ecr:List*"]],
     ),
-    ("AmazonEC2ContainerRegistryPullOnly", &[&PULL]),
+    (
+        "AmazonEC2ContainerRegistryPullOnly",
+        &[&PULL, &["ecr:BatchImportUpstreamImage"]],
+    ),
     (
         "AmazonSSMManagedInstanceCore",
         &[&["ssm:GetParameter", "ssm:GetParameters"]],

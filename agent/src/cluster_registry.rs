@@ -1,0 +1,264 @@
+//! The cluster's own registry, as an agent reaches it: by its certificate, and by the servers that it knows.
+//!
+//! A large blob comes from a neighbour where one has it (`neighbours`). `prefetch` fetches the images that deployments wait for.
+
+mod neighbours;
+pub(crate) mod prefetch;
+mod tls;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, StreamExt as _};
+use parking_lot::Mutex;
+use roadstead_client::proto::agent::blobs_client::BlobsClient;
+use roadstead_client::proto::agent::image_sources_client::ImageSourcesClient;
+use roadstead_client::proto::agent::{
+    BlobSource, DesiredImages, LocateBlobRequest, OfferBlobRequest, ReadBlobRequest,
+    ResolveImageRequest,
+};
+use roadstead_client::{ControlPlane, Endpoint, with_causes};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::transport::Channel;
+use tonic::{Code, Status, Streaming};
+use tracing::{debug, warn};
+
+pub(crate) use neighbours::Content;
+
+/// An agent that has just started waits so long for the addresses of the registry.
+const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
+/// A cache may have to fetch the image, and a scan to run.
+const RESOLVE_DEADLINE: Duration = Duration::from_mins(30);
+/// A source that sends nothing for so long has failed.
+const SILENCE_DEADLINE: Duration = Duration::from_secs(40);
+/// A smaller blob is not worth a neighbour.
+const SMALLEST_SHARED: u64 = 1 << 20;
+
+/// The bytes of a blob.
+pub(crate) type Chunks = BoxStream<'static, Result<Vec<u8>, Status>>;
+
+/// The cluster's registry.
+#[derive(Debug)]
+pub(crate) struct ClusterRegistry {
+    control_plane: ControlPlane,
+    container_instance_id: String,
+    /// Where neighbours reach this host.
+    address: IpAddr,
+    /// As the session has heard it last.
+    pub(crate) desired: watch::Sender<Option<DesiredImages>>,
+    /// The digests that neighbours may read here.
+    offered: Arc<Mutex<BTreeSet<String>>>,
+    /// Set with the first offer; `None` where the port cannot be had.
+    sharing: OnceLock<Option<neighbours::Listener>>,
+}
+
+/// The turn of this host at a source. It ends when it is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct Turn {
+    pub(crate) source: BlobSource,
+    call: Option<Streaming<BlobSource>>,
+}
+
+impl ClusterRegistry {
+    pub(crate) fn new(
+        control_plane: ControlPlane,
+        container_instance_id: String,
+        address: IpAddr,
+    ) -> Self {
+        Self {
+            control_plane,
+            container_instance_id,
+            address,
+            desired: watch::Sender::default(),
+            offered: Arc::default(),
+            sharing: OnceLock::new(),
+        }
+    }
+
+    /// Returns whether an address means this registry.
+    pub(crate) async fn has_address(&self, address: &str) -> bool {
+        let mut desired = self.desired.subscribe();
+        let known = timeout(FIRST_SET_DEADLINE, desired.wait_for(Option::is_some)).await;
+        known
+            .iter()
+            .flatten()
+            .flat_map(|known| &**known)
+            .flat_map(|known| &known.registry_addresses)
+            .any(|own| own.eq_ignore_ascii_case(address))
+    }
+
+    /// Returns whether it caches the images of another registry.
+    pub(crate) fn caches(&self, address: &str) -> bool {
+        self.desired
+            .borrow()
+            .iter()
+            .flat_map(|known| &known.cached_registries)
+            .any(|cached| cached == address)
+    }
+
+    /// Returns the digest of an image's manifest, unless another registry has to be asked.
+    pub(crate) async fn resolve(
+        &self,
+        name: String,
+        platform: String,
+    ) -> Result<Option<String>, Status> {
+        let mut sources = ImageSourcesClient::new(self.server().await?);
+        let resolved = within(
+            RESOLVE_DEADLINE,
+            sources.resolve_image(ResolveImageRequest { name, platform }),
+        )
+        .await;
+        Ok(resolved?.into_inner().digest)
+    }
+
+    /// Waits until a source of a blob is free. Any server is that of a small one.
+    pub(crate) async fn locate(
+        &self,
+        digest: &str,
+        size: u64,
+        failed: &[String],
+    ) -> Result<Turn, Status> {
+        if size < SMALLEST_SHARED || self.control_plane.credentials().is_none() {
+            return Ok(Turn::default());
+        }
+        let request = LocateBlobRequest {
+            container_instance_id: self.container_instance_id.clone(),
+            digest: digest.to_owned(),
+            failed: failed.to_vec(),
+        };
+        // The server bounds the wait, by the size of the blob.
+        let mut call = ImageSourcesClient::new(self.server().await?)
+            .locate_blob(request)
+            .await?
+            .into_inner();
+        Ok(Turn {
+            source: call.message().await?.unwrap_or_default(),
+            call: Some(call),
+        })
+    }
+
+    /// Reads at most so many bytes of a blob. containerd checks its digest.
+    pub(crate) async fn read(
+        &self,
+        source: &BlobSource,
+        digest: &str,
+        most: u64,
+    ) -> Result<Chunks, Status> {
+        let opened = async {
+            BlobsClient::new(Box::pin(self.connect(source)).await?)
+                .read_blob(ReadBlobRequest {
+                    digest: digest.to_owned(),
+                })
+                .await
+        };
+        let chunks = within(SILENCE_DEADLINE, opened).await?.into_inner();
+        let chunks = stream::try_unfold((chunks, most), |(mut chunks, left)| async move {
+            let Some(chunk) = within(SILENCE_DEADLINE, chunks.message()).await? else {
+                return Ok(None);
+            };
+            let left = left
+                .checked_sub(chunk.data.len() as u64)
+                .ok_or_else(|| Status::data_loss("the blob is longer than it may be"))?;
+            Ok(Some((chunk.data, (chunks, left))))
+        });
+        Ok(chunks.boxed())
+    }
+
+    /// Offers a blob to neighbours, and then ends the turn in which it was fetched.
+    pub(crate) async fn offer(&self, turn: Turn, digest: &str, content: Content) {
+        let Some(credentials) = self
+            .control_plane
+            .credentials()
+            .filter(|_| turn.call.is_some())
+        else {
+            return;
+        };
+        let listen = || {
+            let listener = neighbours::listen(
+                self.address,
+                credentials,
+                content,
+                Arc::clone(&self.offered),
+            );
+            listener
+                .inspect_err(|error| {
+                    warn!(
+                        error = with_causes(&**error),
+                        "this host gives no layers to its neighbours"
+                    );
+                })
+                .ok()
+        };
+        if self.sharing.get_or_init(listen).is_none() {
+            return;
+        }
+        self.offered.lock().insert(digest.to_owned());
+        let request = OfferBlobRequest {
+            container_instance_id: self.container_instance_id.clone(),
+            digest: digest.to_owned(),
+            port: neighbours::PORT.into(),
+        };
+        if let Err(status) = within(SILENCE_DEADLINE, async {
+            ImageSourcesClient::new(self.server().await?)
+                .offer_blob(request)
+                .await
+        })
+        .await
+        {
+            debug!(
+                digest,
+                reason = status.message(),
+                "neighbours do not hear of this blob"
+            );
+        }
+    }
+
+    async fn connect(&self, source: &BlobSource) -> Result<Channel, Status> {
+        let credentials = self.control_plane.credentials();
+        if let Some((neighbour, credentials)) = source.neighbour.as_ref().zip(credentials) {
+            return tls::connect(neighbour, credentials)
+                .await
+                .map_err(|error| Status::unavailable(with_causes(&*error)));
+        }
+        for server in &source.servers {
+            if let Ok(endpoint) = server.parse::<Endpoint>()
+                && let Ok(channel) = endpoint.connect(credentials).await
+            {
+                return Ok(channel);
+            }
+        }
+        self.server().await
+    }
+
+    async fn server(&self) -> Result<Channel, Status> {
+        within(SILENCE_DEADLINE, async {
+            Box::pin(self.control_plane.connect())
+                .await
+                .map_err(|error| Status::unavailable(with_causes(&error)))
+        })
+        .await
+    }
+}
+
+/// Returns whether the registry would refuse in the same way again.
+pub(crate) fn is_final(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::NotFound | Code::PermissionDenied | Code::InvalidArgument | Code::FailedPrecondition
+    )
+}
+
+async fn within<T>(
+    deadline: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    timeout(deadline, call).await.map_err(|_| {
+        Status::deadline_exceeded(format!(
+            "no answer within {}",
+            humantime::format_duration(deadline)
+        ))
+    })?
+}

@@ -1,0 +1,126 @@
+//! Fetches an image of the cluster's own registry into containerd.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures_util::stream::{self, TryStreamExt as _};
+use oci_spec::image::{Arch, Descriptor};
+use roadstead_client::proto::agent::BlobSource;
+use roadstead_client::with_causes;
+use tracing::{debug, warn};
+
+use super::super::client::Lease;
+use super::super::content::LARGEST_DOCUMENT;
+use super::fetch::{CONCURRENT_LAYERS, Documents};
+use super::manifest::{self, Document};
+use super::{ImageError, ImageName, Images, Ready};
+use crate::cluster_registry::ClusterRegistry;
+
+impl Images {
+    /// Fetches an image, unless the cluster leaves it to the registry that its name says.
+    pub(super) async fn fetch_in_cluster(
+        &self,
+        cluster: &ClusterRegistry,
+        name: &ImageName,
+    ) -> Result<Option<Arc<Ready>>, ImageError> {
+        let Some(digest) = cluster
+            .resolve(name.to_string(), format!("linux/{}", Arch::default()))
+            .await?
+        else {
+            return Ok(None);
+        };
+        if let Some(ready) = self.pinned(name, &digest).await? {
+            return Ok(Some(ready));
+        }
+        let bytes = document(cluster, &digest).await?;
+        let Document::Manifest(manifest) = Document::parse(&digest, &bytes)? else {
+            return Err(ImageError::Platform(digest));
+        };
+        let config = document(cluster, manifest.config().digest().as_ref()).await?;
+        let lease = self.client.begin_lease().await?;
+        let stored = async {
+            let layers = stream::iter(manifest.layers().iter().map(Ok));
+            layers
+                .try_for_each_concurrent(CONCURRENT_LAYERS, |layer| {
+                    self.fetch_layer(cluster, layer, &lease)
+                })
+                .await?;
+            self.store(
+                name,
+                Documents {
+                    manifest: &manifest,
+                    bytes: &bytes,
+                    config: &config,
+                },
+                false,
+                &lease,
+            )
+            .await
+        };
+        let stored = stored.await;
+        self.client.end_lease(lease).await;
+        stored.map(Some)
+    }
+
+    async fn fetch_layer(
+        &self,
+        cluster: &ClusterRegistry,
+        layer: &Descriptor,
+        lease: &Lease,
+    ) -> Result<(), ImageError> {
+        let (digest, mut failed) = (layer.digest().as_ref(), Vec::new());
+        if self.client.has_blob(digest).await? {
+            return Ok(());
+        }
+        // After a few neighbours that have failed, the servers name themselves.
+        loop {
+            let turn = cluster.locate(digest, layer.size(), &failed).await?;
+            let written = async {
+                // Another image may have brought it during the wait.
+                if self.client.has_blob(digest).await? {
+                    return Ok(());
+                }
+                let chunks = cluster.read(&turn.source, digest, layer.size()).await?;
+                self.client
+                    .write_blob(lease, layer, HashMap::new(), chunks.err_into())
+                    .await
+            };
+            match (Box::pin(written).await, &turn.source.neighbour) {
+                (Ok(()), neighbour) => {
+                    debug!(digest, neighbour, "fetched a layer");
+                    let client = self.client.clone();
+                    cluster
+                        .offer(
+                            turn,
+                            digest,
+                            Box::new(move |digest| client.read_blob(digest)),
+                        )
+                        .await;
+                    return Ok(());
+                }
+                (Err(error), Some(neighbour)) if !error.is_absence() => {
+                    warn!(
+                        digest,
+                        neighbour,
+                        error = with_causes(&error),
+                        "a neighbour does not give a layer"
+                    );
+                    failed.push(neighbour.clone());
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+    }
+}
+
+async fn document(cluster: &ClusterRegistry, digest: &str) -> Result<Vec<u8>, ImageError> {
+    let bytes = cluster
+        .read(&BlobSource::default(), digest, LARGEST_DOCUMENT as u64)
+        .await?
+        .try_concat()
+        .await?;
+    if manifest::digest(&bytes) != digest {
+        return Err(tonic::Status::data_loss(format!("blob {digest} has come damaged")).into());
+    }
+    Ok(bytes)
+}

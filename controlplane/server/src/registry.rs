@@ -1,0 +1,153 @@
+//! The registry at work on one server. `roadstead_core::registry` has its rules, and `aws::distribution` and `api::ecr` its wires.
+//!
+//!     push    uploads ──► blobs ──► peers, or a bucket      images: the manifest, last
+//!     pull    agents ──► cache ──► checks (signature, scanner) ──► sources ──► blobs
+//!
+//! `upkeep` has the loops that copy blobs again and collect garbage.
+
+mod address;
+mod agents;
+mod blobs;
+mod cache;
+mod checks;
+mod images;
+pub(crate) mod manifest;
+mod peers;
+mod referrers;
+pub(crate) mod repository;
+mod scanner;
+mod secrets;
+pub(crate) mod signature;
+mod sources;
+mod upkeep;
+mod uploads;
+
+use std::error::Error;
+use std::sync::Arc;
+
+use http::StatusCode;
+use roadstead_client::with_causes;
+use roadstead_core::state::registry::{RegistryChange, RegistrySettings};
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_store::blobs::Disk;
+use roadstead_wire::Fault;
+use tokio_util::sync::CancellationToken;
+
+use crate::api::MOST_DECISIONS;
+use crate::api::status::Refusal;
+use crate::raft::Node;
+use crate::sealing::Sealing;
+use crate::{Config, aws, clock};
+pub(crate) use agents::{ForAgents, desired_images};
+pub(crate) use images::size;
+pub(crate) use peers::ForServers;
+pub(crate) use referrers::Referrers;
+pub(crate) use uploads::Upload;
+
+/// One server's part of the registry.
+#[derive(Debug)]
+pub(crate) struct Registry {
+    node: Arc<Node>,
+    sealing: Arc<Sealing>,
+    config: Arc<Config>,
+    /// Where clients reach it.
+    pub(crate) listening: aws::Address,
+    disk: Disk,
+    bucket: secrets::OpenBucket,
+    peers: peers::Peers,
+    imports: cache::Imports,
+    sources: sources::Sources,
+    troubles: upkeep::Troubles,
+    stop: CancellationToken,
+}
+
+impl Registry {
+    pub(crate) fn new(
+        node: &Arc<Node>,
+        sealing: &Arc<Sealing>,
+        config: &Arc<Config>,
+        stop: CancellationToken,
+    ) -> Self {
+        // For buckets and upstream registries. Another provider that is installed already serves as well.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        Self {
+            node: Arc::clone(node),
+            sealing: Arc::clone(sealing),
+            config: Arc::clone(config),
+            listening: aws::Address::default(),
+            disk: Disk::new(&config.data_dir.join("registry")),
+            bucket: secrets::OpenBucket::default(),
+            peers: peers::Peers::default(),
+            imports: cache::Imports::default(),
+            sources: sources::Sources::default(),
+            troubles: upkeep::Troubles::default(),
+            stop,
+        }
+    }
+
+    /// Writes a change, and returns a state that holds it.
+    pub(crate) async fn change(
+        &self,
+        change: RegistryChange,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        Box::pin(self.node.write(command(change))).await??;
+        Ok(self.node.newest())
+    }
+
+    /// Changes the settings, and decides again when somebody else was faster.
+    pub(crate) async fn configure(
+        &self,
+        change: impl Fn(&mut RegistrySettings) -> Result<(), Refusal>,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        for _ in 0..MOST_DECISIONS {
+            let before = Arc::clone(&self.node.read().await?.registry.settings);
+            let mut after = Arc::clone(&before);
+            change(Arc::make_mut(&mut after))?;
+            match self
+                .change(RegistryChange::Configure { before, after })
+                .await
+            {
+                Err(Refusal::Rejected(Rejection {
+                    exception: Exception::Stale,
+                    ..
+                })) => {}
+                written => return written,
+            }
+        }
+        Err(unavailable(
+            "the settings of the registry are changed again and again meanwhile; try again",
+        ))
+    }
+
+    /// Says that this server cannot do something at the moment, and why.
+    fn cannot(&self, what: &str, cause: &dyn Error) -> Refusal {
+        unavailable(format!(
+            "server {} cannot {what}: {}",
+            self.node.id(),
+            with_causes(cause)
+        ))
+    }
+}
+
+fn command(change: RegistryChange) -> Command {
+    Command::ChangeRegistry {
+        change,
+        at: clock::now(),
+    }
+}
+
+/// Returns a refusal after which clients try again.
+fn unavailable(message: impl Into<String>) -> Refusal {
+    Fault::new("ServiceUnavailable", message)
+        .with_status(StatusCode::SERVICE_UNAVAILABLE)
+        .into()
+}
+
+/// Does long work on another thread, so that raft does not wait for it.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| unavailable(error.to_string()))
+}

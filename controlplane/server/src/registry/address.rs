@@ -1,0 +1,97 @@
+//! The addresses of the registry. The state learns each one that is used, so that it knows which names in task definitions are its own.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use roadstead_core::registry::check_address;
+use roadstead_core::{ClusterState, Rejection};
+
+use super::Registry;
+use crate::api::Principal;
+use crate::api::status::Refusal;
+
+impl Registry {
+    /// Returns the address for the names of a caller's images. `used` is the one by which the caller has come.
+    pub(crate) async fn address(&self, caller: &Principal, used: &str) -> Result<String, Refusal> {
+        let state = self.node.newest();
+        if let Some(address) = &state.registry.settings.address {
+            return Ok(address.clone());
+        }
+        let address = self
+            .believed(&state, caller, used)
+            .or_else(|| self.own_addresses().into_iter().next());
+        let address = address.ok_or_else(|| {
+            Rejection::client("This server takes no pushes: start it with `--aws-bind 0.0.0.0:7480`, or set aws_bind in its configuration.")
+        })?;
+        self.learn(&state, &address).await?;
+        Ok(address)
+    }
+
+    /// Notes the address by which a caller pushes.
+    pub(crate) async fn note_address(&self, caller: &Principal, used: &str) -> Result<(), Refusal> {
+        let state = self.node.newest();
+        match self.believed(&state, caller, used) {
+            Some(address) => self.learn(&state, &address).await,
+            None => Ok(()),
+        }
+    }
+
+    /// A client writes its own `Host`. Only an operator may bring a new one, or anybody who can push could claim `docker.io`.
+    fn believed(&self, state: &ClusterState, caller: &Principal, used: &str) -> Option<String> {
+        let mut used = used.to_ascii_lowercase();
+        if used.starts_with("api.ecr.") && used.ends_with(".amazonaws.com") {
+            used = format!(
+                "{}.dkr.ecr.{}.amazonaws.com",
+                state.identity.account, state.identity.region
+            );
+        }
+        let is_known = state.registry.settings.addresses.contains(&used)
+            || self.own_addresses().contains(&used);
+        let is_task_endpoint = used
+            .parse()
+            .is_ok_and(|address: Ipv4Addr| address.is_link_local());
+        let is_sound = matches!(caller, Principal::Operator(_))
+            && !is_task_endpoint
+            && check_address(&used).is_ok();
+        (is_known || is_sound).then_some(used)
+    }
+
+    /// Returns the addresses of this server, the most useful one first.
+    fn own_addresses(&self) -> Vec<String> {
+        let Some(bound) = self.listening.get() else {
+            return Vec::new();
+        };
+        let host = self
+            .config
+            .remote
+            .as_ref()
+            .and_then(|remote| remote.endpoint.host());
+        let first = if bound.ip().is_unspecified() {
+            host.map(str::to_owned)
+        } else {
+            Some(bound.ip().to_string())
+        };
+        let names = first.into_iter().chain(crate::aws::names(bound.ip(), host));
+        names.map(|name| self.at_port(&name)).collect()
+    }
+
+    /// Returns the address of this server's registry for one of its host's names; nothing where it does not listen.
+    pub(crate) fn at_port(&self, host: &str) -> String {
+        self.listening
+            .get()
+            .map_or_else(String::new, |bound| match host.parse() {
+                Ok(ip) => SocketAddr::new(ip, bound.port()).to_string(),
+                Err(_) => format!("{}:{}", host.to_ascii_lowercase(), bound.port()),
+            })
+    }
+
+    async fn learn(&self, state: &ClusterState, address: &str) -> Result<(), Refusal> {
+        if !state.registry.settings.addresses.contains(address) {
+            self.configure(|settings| {
+                settings.addresses.insert(address.to_owned());
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}

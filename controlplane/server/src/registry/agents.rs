@@ -1,0 +1,282 @@
+//! The registry for agents. They pull with their certificates and by the port of their sessions, so a host needs no password for it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use roadstead_core::deployment::prefetch;
+use roadstead_core::id::{ContainerInstanceId, DeploymentId, ServiceId, ServiceName};
+use roadstead_core::registry::{Digest, ImageName, is_at_ecr};
+use roadstead_core::state::container_instance::ContainerInstance;
+use roadstead_core::state::join::Role;
+use roadstead_core::state::registry::{Blob, Location};
+use roadstead_core::state::service::{DeploymentChange, PrefetchChange};
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_proto::agent::blobs_server::Blobs;
+use roadstead_proto::agent::image_sources_server::ImageSources;
+use roadstead_proto::agent::{
+    BlobChunk, BlobSource, DesiredImages, LocateBlobRequest, OfferBlobRequest, OfferBlobResponse,
+    Prefetch, ReadBlobRequest, ReportPrefetchRequest, ReportPrefetchResponse, ResolveImageRequest,
+    ResolveImageResponse,
+};
+use tonic::{Request, Response, Status};
+
+use super::Registry;
+use super::repository::Repository;
+use super::sources::Host;
+use crate::api::status::Refusal;
+use crate::{authorize, clock};
+
+/// Serves agents.
+#[derive(Debug, Clone)]
+pub(crate) struct ForAgents(pub(crate) Arc<Registry>);
+
+/// Returns what the agent of a host has to know of images.
+pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -> DesiredImages {
+    let settings = &state.registry.settings;
+    let prefetches = state.services.values().filter_map(|service| {
+        let deployment = service
+            .deployment_under_way()
+            .filter(|one| one.prefetching_hosts().any(|one| one == host))?;
+        let images = prefetch::images(state, deployment).into_iter().collect();
+        Some(Prefetch {
+            service: service.id.service.to_string(),
+            deployment: deployment.id.0,
+            images,
+        })
+    });
+    DesiredImages {
+        registry_addresses: settings.addresses.iter().cloned().collect(),
+        cached_registries: settings
+            .cache_rules
+            .values()
+            .map(|rule| rule.address().to_owned())
+            .collect(),
+        prefetches: prefetches.collect(),
+    }
+}
+
+impl ForAgents {
+    async fn resolve(
+        &self,
+        ResolveImageRequest {
+            name: written,
+            platform,
+        }: ResolveImageRequest,
+    ) -> Result<Option<Digest>, Refusal> {
+        let state = self.0.node.read().await?;
+        let Some(name) = state.registry.settings.served_image(&written) else {
+            return Ok(None);
+        };
+        let mut state = self.0.pull_through(state, &name).await?;
+        // Images move here from ECR one by one.
+        let is_here = state
+            .repository(&name.repository)
+            .is_ok_and(|contents| contents.image(&name.reference).is_ok());
+        let demands_keys =
+            Repository::find(&state, &name.repository).is_ok_and(|one| one.signing_keys.is_some());
+        if is_at_ecr(&written) && !is_here && !demands_keys {
+            return Ok(None);
+        }
+        let contents = state.repository(&name.repository)?;
+        let by_name =
+            |unknown: Rejection| Rejection::new(unknown.exception, format!("{written}: {unknown}"));
+        let (mut digest, image) = contents.image(&name.reference).map_err(by_name)?;
+        if image.blobs.is_empty() {
+            let child = [Some(&platform), None].into_iter().find_map(|wanted| {
+                image
+                    .children
+                    .iter()
+                    .find(|child| child.platform.as_ref() == wanted)
+            });
+            digest = &child
+                .ok_or_else(|| {
+                    Rejection::new(
+                        Exception::ImageNotFoundException,
+                        format!("image has no manifest for {platform}"),
+                    )
+                })?
+                .digest;
+            state = self
+                .0
+                .pull_through(
+                    state,
+                    &ImageName {
+                        reference: digest.clone().into(),
+                        ..name.clone()
+                    },
+                )
+                .await?;
+        }
+        Box::pin(self.0.check_may_start(&state, &name.repository, digest)).await?;
+        Ok(Some(digest.clone()))
+    }
+
+    /// A blob never changes, so a state that has it is new enough.
+    async fn blob(&self, digest: &str) -> Result<(Digest, Blob), Refusal> {
+        let (digest, mut state) = (digest.parse()?, self.0.node.newest());
+        if state.registry.blob(&digest).is_err() {
+            state = self.0.node.read().await?;
+        }
+        let blob = state.registry.blob(&digest)?.clone();
+        Ok((digest, blob))
+    }
+
+    /// Returns the container instance with this id, if the caller is its agent.
+    fn caller<T>(&self, request: &Request<T>, id: &str) -> Result<Arc<ContainerInstance>, Status> {
+        authorize::itself(request, Role::Agent)(id)?;
+        let instance = self
+            .0
+            .node
+            .newest()
+            .container_instances
+            .get(&ContainerInstanceId::new(id))
+            .cloned();
+        instance
+            .ok_or_else(|| Status::unavailable("this server does not know the container instance"))
+    }
+}
+
+fn host(instance: &ContainerInstance) -> Host {
+    Host {
+        id: instance.id.to_string(),
+        zone: instance
+            .attribute("ecs.availability-zone")
+            .map(str::to_owned),
+    }
+}
+
+#[tonic::async_trait]
+impl ImageSources for ForAgents {
+    type LocateBlobStream = BoxStream<'static, Result<BlobSource, Status>>;
+
+    async fn resolve_image(
+        &self,
+        request: Request<ResolveImageRequest>,
+    ) -> Result<Response<ResolveImageResponse>, Status> {
+        match self.resolve(request.into_inner()).await {
+            Ok(digest) => Ok(Response::new(ResolveImageResponse {
+                digest: digest.map(|digest| digest.to_string()),
+            })),
+            // After any other failure of a cache, an agent asks the upstream registry itself.
+            Err(Refusal::Rejected(Rejection {
+                exception: Exception::OperationNotPermitted,
+                message,
+            })) => Err(Status::permission_denied(message)),
+            Err(refusal) => Err(refusal.into()),
+        }
+    }
+
+    async fn locate_blob(
+        &self,
+        request: Request<LocateBlobRequest>,
+    ) -> Result<Response<Self::LocateBlobStream>, Status> {
+        let asker = host(&*self.caller(&request, &request.get_ref().container_instance_id)?);
+        let (digest, blob) = self.blob(&request.get_ref().digest).await?;
+        let failed: Vec<_> = request
+            .get_ref()
+            .failed
+            .iter()
+            .filter_map(|one| one.parse().ok())
+            .collect();
+        let (neighbour, token) = self
+            .0
+            .sources
+            .take(&digest, blob.size, &asker, &failed)
+            .await;
+        let mut holders = self.0.node.members();
+        holders.retain(|member| {
+            blob.copies.contains(&Location::Server(member.id)) && !self.0.peers.is_away(member.id)
+        });
+        // The leader has other work.
+        holders.sort_by_key(|member| member.leads);
+        let source = BlobSource {
+            neighbour: neighbour.map(|at| at.to_string()),
+            servers: holders.into_iter().map(|member| member.endpoint).collect(),
+        };
+        let stop = self.0.stop.clone();
+        let end = async move {
+            stop.cancelled().await;
+            drop(token);
+        };
+        Ok(Response::new(
+            stream::iter([Ok(source)])
+                .chain(stream::pending())
+                .take_until(end)
+                .boxed(),
+        ))
+    }
+
+    async fn offer_blob(
+        &self,
+        request: Request<OfferBlobRequest>,
+    ) -> Result<Response<OfferBlobResponse>, Status> {
+        let instance = self.caller(&request, &request.get_ref().container_instance_id)?;
+        let (digest, _) = self.blob(&request.get_ref().digest).await?;
+        let at = instance
+            .address
+            .parse()
+            .ok()
+            .zip(request.get_ref().port.try_into().ok());
+        let (address, port) =
+            at.ok_or_else(|| Status::invalid_argument("the host has no such address and port"))?;
+        self.0
+            .sources
+            .offer(digest, host(&instance), SocketAddr::new(address, port));
+        Ok(Response::new(OfferBlobResponse {}))
+    }
+
+    async fn report_prefetch(
+        &self,
+        request: Request<ReportPrefetchRequest>,
+    ) -> Result<Response<ReportPrefetchResponse>, Status> {
+        let instance = self.caller(&request, &request.get_ref().container_instance_id)?;
+        let ReportPrefetchRequest {
+            service,
+            deployment,
+            error,
+            ..
+        } = request.into_inner();
+        let report = PrefetchChange::Report {
+            host: instance.id.clone(),
+            error: error.map(|error| format!("{error:.1024}")),
+        };
+        let command = Command::ChangeDeployment {
+            service: ServiceId {
+                cluster: instance.cluster.clone(),
+                service: ServiceName::new(service),
+            },
+            deployment: DeploymentId(deployment),
+            change: DeploymentChange::Prefetch(report),
+            at: clock::now(),
+        };
+        // A rejection says that the deployment waits no longer.
+        let is_taken = self.0.node.write(command).await?.is_ok();
+        let awaited = desired_images(&self.0.node.newest(), &instance.id).prefetches;
+        Ok(Response::new(ReportPrefetchResponse {
+            try_again: is_taken && awaited.iter().any(|one| one.deployment == deployment),
+        }))
+    }
+}
+
+#[tonic::async_trait]
+impl Blobs for ForAgents {
+    type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
+
+    async fn read_blob(
+        &self,
+        request: Request<ReadBlobRequest>,
+    ) -> Result<Response<Self::ReadBlobStream>, Status> {
+        let (digest, blob) = self.blob(&request.get_ref().digest).await?;
+        let chunks = self
+            .0
+            .read(&digest, &blob, 0..blob.size)
+            .map_ok(|chunk| BlobChunk { data: chunk.into() });
+        Ok(Response::new(
+            chunks
+                .map_err(|error| Status::unavailable(error.to_string()))
+                .boxed(),
+        ))
+    }
+}

@@ -1,0 +1,279 @@
+//! Keeps a blob on two servers or in the bucket, and reads it from wherever it is.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use roadstead_client::with_causes;
+use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::{Blob, BlobId, Location, RegistryChange};
+use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_store::blobs::{Chunks, Draft};
+use tokio::time::timeout;
+
+use super::{Registry, unavailable};
+use crate::api::status::Refusal;
+use crate::disk;
+
+/// As in ECR, about.
+const LARGEST_BLOB: u64 = 50 << 30;
+/// A source that sends nothing for so long has failed.
+const SILENCE: Duration = Duration::from_secs(30);
+
+impl Registry {
+    /// Makes a draft a blob that outlives this server.
+    pub(super) async fn keep(&self, draft: Draft) -> Result<Digest, Refusal> {
+        let (digest, size) = (Digest::of_hex(&draft.hex)?, draft.size);
+        let state = self
+            .change(RegistryChange::ReserveBlob {
+                digest: digest.clone(),
+                size,
+            })
+            .await?;
+        let reserved = state.registry.blobs.get(&digest).ok_or_else(|| {
+            unavailable(format!(
+                "blob {digest} was collected meanwhile; push it again"
+            ))
+        })?;
+        let blob = reserved.id(&digest);
+        let locations = if let Some(bucket) = self.bucket().await? {
+            let written = async { bucket.write(&blob.to_string(), draft.read().await?).await };
+            written
+                .await
+                .map_err(|error| self.cannot("write to the bucket", &error))?;
+            vec![Location::Bucket]
+        } else {
+            self.commit(draft, &blob).await?;
+            let second = Box::pin(self.give_copy(&digest, reserved)).await?;
+            second
+                .into_iter()
+                .chain([self.node.id()])
+                .map(Location::Server)
+                .collect()
+        };
+        self.change(RegistryChange::AddCopies { blob, locations })
+            .await?;
+        Ok(digest)
+    }
+
+    /// Does the same with bytes in memory.
+    pub(crate) async fn keep_bytes(&self, bytes: Bytes) -> Result<Digest, Refusal> {
+        let draft = self
+            .receive(bytes.len() as u64, stream::iter([Ok(bytes)]).boxed())
+            .await?;
+        self.keep(draft).await
+    }
+
+    /// Writes at most so many bytes into a draft.
+    pub(super) async fn receive(&self, size: u64, chunks: Chunks) -> Result<Draft, Refusal> {
+        check_size(size)?;
+        self.check_room(size)?;
+        let (mut left, directory) = (size, self.config.data_dir.clone());
+        let bounded = chunks.map(move |chunk| {
+            let chunk = chunk?;
+            // Others write to the disk too.
+            if !disk::has_room_for_images(&directory, 0) {
+                return Err(io::ErrorKind::StorageFull.into());
+            }
+            left = left.checked_sub(chunk.len() as u64).ok_or_else(|| {
+                io::Error::other(format!(
+                    "it has more than the {size} bytes that were announced"
+                ))
+            })?;
+            Ok(chunk)
+        });
+        self.disk
+            .receive(bounded.boxed())
+            .await
+            .map_err(|error| self.cannot("take a blob", &error))
+    }
+
+    /// Copies a blob from other servers onto this one's disk.
+    pub(super) async fn take_copy(
+        self: &Arc<Self>,
+        blob: &BlobId,
+        size: u64,
+        from: Vec<Location>,
+    ) -> Result<(), Refusal> {
+        let draft = self
+            .receive(size, self.read_from(blob.clone(), 0..size, from))
+            .await?;
+        check_digest(&draft, &blob.digest)?;
+        self.commit(draft, blob).await
+    }
+
+    pub(super) fn check_room(&self, bytes: u64) -> Result<(), Rejection> {
+        if disk::has_room_for_images(&self.config.data_dir, bytes) {
+            return Ok(());
+        }
+        let (id, free) = (self.node.id(), disk::ENOUGH_FOR_IMAGES >> 20);
+        let message = format!(
+            "The disk of server {id} has no room for images: {free} MiB must stay free. Make room there, or delete images."
+        );
+        Err(Rejection::new(Exception::LimitExceeded, message))
+    }
+
+    /// Reads a range of a blob. A source that breaks off is replaced by the next one.
+    pub(crate) fn read(
+        self: &Arc<Self>,
+        digest: &Digest,
+        blob: &Blob,
+        range: Range<u64>,
+    ) -> Chunks {
+        self.read_from(blob.id(digest), range, blob.copies.clone())
+    }
+
+    /// Reads a blob that is known to fit into memory.
+    pub(crate) async fn read_whole(
+        self: &Arc<Self>,
+        state: &ClusterState,
+        digest: &Digest,
+    ) -> Result<Bytes, Refusal> {
+        let blob = state.registry.blob(digest)?;
+        let chunks: Result<Vec<_>, _> = self.read(digest, blob, 0..blob.size).try_collect().await;
+        Ok(chunks
+            .map_err(|error| unavailable(error.to_string()))?
+            .concat()
+            .into())
+    }
+
+    fn read_from(
+        self: &Arc<Self>,
+        blob: BlobId,
+        range: Range<u64>,
+        mut sources: Vec<Location>,
+    ) -> Chunks {
+        sources.sort_by_key(|source| match source {
+            Location::Server(id) => (!self.peers.is_away(*id), *id == self.node.id()),
+            Location::Bucket => (true, false),
+        });
+        let reading = Reading {
+            registry: Arc::clone(self),
+            blob,
+            range,
+            sources,
+            open: None,
+            failures: Vec::new(),
+        };
+        stream::try_unfold(reading, Reading::next_chunk).boxed()
+    }
+
+    async fn open(&self, source: Location, blob: &BlobId, offset: u64) -> io::Result<Chunks> {
+        match source {
+            Location::Server(id) if id == self.node.id() => {
+                self.disk.read(&blob.to_string(), offset).await
+            }
+            Location::Server(id) => Box::pin(self.read_copy(id, blob, offset)).await,
+            Location::Bucket => {
+                let bucket = self
+                    .bucket()
+                    .await
+                    .map_err(|refusal| io::Error::other(refusal.into_message()))?;
+                bucket
+                    .ok_or(io::ErrorKind::NotFound)?
+                    .read(&blob.to_string(), offset)
+                    .await
+            }
+        }
+    }
+
+    async fn commit(&self, draft: Draft, blob: &BlobId) -> Result<(), Refusal> {
+        self.disk
+            .commit(draft, &blob.to_string())
+            .await
+            .map_err(|error| self.cannot("keep a blob", &error))
+    }
+}
+
+/// A read of one blob, under way.
+struct Reading {
+    registry: Arc<Registry>,
+    blob: BlobId,
+    /// What is left.
+    range: Range<u64>,
+    /// The best is the last.
+    sources: Vec<Location>,
+    /// Of the last source, once it has given something.
+    open: Option<Chunks>,
+    failures: Vec<String>,
+}
+
+impl Reading {
+    async fn next_chunk(mut self) -> io::Result<Option<(Bytes, Self)>> {
+        if self.range.is_empty() {
+            return Ok(None);
+        }
+        while let Some(source) = self.sources.last().copied() {
+            let was_open = self.open.is_some();
+            match timeout(SILENCE, self.next_of(source))
+                .await
+                .unwrap_or_else(|elapsed| Err(elapsed.into()))
+            {
+                Ok(mut chunk) => {
+                    chunk.truncate(
+                        usize::try_from(self.range.end - self.range.start).unwrap_or(usize::MAX),
+                    );
+                    self.range.start += chunk.len() as u64;
+                    return Ok(Some((chunk, self)));
+                }
+                // What it has given so far may be wrong, so no other source can go on from here.
+                Err(error) if was_open && error.kind() == io::ErrorKind::InvalidData => {
+                    return Err(error);
+                }
+                // It has made progress, and may go on over a new connection.
+                Err(_) if was_open => {}
+                Err(error) => {
+                    self.failures
+                        .push(format!("{source}: {}", with_causes(&error)));
+                    self.sources.pop();
+                }
+            }
+        }
+        Err(io::Error::other(format!(
+            "no copy of blob {} can be read ({})",
+            self.blob.digest,
+            self.failures.join("; ")
+        )))
+    }
+
+    async fn next_of(&mut self, source: Location) -> io::Result<Bytes> {
+        let mut chunks = match self.open.take() {
+            Some(chunks) => chunks,
+            None => {
+                self.registry
+                    .open(source, &self.blob, self.range.start)
+                    .await?
+            }
+        };
+        let chunk = chunks
+            .try_next()
+            .await?
+            .ok_or(io::ErrorKind::UnexpectedEof)?;
+        self.open = Some(chunks);
+        Ok(chunk)
+    }
+}
+
+pub(super) fn check_digest(draft: &Draft, expected: &Digest) -> Result<(), Rejection> {
+    if draft.hex == expected.hex() {
+        return Ok(());
+    }
+    let message = format!(
+        "The {} bytes that have come have the digest sha256:{}, and not {expected}.",
+        draft.size, draft.hex
+    );
+    Err(Rejection::new(Exception::InvalidLayerException, message))
+}
+
+pub(super) fn check_size(size: u64) -> Result<(), Rejection> {
+    if size <= LARGEST_BLOB {
+        return Ok(());
+    }
+    Err(Rejection::new(
+        Exception::LimitExceeded,
+        format!("A blob may have {} GiB at most.", LARGEST_BLOB >> 30),
+    ))
+}

@@ -1,0 +1,341 @@
+//! The pull-through cache. A tag costs the upstream registry a HEAD, which rate limits do not count, and a GET only when it has moved.
+//!
+//! An image is fetched whole before its manifest is served, so it is complete here when the upstream registry is away.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, Shared};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use oci_client::Client;
+use oci_client::client::{ClientConfig, ClientProtocol};
+use oci_client::errors::{OciDistributionError, OciErrorCode};
+use oci_client::secrets::RegistryAuth;
+use parking_lot::Mutex;
+use roadstead_client::with_causes;
+use roadstead_core::registry::{Digest, ImageName, Reference};
+use roadstead_core::state::registry::{CacheRule, RepositoryChange};
+use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_wire::Fault;
+use serde::Deserialize;
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use super::blobs::check_digest;
+use super::manifest::{MEDIA_TYPES, Manifest};
+use super::repository::Repository;
+use super::{Registry, unavailable};
+use crate::api::document;
+use crate::api::status::Refusal;
+
+/// For a question about a manifest, with its token. Then the cached image is served.
+const MANIFEST_DEADLINE: Duration = Duration::from_secs(10);
+const SILENCE: Duration = Duration::from_secs(30);
+const BLOBS_AT_ONCE: usize = 3;
+const IMPORTS_AT_ONCE: usize = 64;
+
+/// The imports under way. Each goes on when its client gives up, and the client's next attempt joins it.
+pub(super) type Imports =
+    Mutex<BTreeMap<(String, Reference), Shared<BoxFuture<'static, Result<(), Fault>>>>>;
+
+/// One repository of an upstream registry.
+struct Upstream {
+    client: Client,
+    auth: RegistryAuth,
+    address: String,
+    path: String,
+}
+
+#[derive(Deserialize)]
+struct Login {
+    username: String,
+    /// ECR's name.
+    #[serde(alias = "accessToken")]
+    password: String,
+}
+
+impl Registry {
+    /// Returns a state in which an image is up to date, if its repository is a cache.
+    pub(crate) async fn pull_through(
+        self: &Arc<Self>,
+        state: Arc<ClusterState>,
+        name: &ImageName,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        let Some((rule, path)) = state.registry.settings.cache_rule(&name.repository) else {
+            return Ok(state);
+        };
+        let cached = cached(&state, name);
+        if cached.is_some() && matches!(name.reference, Reference::Digest(_)) {
+            return Ok(state);
+        }
+        let imported = async { self.join_import(name, rule, path)?.await };
+        match imported.await {
+            Ok(()) => {}
+            Err(fault) if cached.is_some() => {
+                warn!(repository = name.repository, tag = %name.reference, reason = fault.message, "serving the cached image");
+            }
+            Err(fault) => return Err(fault.into()),
+        }
+        Ok(self.node.newest())
+    }
+
+    /// Reads the secret of a rule.
+    pub(crate) async fn upstream_login(
+        &self,
+        state: &ClusterState,
+        rule: &CacheRule,
+    ) -> Result<RegistryAuth, Refusal> {
+        let Some(secret) = &rule.secret else {
+            return Ok(RegistryAuth::Anonymous);
+        };
+        let login: Login = self.secret(state, secret, "username and password").await?;
+        Ok(RegistryAuth::Basic(login.username, login.password))
+    }
+
+    fn join_import(
+        self: &Arc<Self>,
+        name: &ImageName,
+        rule: &CacheRule,
+        path: &str,
+    ) -> Result<impl Future<Output = Result<(), Fault>> + use<>, Refusal> {
+        let (mut imports, key) = (
+            self.imports.lock(),
+            (name.repository.clone(), name.reference.clone()),
+        );
+        if imports.len() >= IMPORTS_AT_ONCE && !imports.contains_key(&key) {
+            return Err(unavailable(format!(
+                "this server fetches {IMPORTS_AT_ONCE} images already; try again"
+            )));
+        }
+        let import = imports.entry(key.clone()).or_insert_with(|| {
+            let (registry, name, rule, path) = (
+                Arc::clone(self),
+                name.clone(),
+                rule.clone(),
+                path.to_owned(),
+            );
+            let task = tokio::spawn(async move {
+                let imported = registry
+                    .stop
+                    .run_until_cancelled(Box::pin(registry.import(&name, &rule, path)))
+                    .await;
+                registry.imports.lock().remove(&key);
+                imported
+            });
+            task.map(|ended| {
+                ended
+                    .ok()
+                    .flatten()
+                    .unwrap_or_else(|| Err(unavailable("the server stops")))
+                    .map_err(Fault::from)
+            })
+            .boxed()
+            .shared()
+        });
+        Ok(import.clone())
+    }
+
+    async fn import(
+        &self,
+        name: &ImageName,
+        rule: &CacheRule,
+        path: String,
+    ) -> Result<(), Refusal> {
+        let (state, new) = (self.node.newest(), Repository::new(&name.repository)?);
+        let upstream = Upstream::new(rule, self.upstream_login(&state, rule).await?, path)?;
+        let digest = upstream.resolve(&name.reference).await?;
+        if cached(&state, name).as_ref() == Some(&digest) {
+            return Ok(());
+        }
+        let manifest = upstream.manifest(&digest).await?;
+        if state.repository(&new.name).is_err() {
+            match self
+                .node
+                .write(document::replacement(&state, &new.name, &new)?)
+                .await?
+            {
+                // Another import was faster.
+                Err(Rejection {
+                    exception: Exception::Stale,
+                    ..
+                }) => {}
+                created => created?,
+            }
+        }
+        let blobs: BTreeMap<_, _> = manifest
+            .image
+            .blobs
+            .iter()
+            .cloned()
+            .zip(manifest.blobs.iter().map(|blob| blob.size))
+            .collect();
+        let blobs = stream::iter(blobs).map(Ok);
+        blobs
+            .try_for_each_concurrent(BLOBS_AT_ONCE, |(digest, size)| {
+                self.import_blob(&upstream, &new.name, digest, size)
+            })
+            .await?;
+        let state = self.node.newest();
+        self.put_image(
+            &state,
+            &Repository::find(&state, &new.name)?,
+            &name.reference,
+            &manifest,
+        )
+        .await?;
+        info!(repository = name.repository, reference = %name.reference, %digest, "cached an image");
+        Ok(())
+    }
+
+    async fn import_blob(
+        &self,
+        upstream: &Upstream,
+        repository: &str,
+        digest: Digest,
+        size: u64,
+    ) -> Result<(), Refusal> {
+        // A blob of another repository is fetched again: to know its digest is no right to it.
+        let state = self.node.newest();
+        if state
+            .registry
+            .linked_blob(&state.repository(repository)?, &digest)
+            .is_err()
+        {
+            let opened = upstream
+                .client
+                .pull_blob_stream(
+                    &upstream.name(&digest.clone().into()),
+                    digest.to_string().as_str(),
+                )
+                .await;
+            let draft = self
+                .receive(
+                    size,
+                    opened.map_err(|error| upstream.failed(&error))?.stream,
+                )
+                .await?;
+            check_digest(&draft, &digest)?;
+            self.keep(draft).await?;
+        }
+        self.change(RepositoryChange::Link(digest).of(repository))
+            .await
+            .map(drop)
+    }
+}
+
+/// Returns the digest of an image, if all of its blobs are here.
+fn cached(state: &ClusterState, name: &ImageName) -> Option<Digest> {
+    let (digest, image) = state
+        .registry
+        .repositories
+        .get(&name.repository)?
+        .image(&name.reference)
+        .ok()?;
+    image
+        .blobs
+        .iter()
+        .chain([digest])
+        .all(|blob| state.registry.blob(blob).is_ok())
+        .then(|| digest.clone())
+}
+
+impl Upstream {
+    fn new(rule: &CacheRule, auth: RegistryAuth, path: String) -> Result<Self, Refusal> {
+        let protocol = if rule.upstream.starts_with("http://") {
+            ClientProtocol::Http
+        } else {
+            ClientProtocol::Https
+        };
+        let config = ClientConfig {
+            protocol,
+            connect_timeout: Some(SILENCE),
+            read_timeout: Some(SILENCE),
+            ..ClientConfig::default()
+        };
+        let client = Client::try_from(config).map_err(|error| {
+            unavailable(format!(
+                "{} cannot be asked: {}",
+                rule.address(),
+                with_causes(&error)
+            ))
+        })?;
+        Ok(Self {
+            client,
+            auth,
+            address: rule.address().to_owned(),
+            path,
+        })
+    }
+
+    async fn resolve(&self, reference: &Reference) -> Result<Digest, Refusal> {
+        match reference {
+            Reference::Digest(digest) => Ok(digest.clone()),
+            Reference::Tag(_) => Ok(self
+                .ask(
+                    self.client
+                        .fetch_manifest_digest(&self.name(reference), &self.auth),
+                )
+                .await?
+                .parse()?),
+        }
+    }
+
+    async fn manifest(&self, digest: &Digest) -> Result<Manifest, Refusal> {
+        let (bytes, _) = self
+            .ask(self.client.pull_manifest_raw(
+                &self.name(&digest.clone().into()),
+                &self.auth,
+                &MEDIA_TYPES,
+            ))
+            .await?;
+        let mut manifest = Manifest::parse(bytes, None)?;
+        manifest.image.is_cached = true;
+        Ok(manifest)
+    }
+
+    async fn ask<T>(
+        &self,
+        question: impl Future<Output = Result<T, OciDistributionError>>,
+    ) -> Result<T, Refusal> {
+        let answer = timeout(MANIFEST_DEADLINE, Box::pin(question)).await;
+        answer
+            .map_err(|_| unavailable(format!("{} does not answer", self.address)))?
+            .map_err(|error| self.failed(&error))
+    }
+
+    fn name(&self, reference: &Reference) -> oci_client::Reference {
+        let (address, path) = (self.address.clone(), self.path.clone());
+        match reference {
+            Reference::Tag(tag) => oci_client::Reference::with_tag(address, path, tag.clone()),
+            Reference::Digest(digest) => {
+                oci_client::Reference::with_digest(address, path, digest.to_string())
+            }
+        }
+    }
+
+    fn failed(&self, error: &OciDistributionError) -> Refusal {
+        let message = format!(
+            "{} does not give {}: {:.500}",
+            self.address,
+            self.path,
+            with_causes(error)
+        );
+        let is_final = match error {
+            OciDistributionError::RegistryError { envelope, .. } => envelope
+                .errors
+                .iter()
+                .all(|one| one.code != OciErrorCode::Toomanyrequests),
+            OciDistributionError::UnauthorizedError { .. }
+            | OciDistributionError::ServerError {
+                code: 403 | 404, ..
+            } => true,
+            _ => false,
+        };
+        if is_final {
+            Rejection::new(Exception::ImageNotFoundException, message).into()
+        } else {
+            unavailable(message)
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Whether an image may start: by its signatures, and by what its scan has found.
+//!
+//! An image that a service runs already always may. A new advisory or a new key must not keep a service from replacing its tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_core::registry::{Digest, Users};
+use roadstead_core::state::registry::Scan;
+use roadstead_core::{ClusterState, Exception, Rejection};
+use tokio::time::{sleep, timeout};
+
+use super::repository::Repository;
+use super::signature::{self, Keys};
+use super::{Registry, blocking};
+use crate::api::status::Refusal;
+
+const SCAN_DEADLINE: Duration = Duration::from_mins(10);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
+/// So many signatures of one image are tried.
+const MOST_SIGNATURES: usize = 100;
+
+impl Registry {
+    /// Refuses an image that may not start, or of which that cannot be told.
+    pub(super) async fn check_may_start(
+        self: &Arc<Self>,
+        state: &Arc<ClusterState>,
+        name: &str,
+        digest: &Digest,
+    ) -> Result<(), Refusal> {
+        let (keys, refused) = (
+            Repository::find(state, name)?.signing_keys,
+            state.registry.settings.refused_severity,
+        );
+        if keys.is_none() && refused.is_none() {
+            return Ok(());
+        }
+        let (snapshot, repository) = (Arc::clone(state), name.to_owned());
+        if blocking(move || Users::of(&snapshot, &repository))
+            .await?
+            .is_deployed(digest)
+        {
+            return Ok(());
+        }
+        let refuse = |why: String| {
+            Refusal::from(Rejection::new(
+                Exception::OperationNotPermitted,
+                format!("image {name}@{digest} may not start: {why}"),
+            ))
+        };
+        let untold = |refusal: Refusal| refuse(refusal.into_message());
+        if let Some(keys) = keys
+            && !self
+                .is_signed(state, name, digest, &Keys::parse(&keys)?)
+                .await
+                .map_err(untold)?
+        {
+            return Err(refuse(
+                "no key of its repository has signed it; `cosign sign --key` does".to_owned(),
+            ));
+        }
+        if let Some(refused) = refused {
+            let scan = timeout(SCAN_DEADLINE, self.finished_scan(name, digest))
+                .await
+                .unwrap_or(Ok(Scan::Pending))
+                .map_err(untold)?;
+            if !scan.stays_below(refused) {
+                return Err(refuse(format!(
+                    "findings from {} on are refused, and `ctl image scan` says: {}",
+                    refused.name(),
+                    scan.describe()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn finished_scan(&self, repository: &str, digest: &Digest) -> Result<Scan, Refusal> {
+        loop {
+            match self
+                .ask_for_scan(&self.node.newest(), repository, digest, false)
+                .await?
+            {
+                Scan::Pending => sleep(BETWEEN_LOOKS).await,
+                scan => return Ok(scan),
+            }
+        }
+    }
+
+    /// The signature of an index counts for its manifests.
+    async fn is_signed(
+        self: &Arc<Self>,
+        state: &ClusterState,
+        repository: &str,
+        digest: &Digest,
+        keys: &Keys,
+    ) -> Result<bool, Refusal> {
+        let contents = state.repository(repository)?;
+        let mut attached = Vec::new();
+        for image in [digest].into_iter().chain(contents.indexes_of(digest)) {
+            let tagged = contents.tags.get(&format!("sha256-{}.sig", image.hex()));
+            attached.extend(
+                tagged
+                    .into_iter()
+                    .chain(contents.referrers(image).map(|(one, _)| one))
+                    .map(|one| (image, one)),
+            );
+        }
+        let mut left = MOST_SIGNATURES;
+        for (image, attachment) in attached.into_iter().take(MOST_SIGNATURES) {
+            let mut layers = self.manifest(state, attachment).await?.blobs;
+            layers.retain(signature::is_candidate);
+            layers.truncate(left);
+            left -= layers.len();
+            for layer in layers {
+                if keys.have_signed(
+                    image,
+                    &layer,
+                    &self.read_whole(state, &layer.digest.parse()?).await?,
+                ) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,172 @@
+//! Takes the manifest that ends a push, and answers what a client asks before one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use roadstead_core::registry::{Digest, Reference};
+use roadstead_core::state::registry::{Blob, Contents, Location, RepositoryChange, Scan};
+use roadstead_core::{ClusterState, Exception, Rejection};
+
+use super::Registry;
+use super::manifest::{self, Manifest};
+use super::repository::Repository;
+use crate::api::status::Refusal;
+use crate::clock;
+
+impl Registry {
+    /// Takes a manifest from a client.
+    pub(crate) async fn push(
+        &self,
+        state: &ClusterState,
+        repository: &str,
+        reference: &Reference,
+        manifest: &Manifest,
+    ) -> Result<(), Refusal> {
+        self.put_image(state, &for_push(state, repository)?, reference, manifest)
+            .await
+    }
+
+    /// Gives a repository a blob that another one has.
+    pub(crate) async fn mount(
+        &self,
+        state: &ClusterState,
+        repository: &str,
+        digest: &Digest,
+    ) -> Result<(), Refusal> {
+        for_push(state, repository)?;
+        self.change(RepositoryChange::Link(digest.clone()).of(repository))
+            .await
+            .map(drop)
+    }
+
+    /// Returns the size of a blob to a client that will not push it then. So it must stay until that client's manifest comes.
+    pub(crate) async fn promise(
+        &self,
+        state: &ClusterState,
+        repository: &str,
+        digest: &Digest,
+    ) -> Result<u64, Refusal> {
+        let contents = state.repository(repository)?;
+        let size = self.reachable(state, &contents, digest)?.size;
+        if contents.links[digest]
+            .is_garbage(state.registry.settings.grace_period / 10, clock::now())
+        {
+            self.change(RepositoryChange::Link(digest.clone()).of(repository))
+                .await?;
+        }
+        Ok(size)
+    }
+
+    /// Returns a blob of a repository. One whose servers are all away counts as absent, so that a push brings it back.
+    pub(crate) fn reachable<'a>(
+        &self,
+        state: &'a ClusterState,
+        contents: &Contents,
+        digest: &Digest,
+    ) -> Result<&'a Blob, Rejection> {
+        let blob = state.registry.linked_blob(contents, digest)?;
+        if blob
+            .copies
+            .iter()
+            .all(|copy| matches!(copy, Location::Server(id) if self.peers.is_away(*id)))
+        {
+            return Err(Rejection::new(
+                Exception::LayersNotFoundException,
+                format!("No server that has blob {digest} answers."),
+            ));
+        }
+        Ok(blob)
+    }
+
+    pub(crate) async fn manifest(
+        self: &Arc<Self>,
+        state: &ClusterState,
+        digest: &Digest,
+    ) -> Result<Manifest, Refusal> {
+        Ok(Manifest::parse(
+            self.read_whole(state, digest).await?,
+            None,
+        )?)
+    }
+
+    pub(super) async fn put_image(
+        &self,
+        state: &ClusterState,
+        repository: &Repository,
+        reference: &Reference,
+        manifest: &Manifest,
+    ) -> Result<(), Refusal> {
+        let tag = match reference {
+            Reference::Tag(tag) => Some(tag.clone()),
+            Reference::Digest(digest) if *digest == manifest.digest => None,
+            Reference::Digest(digest) => {
+                let message = format!(
+                    "The manifest has the digest {}, and not {digest}.",
+                    manifest.digest
+                );
+                return Err(Rejection::new(Exception::InvalidLayerException, message).into());
+            }
+        };
+        let contents = state.repository(&repository.name)?;
+        for (digest, descriptor) in manifest.image.blobs.iter().zip(&manifest.blobs) {
+            let size = state.registry.linked_blob(&contents, digest)?.size;
+            if size != descriptor.size {
+                return Err(manifest::invalid(&format!(
+                    "blob {digest} has {size} bytes, and not {}",
+                    descriptor.size
+                ))
+                .into());
+            }
+        }
+        let mut image = manifest.image.clone();
+        let is_scanned =
+            repository.scanning.scan_on_push || state.registry.settings.refused_severity.is_some();
+        image.scan = (is_scanned && image.is_runnable).then_some(Scan::Pending);
+        let may_move = tag.as_ref().is_some_and(|tag| repository.may_move(tag));
+        let digest = Box::pin(self.keep_bytes(manifest.bytes.clone())).await?;
+        self.change(
+            RepositoryChange::PutImage {
+                digest,
+                image: Arc::new(image),
+                tag,
+                may_move,
+            }
+            .of(&repository.name),
+        )
+        .await
+        .map(drop)
+    }
+}
+
+/// Returns a repository that clients may write to.
+pub(super) fn for_push(state: &ClusterState, name: &str) -> Result<Repository, Rejection> {
+    match state.registry.settings.cache_rule(name) {
+        Some((rule, _)) => {
+            let message = format!(
+                "Repository {name} is a cache of {}, and takes no pushes.",
+                rule.address()
+            );
+            Err(Rejection::new(Exception::OperationNotPermitted, message))
+        }
+        None => Repository::find(state, name),
+    }
+}
+
+/// Returns the bytes of an image's blobs, with those of its children.
+pub(crate) fn size(state: &ClusterState, contents: &Contents, digest: &Digest) -> u64 {
+    let own = contents.images.get(digest);
+    let children = own
+        .iter()
+        .flat_map(|image| &image.children)
+        .filter_map(|child| contents.images.get(&child.digest));
+    let blobs: BTreeSet<_> = own
+        .into_iter()
+        .chain(children)
+        .flat_map(|image| &image.blobs)
+        .collect();
+    blobs
+        .into_iter()
+        .filter_map(|digest| state.registry.blobs.get(digest))
+        .map(|blob| blob.size)
+        .sum()
+}

@@ -1,0 +1,201 @@
+//! Reads what a manifest or an index refers to. Its bytes are kept as they came, so members that mean nothing here are passed over.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use oci_client::manifest::{
+    IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_CONFIG_MEDIA_TYPE, IMAGE_MANIFEST_LIST_MEDIA_TYPE,
+    IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
+};
+use roadstead_core::Rejection;
+use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::{Child, Image};
+use roadstead_store::blobs::sha256;
+use serde::Deserialize;
+
+/// What the distribution specification asks registries to take.
+pub(crate) const LARGEST: usize = 4 << 20;
+pub(super) const MEDIA_TYPES: [&str; 4] = [
+    OCI_IMAGE_MEDIA_TYPE,
+    IMAGE_MANIFEST_MEDIA_TYPE,
+    OCI_IMAGE_INDEX_MEDIA_TYPE,
+    IMAGE_MANIFEST_LIST_MEDIA_TYPE,
+];
+/// Of layers, and of the manifests of an index.
+const MOST_PARTS: usize = 1_000;
+/// Of a media type (RFC 6838), and of a platform.
+const LONGEST_NAME: usize = 255;
+
+pub(crate) type Annotations = BTreeMap<String, String>;
+
+/// A manifest or an index.
+#[derive(Debug)]
+pub(crate) struct Manifest {
+    pub(crate) bytes: Bytes,
+    pub(crate) digest: Digest,
+    pub(crate) image: Image,
+    /// One for each of the image's blobs.
+    pub(super) blobs: Vec<Descriptor>,
+    pub(crate) annotations: Option<Annotations>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Descriptor {
+    #[serde(default)]
+    pub(super) media_type: String,
+    pub(super) digest: String,
+    pub(super) size: u64,
+    pub(super) annotations: Option<Annotations>,
+    urls: Option<Vec<String>>,
+    platform: Option<Platform>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Platform {
+    os: String,
+    architecture: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Document {
+    schema_version: u32,
+    media_type: Option<String>,
+    artifact_type: Option<String>,
+    config: Option<Descriptor>,
+    layers: Option<Vec<Descriptor>>,
+    manifests: Option<Vec<Descriptor>>,
+    subject: Option<Descriptor>,
+    annotations: Option<Annotations>,
+}
+
+impl Manifest {
+    /// Reads bytes, of which their sender may have said a media type.
+    pub(crate) fn parse(bytes: Bytes, said: Option<&str>) -> Result<Self, Rejection> {
+        if bytes.len() > LARGEST {
+            return Err(invalid("it has more than 4 MiB"));
+        }
+        let document: Document =
+            serde_json::from_slice(&bytes).map_err(|error| invalid(&error.to_string()))?;
+        let media_type = document.media_type(said)?.to_owned();
+        let (mut layers, manifests) = (
+            document.layers.unwrap_or_default(),
+            document.manifests.unwrap_or_default(),
+        );
+        if layers.len().max(manifests.len()) > MOST_PARTS {
+            return Err(invalid(&format!(
+                "it has more than {MOST_PARTS} layers or manifests"
+            )));
+        }
+        let config_type = document
+            .config
+            .as_ref()
+            .map(|config| config.media_type.clone());
+        let is_runnable = matches!(
+            config_type.as_deref(),
+            Some(IMAGE_CONFIG_MEDIA_TYPE | IMAGE_DOCKER_CONFIG_MEDIA_TYPE)
+        ) && layers
+            .iter()
+            .all(|layer| layer.media_type.contains(".tar") && !layer.is_foreign());
+        layers.retain(|layer| !layer.is_foreign());
+        let blobs: Vec<_> = document.config.into_iter().chain(layers).collect();
+        let image = Image {
+            media_type,
+            artifact_type: document
+                .artifact_type
+                .filter(|one| !one.is_empty())
+                .or(config_type)
+                .map(bounded)
+                .transpose()?,
+            blobs: blobs
+                .iter()
+                .map(|blob| blob.digest.parse())
+                .collect::<Result<_, _>>()?,
+            children: manifests
+                .into_iter()
+                .map(Descriptor::into_child)
+                .collect::<Result<_, _>>()?,
+            subject: document
+                .subject
+                .map(|subject| subject.digest.parse())
+                .transpose()?,
+            is_runnable,
+            ..Image::default()
+        };
+        Ok(Self {
+            digest: Digest::of_hex(&sha256(&bytes))?,
+            bytes,
+            image,
+            blobs,
+            annotations: document.annotations,
+        })
+    }
+}
+
+impl Document {
+    /// A document that could be read in two ways would be another image to a client than to the scanner.
+    fn media_type(&self, said: Option<&str>) -> Result<&'static str, Rejection> {
+        let fitting = match (
+            self.schema_version,
+            &self.config,
+            &self.layers,
+            &self.manifests,
+        ) {
+            (2, Some(_), _, None) => &MEDIA_TYPES[..2],
+            (2, None, None, Some(_)) => &MEDIA_TYPES[2..],
+            _ => {
+                return Err(invalid(
+                    "it must have schemaVersion 2, and either config and layers, or manifests",
+                ));
+            }
+        };
+        let said = said.filter(|said| MEDIA_TYPES.contains(said));
+        let own = self.media_type.as_deref().filter(|own| !own.is_empty());
+        let found = fitting
+            .iter()
+            .copied()
+            .find(|one| [said, own].into_iter().flatten().all(|named| named == *one));
+        found.ok_or_else(|| {
+            invalid(&format!(
+                "its mediaType and its Content-Type must both be {}",
+                fitting.join(" or ")
+            ))
+        })
+    }
+}
+
+impl Descriptor {
+    /// Clients do not push a layer that may only be had from its maker.
+    fn is_foreign(&self) -> bool {
+        self.urls.as_ref().is_some_and(|urls| !urls.is_empty())
+            && ["foreign", "nondistributable"]
+                .iter()
+                .any(|word| self.media_type.contains(word))
+    }
+
+    fn into_child(self) -> Result<Child, Rejection> {
+        let platform = self
+            .platform
+            .map(|one| bounded(format!("{}/{}", one.os, one.architecture)));
+        Ok(Child {
+            digest: self.digest.parse()?,
+            platform: platform.transpose()?,
+        })
+    }
+}
+
+fn bounded(name: String) -> Result<String, Rejection> {
+    Some(name)
+        .filter(|name| name.len() <= LONGEST_NAME)
+        .ok_or_else(|| {
+            invalid(&format!(
+                "a type or a platform has more than {LONGEST_NAME} bytes"
+            ))
+        })
+}
+
+pub(super) fn invalid(why: &str) -> Rejection {
+    Rejection::invalid(format!("The manifest is not valid: {why:.500}."))
+}

@@ -1,0 +1,87 @@
+//! Lists the images whose subject is another one: signatures, attestations, lists of packages.
+
+use std::sync::Arc;
+
+use roadstead_core::ClusterState;
+use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::Contents;
+use serde::Serialize;
+
+use super::Registry;
+use super::manifest::{Annotations, LARGEST};
+use crate::api::status::Refusal;
+
+const LONGEST_PAGE: usize = 100;
+
+/// Which referrers are wanted.
+#[derive(Debug)]
+pub(crate) struct Referrers<'a> {
+    pub(crate) subject: &'a Digest,
+    /// All when it is empty.
+    pub(crate) artifact_types: &'a [String],
+    /// The last digest of the page before.
+    pub(crate) after: Option<String>,
+    pub(crate) most: Option<usize>,
+}
+
+/// A descriptor, as both the distribution specification and ECR write it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Referrer {
+    media_type: String,
+    digest: Digest,
+    size: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    artifact_type: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    annotations: Option<Annotations>,
+}
+
+impl Registry {
+    /// Returns a page that is no larger than a manifest may be, and its last digest if more follow.
+    pub(crate) async fn referrers(
+        self: &Arc<Self>,
+        state: &ClusterState,
+        contents: &Contents,
+        wanted: Referrers<'_>,
+    ) -> Result<(Vec<Referrer>, Option<Digest>), Refusal> {
+        let (after, most) = (
+            wanted
+                .after
+                .map(|text| text.parse::<Digest>())
+                .transpose()?,
+            wanted.most.unwrap_or(LONGEST_PAGE).min(LONGEST_PAGE),
+        );
+        let mut found: Vec<_> = contents.referrers(wanted.subject).collect();
+        found.retain(|(digest, image)| {
+            let types = wanted.artifact_types;
+            Some(*digest) > after.as_ref()
+                && (types.is_empty()
+                    || image
+                        .artifact_type
+                        .as_ref()
+                        .is_some_and(|one| types.contains(one)))
+        });
+        let (mut page, mut bytes) = (Vec::<Referrer>::new(), 0);
+        for (digest, image) in found {
+            let size = state.registry.blob(digest)?.size;
+            bytes += size;
+            if let Some(last) = page
+                .last()
+                .filter(|_| page.len() >= most || bytes > LARGEST as u64)
+                .map(|last| last.digest.clone())
+            {
+                return Ok((page, Some(last)));
+            }
+            let annotations = self.manifest(state, digest).await?.annotations;
+            page.push(Referrer {
+                media_type: image.media_type.clone(),
+                digest: digest.clone(),
+                size,
+                artifact_type: image.artifact_type.clone(),
+                annotations,
+            });
+        }
+        Ok((page, None))
+    }
+}

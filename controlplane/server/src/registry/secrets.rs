@@ -1,0 +1,114 @@
+//! What the registry opens with secrets: its bucket, and upstream registries.
+
+use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
+use roadstead_client::with_causes;
+use roadstead_core::state::registry::Bucket as BucketSettings;
+use roadstead_core::state::secret::CURRENT;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_store::blobs::{AccessKey, Bucket};
+use serde::de::DeserializeOwned;
+
+use super::Registry;
+use crate::api::status::Refusal;
+use crate::sealing;
+
+/// The bucket that was opened last, which keeps its connections.
+pub(super) type OpenBucket = Mutex<Option<(BucketSettings, AccessKey, Bucket)>>;
+
+impl Registry {
+    /// Reads a secret that is a JSON object with these members.
+    pub(crate) async fn secret<T: DeserializeOwned>(
+        &self,
+        state: &ClusterState,
+        name: &str,
+        members: &str,
+    ) -> Result<T, Refusal> {
+        let found = state
+            .find_secret(name)
+            .and_then(|secret| Some((secret, secret.staged(CURRENT)?)));
+        let (secret, version) = found.ok_or_else(|| {
+            Rejection::invalid(format!(
+                "There is no secret {name}; `ctl secret set` makes it."
+            ))
+        })?;
+        secret.check_is_there()?;
+        let value = self
+            .sealing
+            .open(&sealing::secret(&secret.name, &version.id), &version.value)
+            .await?;
+        serde_json::from_slice(value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&value)).map_err(
+            |error| {
+                // The error of a reader may repeat what it has read.
+                let (line, column) = (error.line(), error.column());
+                Rejection::client(format!(
+                    "The secret {name} is no JSON with {members}: see line {line}, column {column}."
+                ))
+                .into()
+            },
+        )
+    }
+
+    /// Returns the registry's bucket, if it has one.
+    pub(super) async fn bucket(&self) -> Result<Option<Bucket>, Refusal> {
+        let state = self.node.newest();
+        match &state.registry.settings.bucket {
+            Some(settings) => self.open_bucket(&state, settings).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Tries everything that the registry does with a bucket.
+    pub(crate) async fn check_bucket(
+        &self,
+        state: &ClusterState,
+        settings: &BucketSettings,
+    ) -> Result<(), Refusal> {
+        const PROBE: &str = "probe";
+        let bucket = self.open_bucket(state, settings).await?;
+        let tried = async {
+            bucket
+                .write(PROBE, stream::iter([Ok(PROBE.into())]).boxed())
+                .await?;
+            drop(bucket.read(PROBE, 0).await?);
+            bucket.remove(PROBE).await?;
+            bucket.list().await
+        };
+        tried
+            .await
+            .map(drop)
+            .map_err(|error| unusable(settings, &error))
+    }
+
+    async fn open_bucket(
+        &self,
+        state: &ClusterState,
+        settings: &BucketSettings,
+    ) -> Result<Bucket, Refusal> {
+        let key = self
+            .secret(state, &settings.secret, "accessKeyId and secretAccessKey")
+            .await?;
+        let mut open = self.bucket.lock();
+        if let Some((.., bucket)) = open
+            .as_ref()
+            .filter(|(of, with, _)| of == settings && *with == key)
+        {
+            return Ok(bucket.clone());
+        }
+        // Control planes that share a bucket must not collect each other's blobs.
+        let prefix = format!("roadstead/{}/blobs", state.identity.control_plane_id);
+        let bucket = Bucket::new(&settings.url, &settings.region, &key, prefix)
+            .map_err(|error| unusable(settings, &error))?;
+        *open = Some((settings.clone(), key, bucket.clone()));
+        Ok(bucket)
+    }
+}
+
+fn unusable(settings: &BucketSettings, error: &std::io::Error) -> Refusal {
+    Rejection::invalid(format!(
+        "Bucket {} cannot be used: {}",
+        settings.url,
+        with_causes(error)
+    ))
+    .into()
+}

@@ -1,0 +1,284 @@
+//! The loops of the registry. Each server keeps its own disk true and takes the copies that others have lost. The leader collects
+//! garbage, keeps the bucket true, and scans. None of them writes before the first push.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roadstead_core::registry::{copies, garbage};
+use roadstead_core::state::registry::{
+    BlobId, Location, RegistryChange, RegistrySettings, RepositoryChange,
+};
+use roadstead_core::{ClusterState, Rejection};
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use super::repository::{Repository, lifecycle_policy};
+use super::{Registry, blocking, command, unavailable};
+use crate::api::document;
+use crate::api::status::Refusal;
+use crate::clock;
+use crate::log::Leadership;
+
+const TICK: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// An upload that gets no chunk for so long is removed.
+const ABANDONED_AFTER: Duration = Duration::from_hours(1);
+/// In one entry of the log.
+const CHANGES_AT_ONCE: usize = 64;
+
+/// Why each loop has failed in its last pass.
+pub(super) type Troubles = Mutex<BTreeMap<&'static str, String>>;
+
+impl Registry {
+    /// Runs the loops until the server stops.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let often = |settings: &RegistrySettings| {
+            (settings.grace_period.min(settings.repair_after) / 2).min(LONGEST_PAUSE)
+        };
+        let loops = async {
+            tokio::join!(
+                self.repeat("look after its disk", often, || self.tidy_disk()),
+                self.repeat("copy blobs", often, || self.repair()),
+                self.repeat("collect garbage", often, || self.collect()),
+                // Listing a bucket costs money.
+                self.repeat(
+                    "look after the bucket",
+                    |settings| settings.grace_period / 2,
+                    || self.tidy_bucket()
+                ),
+                self.scan_as_needed(),
+            )
+        };
+        self.stop.run_until_cancelled(Box::pin(loops)).await;
+    }
+
+    /// Says what is wrong with the registry, as this server sees it.
+    pub(crate) async fn problems(&self) -> Result<Vec<String>, Refusal> {
+        let (state, members) = (self.node.newest(), self.members());
+        let (count, present) = (members.len(), self.peers.present(members, Duration::ZERO));
+        let mut problems =
+            blocking(move || copies::problems(&state.registry, count, &present)).await?;
+        let id = self.node.id();
+        problems.extend(
+            self.troubles
+                .lock()
+                .iter()
+                .map(|(job, why)| format!("Server {id} cannot {job}: {why}")),
+        );
+        Ok(problems)
+    }
+
+    /// Refuses the removal of a server that answers and has the only copy of a blob.
+    pub(crate) async fn check_can_spare(&self, id: u64) -> Result<(), Refusal> {
+        let Some(state) = self.used().await?.filter(|_| self.members().len() > 1) else {
+            return Ok(());
+        };
+        self.probe().await;
+        let present = self.peers.present(self.members(), Duration::ZERO);
+        match blocking(move || copies::only_on(&state.registry, id, &present)).await? {
+0 => Ok(()),
+count => Err(Rejection::client(format!("Server {id} has the only copy of {count} blob(s) of the registry. Try again when `ctl status` no longer tells of blobs with one copy.")).into()),
+}
+    }
+
+    pub(super) fn leads(&self) -> bool {
+        matches!(self.node.leadership(), Leadership::Here { .. })
+    }
+
+    async fn repeat<Pass: Future<Output = Result<(), Refusal>>>(
+        &self,
+        job: &'static str,
+        pause: fn(&RegistrySettings) -> Duration,
+        pass: impl Fn() -> Pass,
+    ) {
+        let mut last: Option<Instant> = None;
+        loop {
+            sleep(TICK).await;
+            if last
+                .is_none_or(|last| last.elapsed() >= pause(&self.node.newest().registry.settings))
+            {
+                self.note(job, Box::pin(pass()).await);
+                last = Some(Instant::now());
+            }
+        }
+    }
+
+    /// Remembers how a pass has ended, and logs a new failure.
+    pub(super) fn note(&self, job: &'static str, outcome: Result<(), Refusal>) {
+        let mut troubles = self.troubles.lock();
+        let before = troubles.remove(job);
+        // `ctl status` tells of a missing majority by itself.
+        if let Some(reason) = outcome
+            .err()
+            .filter(|refusal| !matches!(refusal, Refusal::Raft(_)))
+            .map(Refusal::into_message)
+        {
+            if before.as_ref() != Some(&reason) {
+                warn!(reason, "the registry cannot {job}; trying again");
+            }
+            troubles.insert(job, reason);
+        }
+    }
+
+    /// Returns a state with every acknowledged write, unless the registry has never had a blob.
+    async fn used(&self) -> Result<Option<Arc<ClusterState>>, Refusal> {
+        if self.node.newest().registry.generation == 0 {
+            return Ok(None);
+        }
+        Ok(Some(self.node.read().await?))
+    }
+
+    async fn tidy_disk(&self) -> Result<(), Refusal> {
+        let failed = |error| self.cannot("use its directory of blobs", &error);
+        self.disk
+            .remove_abandoned(ABANDONED_AFTER)
+            .await
+            .map_err(failed)?;
+        let Some(state) = self.used().await? else {
+            return Ok(());
+        };
+        self.sources
+            .retain(|digest| state.registry.blobs.contains_key(digest));
+        let files = self.disk.list().await.map_err(failed)?;
+        for file in self
+            .correct(state, Location::Server(self.node.id()), files)
+            .await?
+        {
+            self.disk.remove(&file).await.map_err(failed)?;
+        }
+        self.note("take images", self.check_room(0).map_err(Refusal::from));
+        Ok(())
+    }
+
+    async fn tidy_bucket(&self) -> Result<(), Refusal> {
+        let Some(bucket) = self.bucket().await?.filter(|_| self.leads()) else {
+            return Ok(());
+        };
+        let failed = |error| self.cannot("use the bucket", &error);
+        let state = self.node.read().await?;
+        let files = bucket.list().await.map_err(failed)?;
+        for file in self.correct(state, Location::Bucket, files).await? {
+            bucket.remove(&file).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// Has the state say which blobs a location has, and returns the files to remove there.
+    async fn correct(
+        &self,
+        state: Arc<ClusterState>,
+        location: Location,
+        files: Vec<(String, u64)>,
+    ) -> Result<Vec<String>, Refusal> {
+        let decide = blocking(move || {
+            let files = files
+                .into_iter()
+                .filter_map(|(name, size)| Some((BlobId::parse(&name)?, size)))
+                .collect();
+            let superfluous = copies::superfluous(&state.registry, location, &files);
+            (
+                copies::corrections(&state.registry, location, &files),
+                superfluous.iter().map(ToString::to_string).collect(),
+            )
+        });
+        let (corrections, superfluous) = decide.await?;
+        self.change_all(corrections).await?;
+        Ok(superfluous)
+    }
+
+    async fn repair(self: &Arc<Self>) -> Result<(), Refusal> {
+        let Some(state) = self.used().await? else {
+            return Ok(());
+        };
+        let (id, room) = (self.node.id(), self.probe().await);
+        let present = self
+            .peers
+            .present(self.members(), state.registry.settings.repair_after);
+        let wanted = blocking(move || copies::wanted(&state.registry, id, &present, &room)).await?;
+        if !wanted.is_empty() {
+            info!(blobs = wanted.len(), "copying blobs that lack a copy");
+        }
+        // One blob that cannot be had must not hold up the others.
+        let mut outcome = Ok(());
+        for blob in wanted {
+            outcome = outcome.and(Box::pin(self.copy(blob)).await);
+        }
+        outcome
+    }
+
+    async fn copy(self: &Arc<Self>, id: BlobId) -> Result<(), Refusal> {
+        let Some(blob) = self.node.newest().registry.blobs.get(&id.digest).cloned() else {
+            return Ok(());
+        };
+        let location = if let Some(bucket) = self.bucket().await? {
+            let written = bucket
+                .write(&id.to_string(), self.read(&id.digest, &blob, 0..blob.size))
+                .await;
+            written.map_err(|error| self.cannot("write to the bucket", &error))?;
+            Location::Bucket
+        } else {
+            self.take_copy(&id, blob.size, blob.copies).await?;
+            Location::Server(self.node.id())
+        };
+        self.change_all(vec![RegistryChange::AddCopies {
+            blob: id,
+            locations: vec![location],
+        }])
+        .await
+    }
+
+    async fn collect(&self) -> Result<(), Refusal> {
+        if !self.leads() {
+            return Ok(());
+        }
+        let Some(state) = self.used().await? else {
+            return Ok(());
+        };
+        let members = self.members();
+        let decide = blocking(move || {
+            let (mut policies, mut outcome) = (BTreeMap::new(), Ok(()));
+            for Repository {
+                name,
+                lifecycle_policy: text,
+                ..
+            } in document::all(&state)?
+            {
+                match text.as_deref().map(lifecycle_policy).transpose() {
+                    Ok(policy) => policies.extend(policy.map(|policy| (name, policy))),
+                    // An older version has kept it unread.
+                    Err(rejection) => {
+                        outcome = Err(unavailable(format!("repository {name}: {rejection}")));
+                    }
+                }
+            }
+            let changes = [
+                copies::of_former_members(&state.registry, &members),
+                garbage::collect(&state, &policies, clock::now()),
+            ];
+            Ok::<_, Refusal>((changes.concat(), outcome))
+        });
+        let (changes, outcome) = decide.await??;
+        for change in &changes {
+            if let RegistryChange::Repository(repository, RepositoryChange::ExpireImages(images)) =
+                change
+            {
+                for (image, _) in images {
+                    info!(repository, %image, "an image has expired");
+                }
+            }
+        }
+        self.change_all(changes).await.and(outcome)
+    }
+
+    /// Writes what a pass has decided. A rejection says that a change came too late, and the next pass decides afresh.
+    async fn change_all(&self, changes: Vec<RegistryChange>) -> Result<(), Refusal> {
+        for some in changes.chunks(CHANGES_AT_ONCE) {
+            self.node
+                .propose(some.iter().cloned().map(command).collect())
+                .await?;
+        }
+        Ok(())
+    }
+}

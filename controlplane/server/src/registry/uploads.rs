@@ -1,0 +1,162 @@
+//! Uploads of blobs. The id of an upload begins with the number of the server that has its file, so any server can take the next chunk.
+
+use std::io;
+
+use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::RepositoryChange;
+use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_proto::raft::continue_upload_request::Step;
+use roadstead_proto::raft::{ContinueUploadRequest, UploadChunk};
+use roadstead_store::blobs::{Appended, sha256};
+
+use super::Registry;
+use super::blobs::{check_digest, check_size};
+use super::images::for_push;
+use crate::api::status::Refusal;
+use crate::id;
+
+/// An upload to one repository, on this server or another.
+#[derive(Debug)]
+pub(crate) struct Upload<'a> {
+    registry: &'a Registry,
+    repository: &'a str,
+    /// A UUID.
+    pub(crate) id: String,
+    server: u64,
+}
+
+impl Registry {
+    /// Begins an upload on this server.
+    pub(crate) async fn begin_upload<'a>(
+        &'a self,
+        state: &ClusterState,
+        repository: &'a str,
+    ) -> Result<Upload<'a>, Refusal> {
+        for_push(state, repository)?;
+        self.check_room(0)?;
+        let (server, mut id) = (self.node.id(), id::request());
+        id.replace_range(..8, &prefix(server));
+        let upload = Upload {
+            registry: self,
+            repository,
+            id,
+            server,
+        };
+        self.disk
+            .begin_upload(&upload.file())
+            .await
+            .map_err(|error| upload.failed(&error))?;
+        Ok(upload)
+    }
+
+    /// Returns the upload with an id that a client has sent.
+    pub(crate) fn upload<'a>(
+        &'a self,
+        repository: &'a str,
+        id: &str,
+    ) -> Result<Upload<'a>, Refusal> {
+        let server = self
+            .members()
+            .into_iter()
+            .find(|server| id.starts_with(&prefix(*server)))
+            .ok_or_else(unknown)?;
+        Ok(Upload {
+            registry: self,
+            repository,
+            id: id.to_owned(),
+            server,
+        })
+    }
+}
+
+impl Upload<'_> {
+    /// Adds bytes, if the upload ends at `offset` or none is given, and returns its size.
+    pub(crate) async fn append(&self, offset: Option<u64>, data: Vec<u8>) -> Result<u64, Refusal> {
+        self.step(Step::Append(UploadChunk { offset, data })).await
+    }
+
+    /// Makes the upload a blob of its repository.
+    pub(crate) async fn finish(&self, digest: &Digest) -> Result<(), Refusal> {
+        self.step(Step::Finish(digest.to_string())).await.map(drop)
+    }
+
+    pub(crate) async fn cancel(&self) -> Result<(), Refusal> {
+        self.step(Step::Cancel(true)).await.map(drop)
+    }
+
+    async fn step(&self, step: Step) -> Result<u64, Refusal> {
+        if self.server == self.registry.node.id() {
+            return Box::pin(self.step_here(step)).await;
+        }
+        let request = ContinueUploadRequest {
+            repository: self.repository.to_owned(),
+            upload_id: self.id.clone(),
+            step: Some(step),
+        };
+        Box::pin(self.registry.pass_on(self.server, request)).await
+    }
+
+    /// Carries out a step on this server's file, and returns how many bytes that has afterwards.
+    pub(super) async fn step_here(&self, step: Step) -> Result<u64, Refusal> {
+        let (registry, file, failed) = (self.registry, self.file(), |error| self.failed(&error));
+        match step {
+            Step::Append(UploadChunk { offset, data }) => match registry
+                .disk
+                .append(&file, offset, data)
+                .await
+                .map_err(failed)?
+            {
+                Appended::Size(size) => {
+                    if let Err(refusal) = check_size(size).and_then(|()| registry.check_room(0)) {
+                        registry.disk.cancel_upload(&file).await.map_err(failed)?;
+                        return Err(refusal.into());
+                    }
+                    return Ok(size);
+                }
+                Appended::OutOfOrder(size) => {
+                    let message = format!(
+                        "The upload has {size} bytes, and the next chunk must begin there."
+                    );
+                    return Err(
+                        Rejection::new(Exception::InvalidLayerPartException, message).into(),
+                    );
+                }
+            },
+            Step::Finish(digest) => {
+                let draft = registry.disk.finish_upload(&file).await.map_err(failed)?;
+                check_digest(&draft, &digest.parse()?)?;
+                let digest = registry.keep(draft).await?;
+                registry
+                    .change(RepositoryChange::Link(digest).of(self.repository))
+                    .await?;
+            }
+            Step::Cancel(_) => registry.disk.cancel_upload(&file).await.map_err(failed)?,
+        }
+        Ok(0)
+    }
+
+    /// No text of a client becomes a path, and an id is of no use in another repository.
+    fn file(&self) -> String {
+        sha256(format!("{} {}", self.repository, self.id).as_bytes())
+    }
+
+    fn failed(&self, error: &io::Error) -> Refusal {
+        if error.kind() == io::ErrorKind::NotFound {
+            unknown()
+        } else {
+            self.registry.cannot("write an upload", error)
+        }
+    }
+}
+
+fn prefix(server: u64) -> String {
+    format!("{:08x}", server & u64::from(u32::MAX))
+}
+
+fn unknown() -> Refusal {
+    Rejection::new(
+        Exception::UploadNotFoundException,
+        "The repository has no such upload, or it has ended; begin a new one.",
+    )
+    .into()
+}
