@@ -93,9 +93,9 @@ pub(crate) enum Command {
     Agent(Box<agent::Args>),
     /// Run a load balancer.
     Lb(Box<lb::Args>),
-    /// Put images into the containerd of this host's agent.
+    /// Scan an image of the registry; import, list and remove the images of this host's agent.
     #[command(subcommand)]
-    Image(image::Command),
+    Image(Image),
     /// Write the log of one container; started by containerd's shim.
     #[command(hide = true)]
     ContainerLogger {
@@ -104,11 +104,19 @@ pub(crate) enum Command {
     },
 }
 
+#[derive(Debug, Subcommand)]
+pub(crate) enum Image {
+    #[command(flatten)]
+    OfHost(image::Command),
+    /// List the known vulnerabilities of an image in the cluster's registry.
+    Scan(command::scan::Scan),
+}
+
 /// Reads the command line; ends the process when it is wrong, or asks for help.
 pub(crate) fn parse(line: Vec<OsString>) -> Cli {
     let matches = with_negative_numbers(Cli::command()).try_get_matches_from(line);
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
-    read.unwrap_or_else(|error| mistake::end(&error))
+    read.unwrap_or_else(|error| mistake::end(error))
 }
 
 /// `--desired-count -1` is a value that is refused, not an unknown flag.

@@ -33,8 +33,11 @@ mod placement;
 mod plan;
 mod port_forward;
 mod protocol;
+mod registry;
+mod repository;
 pub(crate) mod rule;
 mod scaling;
+pub(crate) mod scan;
 mod schedule;
 pub(crate) mod secret;
 pub(crate) mod server;
@@ -75,6 +78,15 @@ pub(crate) enum Command {
     /// Create, list, describe and delete clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
+    /// Log in to the cluster's registry, and set its storage, caches and advisories.
+    #[command(subcommand)]
+    Registry(registry::Command),
+    /// Create, list and delete the repositories of the registry, and see who uses their images.
+    #[command(subcommand)]
+    Repository(repository::Command),
+    /// Typed as `ctl image scan`.
+    #[command(skip)]
+    Scan(scan::Scan),
     /// Register, list, describe and deregister task definitions.
     #[command(subcommand)]
     TaskDefinition(task_definition::Command),
@@ -195,6 +207,9 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,
+        Command::Registry(command) => Box::pin(registry::run(command, connection)).await,
+        Command::Repository(command) => Box::pin(repository::run(command, connection)).await,
+        Command::Scan(scan) => Box::pin(scan::run(connection, scan)).await,
         Command::TaskDefinition(command) => {
             Box::pin(task_definition::run(command, connection)).await
         }

@@ -29,7 +29,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use crate::args::{Cli, Command};
+use crate::args::{Cli, Command, Image};
 use crate::context::Environment;
 use crate::error::Error;
 
@@ -74,7 +74,10 @@ fn run(cli: Cli) -> Result<(), Error> {
         Command::Controlplane(args) => daemon::controlplane::run(args),
         Command::Agent(args) => daemon::agent::run(*args, &globals, &environment),
         Command::Lb(args) => daemon::lb::run(*args, &globals, &environment),
-        Command::Image(command) => daemon::image::run(command, globals.output),
+        Command::Image(Image::Scan(scan)) => {
+            command::run(command::Command::Scan(scan), &globals, &environment)
+        }
+        Command::Image(Image::OfHost(command)) => daemon::image::run(command, globals.output),
         Command::ContainerLogger { directory } => daemon::container_logger(&directory),
         Command::Completions { shell } => command::completions(shell),
         Command::ManPages { directory } => command::man_pages(&directory),
@@ -90,7 +93,7 @@ fn takes_region(command: &Command) -> bool {
         Command::Controlplane(args) => args.takes_region(),
         other => !matches!(
             other,
-            Command::Dev(_) | Command::Agent(_) | Command::Image(_)
+            Command::Dev(_) | Command::Agent(_) | Command::Image(Image::OfHost(_))
         ),
     }
 }

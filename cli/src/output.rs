@@ -19,6 +19,7 @@ pub(crate) mod log_group;
 pub(crate) mod network;
 pub(crate) mod placement;
 pub(crate) mod progress;
+pub(crate) mod registry;
 pub(crate) mod scaling;
 pub(crate) mod schedule;
 pub(crate) mod secret;

@@ -118,6 +118,25 @@ const REFUSED: &[Case] = &[
     ("target-group health nothing", 1, "nothing"),
     ("target-group delete nothing", 1, "nothing"),
     ("image import absent.tar", 1, "absent.tar"),
+    ("image scan nothing:1", 1, "ctl repository create"),
+    ("repository create Upper", 1, "small letters"),
+    (
+        "repository create app --lifecycle-policy unknown-key.json",
+        1,
+        "taskRole: there is no such member",
+    ),
+    ("registry set --address https://example.com", 1, "HOST:PORT"),
+    ("registry set --refuse-findings bad", 1, "critical"),
+    (
+        "registry add-cache hub hub.example --secret nothing",
+        1,
+        "no secret nothing",
+    ),
+    (
+        "registry import-advisories unknown-key.toml",
+        1,
+        "unknown-key.toml",
+    ),
 ];
 
 /// What is wrong with the command line itself, or with a setting.
@@ -167,6 +186,8 @@ const LISTS: &[&str] = &[
     "load-balancer list",
     "listener list",
     "target-group list",
+    "repository list",
+    "registry describe",
 ];
 
 #[tokio::test]

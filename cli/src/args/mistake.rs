@@ -32,13 +32,18 @@ const ELSEWHERE: [(&str, &str); 12] = [
 const NO_NUMBER: &str = "invalid digit found in string";
 
 /// Says what is wrong, or prints the help that was asked for, and ends the process.
-pub(super) fn end(error: &clap::Error) -> ! {
+pub(super) fn end(mut error: clap::Error) -> ! {
+    let hint = hint(&error);
+    if hint.is_some() {
+        // The parser guesses by letters: for `ps` it has `repository`.
+        error.remove(ContextKind::SuggestedSubcommand);
+    }
     let text = error.render().to_string();
-    if !error.use_stderr() || !text.contains(NO_NUMBER) && hint(error).is_none() {
+    if !error.use_stderr() || !text.contains(NO_NUMBER) && hint.is_none() {
         error.exit();
     }
     eprint!("{}", text.replace(NO_NUMBER, "expected a whole number"));
-    if let Some(hint) = hint(error) {
+    if let Some(hint) = hint {
         eprintln!("hint: {hint}");
     }
     process::exit(error.exit_code())

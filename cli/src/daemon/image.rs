@@ -15,9 +15,6 @@ use crate::output::grid::grid;
 use crate::output::{self, Format};
 use crate::{logging, runtime};
 
-/// `sha256:` and the twelve digits that people tell images apart by.
-const SHORT_DIGEST: usize = 19;
-
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Import the images of an archive; tasks then use them by name.
@@ -171,8 +168,8 @@ fn table(images: &[Row]) -> String {
     let rows = images.iter().map(|image| {
         [
             image.name.clone(),
-            image.digest.chars().take(SHORT_DIGEST).collect(),
-            format!("{} MB", image.size_bytes.div_ceil(1_000_000)),
+            output::registry::short(&image.digest),
+            output::registry::size(image.size_bytes),
             yes(image.used),
             yes(image.imported),
         ]

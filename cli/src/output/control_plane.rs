@@ -35,6 +35,7 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
         }
     };
     let rest = rest + &super::network::problems(&status.network_problems);
+    let rest = rest + &super::registry::problems(&status.registry_problems);
     let rest = match status.aws.as_ref().and_then(|aws| aws.region.as_ref()) {
         Some(region) => format!("Region:  {region}\n\n{rest}"),
         None => rest,

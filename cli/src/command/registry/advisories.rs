@@ -1,0 +1,44 @@
+//! `ctl registry import-advisories`. OSV's files have gigabytes, so they are read here, and the servers get only what a scan needs.
+
+use std::path::PathBuf;
+
+use roadstead_client::proto::console::PutAdvisoriesRequest;
+use roadstead_client::with_causes;
+use roadstead_scan::Import;
+
+use super::client;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output;
+
+/// Progress is told after so many records.
+const TOLD_AFTER: usize = 10_000;
+
+pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result<(), Error> {
+    let mut import = Import::default();
+    let mut progress = |records: usize| {
+        if records > 0 && records.is_multiple_of(TOLD_AFTER) {
+            eprintln!("{records} records are read");
+        }
+    };
+    for file in files {
+        import
+            .read(file, &mut progress)
+            .map_err(|error| Error::Unfit(with_causes(&error)))?;
+    }
+    let mut imported = Vec::new();
+    for advisories in import.finish() {
+        let request = PutAdvisoriesRequest {
+            advisories: Some(advisories.encode()),
+        };
+        imported.push(
+            connection
+                .call(async |to| client(to).put_advisories(request.clone()).await)
+                .await?,
+        );
+    }
+    if imported.is_empty() {
+        return Err(Error::Unfit("the files have no OSV record about a distribution that is scanned, such as Debian, Ubuntu or Alpine".to_owned()));
+    }
+    connection.show(&imported, |sets| output::registry::advisories(sets))
+}

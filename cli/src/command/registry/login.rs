@@ -1,0 +1,112 @@
+//! `ctl registry login`: has the container tools of this host trust the registry, and logs them in.
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use roadstead_client::proto::console::{GetRegistryLoginRequest, RegistryLogin};
+
+use super::client;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::Format;
+
+/// The tools of each family share their passwords.
+const FAMILIES: [&[&str]; 2] = [&["docker"], &["skopeo", "buildah", "podman"]];
+/// All of these tools trust an authority here, for one registry alone.
+const SYSTEM_CERTIFICATES: &str = "/etc/docker/certs.d";
+/// All but Docker look here too.
+const USER_CERTIFICATES: &str = ".config/containers/certs.d";
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "With `--output json` it logs nothing in, and prints the password and the certificate to trust."
+)]
+pub(crate) struct Login {
+    /// Log in only this program, which takes `login` as Docker does [default: those that are installed].
+    #[arg(long, value_name = "PROGRAM")]
+    with: Option<String>,
+}
+
+pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Error> {
+    let request = GetRegistryLoginRequest {
+        host: connection.host.clone(),
+    };
+    let login = connection
+        .call(async |to| client(to).get_registry_login(request.clone()).await)
+        .await?;
+    if connection.format == Format::Table {
+        let installed = FAMILIES
+            .iter()
+            .filter_map(|family| family.iter().copied().find(|tool| is_installed(tool)));
+        let tools = flags
+            .with
+            .as_deref()
+            .map_or_else(|| installed.collect(), |one| vec![one]);
+        if tools.is_empty() {
+            return Err(Error::Unfit("none of docker, podman, buildah and skopeo is installed; `--output json` prints the password".to_owned()));
+        }
+        let certificate = trust(&login)?;
+        for tool in tools {
+            log_in(tool, &login).map_err(|error| {
+                let (from, address) = (certificate.display(), login.address());
+                let advice = if tool == "docker" && !certificate.starts_with(SYSTEM_CERTIFICATES) {
+                    format!("; Docker trusts the registry after `sudo install -D -t {SYSTEM_CERTIFICATES}/{address} {from}`")
+                } else {
+                    String::new()
+                };
+                Error::Unfit(format!("`{tool} login {address}` failed: {error}{advice}"))
+            })?;
+        }
+    }
+    connection.show(&login, |login| login.address().to_owned())
+}
+
+fn is_installed(tool: &str) -> bool {
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .any(|directory| directory.join(tool).is_file())
+}
+
+/// Writes the authority's certificate where the tools look for it, and returns where.
+fn trust(login: &RegistryLogin) -> Result<PathBuf, Error> {
+    let home = env::home_dir().filter(|_| !nix::unistd::geteuid().is_root());
+    let name = Path::new(login.address()).file_name().unwrap_or_default();
+    let directory = home
+        .map_or_else(
+            || SYSTEM_CERTIFICATES.into(),
+            |home| home.join(USER_CERTIFICATES),
+        )
+        .join(name);
+    let path = directory.join("roadstead.crt");
+    if fs::read_to_string(&path).ok() != login.authority {
+        let written =
+            fs::create_dir_all(&directory).and_then(|()| fs::write(&path, login.authority()));
+        written
+            .map_err(|error| Error::Unfit(format!("cannot write {}: {error}", path.display())))?;
+        eprintln!("wrote {}", path.display());
+    }
+    Ok(path)
+}
+
+fn log_in(tool: &str, login: &RegistryLogin) -> io::Result<()> {
+    let mut command = Command::new(tool);
+    command.args([
+        "login",
+        "--username",
+        login.username(),
+        "--password-stdin",
+        "--",
+        login.address(),
+    ]);
+    let mut child = command.stdin(Stdio::piped()).stdout(io::stderr()).spawn()?;
+    let written = child.stdin.take().map_or(Ok(()), |mut stdin| {
+        stdin.write_all(login.password().as_bytes())
+    });
+    let status = child.wait()?;
+    if status.success() {
+        written
+    } else {
+        Err(io::Error::other(status.to_string()))
+    }
+}

@@ -1,0 +1,136 @@
+//! `ctl repository`
+
+use clap::Subcommand;
+use roadstead_client::proto::console::{
+    DeleteImageRequest, DeleteRepositoryRequest, ListImagesRequest, ListRepositoriesRequest,
+    PutRepositoryRequest,
+};
+
+use super::registry::client;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::{input, output};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Create a repository.
+    Create(Settings),
+    /// Change settings of a repository; the others stay.
+    Set(Settings),
+    /// List the repositories.
+    List,
+    /// List the images of a repository, newest first, with who uses each.
+    Images {
+        /// Name of the repository.
+        repository: String,
+    },
+    /// Delete an image, or one of its several tags, unless it is in use.
+    DeleteImage {
+        /// REPOSITORY:TAG or REPOSITORY@DIGEST.
+        image: String,
+    },
+    /// Delete a repository.
+    Delete {
+        /// Name of the repository.
+        name: String,
+        /// Delete its images too, unless one is in use.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Settings {
+    /// Name of the repository, such as shop/web.
+    name: String,
+    /// Refuse a push that would move a tag.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    immutable: Option<bool>,
+    /// Tags for which the opposite of --immutable holds, such as latest or dev-*; may be given several times.
+    #[arg(long, value_name = "PATTERN", requires = "immutable")]
+    except: Vec<String>,
+    /// Scan each image that is pushed.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    scan_on_push: Option<bool>,
+    /// Which images expire, in ECR's JSON.
+    #[arg(long, value_name = "FILE")]
+    lifecycle_policy: Option<String>,
+    /// Let no image expire.
+    #[arg(long, conflicts_with = "lifecycle_policy")]
+    no_lifecycle_policy: bool,
+    /// Start only images that this public key has signed, such as cosign.pub; given several times, one of them is enough.
+    #[arg(long, value_name = "FILE")]
+    signing_key: Vec<String>,
+    /// Demand no signature.
+    #[arg(long, conflicts_with = "signing_key")]
+    no_signing_key: bool,
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::Create(settings) => put(settings, true, connection).await,
+        Command::Set(settings) => put(settings, false, connection).await,
+        Command::List => {
+            let call = async |to| {
+                client(to)
+                    .list_repositories(ListRepositoriesRequest {})
+                    .await
+            };
+            connection.show(&connection.call(call).await?, |listed| {
+                output::registry::repositories(&listed.repositories)
+            })
+        }
+        Command::Images { repository } => {
+            let request = ListImagesRequest {
+                repository: Some(repository),
+            };
+            let call = async |to| client(to).list_images(request.clone()).await;
+            connection.show(&connection.call(call).await?, output::registry::images)
+        }
+        Command::DeleteImage { image } => {
+            let request = DeleteImageRequest { image: Some(image) };
+            let call = async |to| client(to).delete_image(request.clone()).await;
+            connection.show(&connection.call(call).await?, |_| {
+                format!("{} is deleted", request.image())
+            })
+        }
+        Command::Delete { name, force } => {
+            let request = DeleteRepositoryRequest {
+                name: Some(name),
+                force: Some(force),
+            };
+            let call = async |to| client(to).delete_repository(request.clone()).await;
+            connection.show(&connection.call(call).await?, |_| {
+                format!("repository {} is deleted", request.name())
+            })
+        }
+    }
+}
+
+async fn put(settings: Settings, create: bool, connection: &Connection) -> Result<(), Error> {
+    let request = PutRepositoryRequest {
+        name: Some(settings.name),
+        create: Some(create),
+        immutable: settings.immutable,
+        exclusions: settings.except,
+        scan_on_push: settings.scan_on_push,
+        lifecycle_policy: text(
+            settings.lifecycle_policy.as_slice(),
+            settings.no_lifecycle_policy,
+        )?,
+        signing_keys: text(&settings.signing_key, settings.no_signing_key)?,
+    };
+    let call = async |to| client(to).put_repository(request.clone()).await;
+    connection.show(&connection.call(call).await?, |one| {
+        output::registry::repositories(std::slice::from_ref(one))
+    })
+}
+
+/// Returns the texts of files as one. An empty text clears a setting, which an empty file must not do.
+fn text(files: &[String], clear: bool) -> Result<Option<String>, Error> {
+    let text: Result<String, _> = files
+        .iter()
+        .map(|file| input::read_text(file).map(|text| text + "\n"))
+        .collect();
+    Ok(Some(text?).filter(|text| clear || !text.is_empty()))
+}

@@ -1,0 +1,83 @@
+//! `ctl image scan`
+
+use std::time::Duration;
+
+use roadstead_client::proto::console::ScanImageRequest;
+use tokio::time::{Instant, sleep};
+
+use super::registry::client;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output;
+
+const BETWEEN_LOOKS: Duration = Duration::from_millis(500);
+const DEADLINE: Duration = Duration::from_mins(15);
+const SEVERITIES: [&str; 4] = ["critical", "high", "medium", "low"];
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Scan {
+    /// REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's address.
+    image: String,
+    /// End with exit code 1 when a finding has this severity or a higher one.
+    #[arg(long, value_name = "SEVERITY", value_parser = SEVERITIES, ignore_case = true)]
+    fail_on: Option<String>,
+}
+
+pub(super) async fn run(
+    connection: &Connection,
+    Scan { image, fail_on }: Scan,
+) -> Result<(), Error> {
+    let (began, mut request) = (
+        Instant::now(),
+        ScanImageRequest {
+            image: Some(image.clone()),
+            retry: Some(true),
+        },
+    );
+    let response = loop {
+        let response = connection
+            .call(async |to| client(to).scan_image(request.clone()).await)
+            .await?;
+        if response
+            .scans
+            .iter()
+            .all(|scan| scan.status() != "IN_PROGRESS")
+        {
+            break response;
+        }
+        if began.elapsed() > DEADLINE {
+            return Err(Error::Unfit(format!(
+                "the scan of {image} has not ended within 15 min; `ctl status` on the leader says what is wrong"
+            )));
+        }
+        if request.retry.take().is_some() {
+            eprintln!("scanning {image}");
+        }
+        sleep(BETWEEN_LOOKS).await;
+    };
+    if let Some(failed) = response.scans.iter().find(|scan| scan.status() == "FAILED") {
+        return Err(Error::Unfit(format!(
+            "{image} cannot be scanned: {}",
+            output::terminal::plain(failed.description())
+        )));
+    }
+    connection.show(&response, output::registry::scans)?;
+    let rank = |severity: &str| {
+        SEVERITIES
+            .iter()
+            .rev()
+            .position(|one| one.eq_ignore_ascii_case(severity))
+    };
+    let worst = response
+        .scans
+        .iter()
+        .flat_map(|scan| &scan.findings)
+        .filter_map(|finding| rank(finding.severity()))
+        .max();
+    match fail_on {
+        Some(limit) if worst >= rank(&limit) => Err(Error::Unfit(format!(
+            "{image} has findings of severity {limit} or higher"
+        ))),
+        Some(_) | None => Ok(()),
+    }
+}
