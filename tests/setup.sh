@@ -11,7 +11,9 @@ export PATH="$PATH:/usr/sbin:/sbin:${CARGO_HOME:-$HOME/.cargo}/bin"
 packages=()
 tools=()
 modules=()
+programs=()
 javascript=$(dirname "$(realpath "$0")")/../target/javascript
+conda=$(dirname "$(realpath "$0")")/../target/conda
 
 # need_command COMMAND PACKAGE WHY: COMMAND must be on the path.
 need_command() { command -v "$1" >/dev/null || add "$2" "$3"; }
@@ -33,6 +35,13 @@ need_module() {
     [ ! -d "$javascript/node_modules/$1" ] || return 0
     echo "missing: $1 ($2)"
     modules+=("$1@3.901.0")
+}
+
+# need_program COMMAND PACKAGE WHY: a program that Debian 12 lacks, on the path or from conda-forge in target/conda.
+need_program() {
+    PATH=$PATH:$conda/bin command -v "$1" >/dev/null && return
+    echo "missing: $1 ($3)"
+    programs+=("$2")
 }
 
 add() {
@@ -79,6 +88,11 @@ for_mode() {
             python3 -c 'import boto3' 2>/dev/null || need_package python3-boto3 "an SDK of AWS, which must find its way here"
             need_command docker-registry docker-registry "a real registry to pull from, on loopback"
             need_command htpasswd apache2-utils "makes the registry's password file"
+            need_command dockerd docker.io "builds an image and pushes it to the cluster's registry"
+            need_command buildah buildah "does the same without a daemon"
+            need_command podman podman "a third client of the registry"
+            need_command skopeo skopeo "the fourth"
+            need_command aws awscli "logs Docker in"
             need_command rpmbuild rpm "makes package databases, which the scanner must read as rpm does"
             need_package perl "writes one of them in Berkeley DB's format"
             need_command systemd-nspawn systemd-container "starts the hosts of the provisioning script's test"
@@ -93,6 +107,8 @@ for_mode() {
             need_command npm npm "installs it"
             need_module "@aws-sdk/client-ecs" "which must run services too"
             need_module "@aws-sdk/client-sts" "and say who it is"
+            need_program minio minio-server "a bucket for images"
+            need_program cosign 'cosign>=3' "signs them"
             ;;
         vagrant)
             need_command vagrant vagrant "starts the virtual machines"
@@ -192,6 +208,12 @@ install_modules() {
     npm install --loglevel error --no-audit --no-fund --prefix "$javascript" "${modules[@]}"
 }
 
+install_programs() {
+    command -v micromamba >/dev/null || { echo "$0: put ${programs[*]} on the path, or micromamba, which installs them" >&2; exit 1; }
+    echo "installing ${programs[*]}"
+    micromamba "$([ -d "$conda" ] && echo install || echo create)" --quiet --yes --prefix "$conda" --channel conda-forge "${programs[@]}"
+}
+
 [ $# -gt 0 ] || for_mode none
 for mode in "$@"; do
     for_mode "$mode"
@@ -199,3 +221,4 @@ done
 [ ${#packages[@]} -eq 0 ] || install_packages
 [ ${#tools[@]} -eq 0 ] || install_tools
 [ ${#modules[@]} -eq 0 ] || install_modules
+[ ${#programs[@]} -eq 0 ] || install_programs

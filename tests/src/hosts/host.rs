@@ -21,6 +21,7 @@ use crate::{Process, binaries};
 
 /// For commands that act on containerd; handed to timeout(1).
 const COMMAND_SECONDS: &str = "60";
+const SERVER_FLAGS: [&str; 2] = ["--aws-bind", "0.0.0.0:7480"];
 
 /// One host.
 #[derive(Debug)]
@@ -98,17 +99,13 @@ impl Host {
         let (address, data) = (self.address.to_string(), self.data("controlplane"));
         let place = ["--address", address.as_str(), "--data-dir", data.as_str()];
         self.ctl(&[["controlplane", "init"].as_slice(), &place].concat(), "")?;
-        self.start(
-            Role::Server,
-            "controlplane",
-            &["--aws-bind", "127.0.0.1:7480"],
-        )
+        self.start(Role::Server, "controlplane", &SERVER_FLAGS)
     }
 
     pub(super) fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
         let address = self.address.to_string();
         self.join("controlplane", to, token, &["--address", &address])?;
-        self.start(Role::Server, "controlplane", &[])
+        self.start(Role::Server, "controlplane", &SERVER_FLAGS)
     }
 
     pub(super) fn join_as_agent(
