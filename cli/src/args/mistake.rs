@@ -37,6 +37,7 @@ pub(super) fn end(mut error: clap::Error) -> ! {
     if hint.is_some() {
         // The parser guesses by letters: for `ps` it has `repository`.
         error.remove(ContextKind::SuggestedSubcommand);
+        error.remove(ContextKind::Suggested);
     }
     let text = error.render().to_string();
     if !error.use_stderr() || !text.contains(NO_NUMBER) && hint.is_none() {
