@@ -33,10 +33,12 @@ async fn cut_off(shop: &Shop, host: usize) -> anyhow::Result<Instant> {
         .context("the host has no task")?
         .to_string();
 
+    let asking = shop.member(WEB)?;
     shop.hosts[host].cut_off()?;
     let cut = Instant::now();
     eventually(STALE, "an answer without the lost task", async || {
-        Ok((!shop.dig(WEB, "db.default.internal")?.contains(&lost)).then_some(()))
+        let answer = shop.dig_at(WEB, asking.resolver(), "db.default.internal")?;
+        Ok((!answer.trim().is_empty() && !answer.contains(&lost)).then_some(()))
     })
     .await?;
     println!("the name was gone after {:?}", cut.elapsed());

@@ -151,10 +151,17 @@ impl Shop {
 
     /// Asks a host's resolver, as in `dig NAME TYPE`.
     pub(crate) fn dig(&self, host: usize, question: &str) -> anyhow::Result<String> {
-        self.hosts[host].shell(&format!(
-            "dig +short +tries=1 @{} {question}",
-            self.member(host)?.resolver()
-        ))
+        self.dig_at(host, self.member(host)?.resolver(), question)
+    }
+
+    /// Does the same without the control plane, which tells where the resolver is.
+    pub(crate) fn dig_at(
+        &self,
+        host: usize,
+        resolver: &str,
+        question: &str,
+    ) -> anyhow::Result<String> {
+        self.hosts[host].shell(&format!("dig +short +tries=1 @{resolver} {question}"))
     }
 
     /// Waits until every link is so.
