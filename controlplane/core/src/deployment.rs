@@ -36,8 +36,8 @@ use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 
-pub use health::{Fitness, fitness};
-pub(crate) use health::{healthy_by_time, passes_checks};
+pub use health::{Fitness, fitness, passes_checks};
+pub(crate) use health::{PROBATION, healthy_by_time};
 use incumbent::Start;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{Reported, monitor};

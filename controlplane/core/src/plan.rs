@@ -8,6 +8,7 @@ mod hosts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::action::why::plain_problem;
 use crate::deployment::{self, Outside, Rest, Resting};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::Scratch;
@@ -312,7 +313,7 @@ fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
         RolloutState::Completed => return None,
     };
     Some(match &service.problem {
-        Some(problem) => format!("{what}: it {problem}"),
+        Some(problem) => format!("{what}: it {}", plain_problem(state, problem)),
         None => format!("{what}."),
     })
 }

@@ -27,7 +27,7 @@ use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, Volum
 use crate::resources::Resources;
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
-use crate::state::service::{CapacityProvider, Service};
+use crate::state::service::{CapacityProvider, SEE_TROUBLESHOOTING, Service};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::{Requirement, TaskDefinition};
 
@@ -237,9 +237,7 @@ impl fmt::Display for Nowhere {
                     formatter,
                     " The closest matching (container-instance {instance}) {unfit}."
                 )?;
-                formatter.write_str(
-                    " For more information, see the Troubleshooting section of the Amazon ECS Developer Guide.",
-                )
+                formatter.write_str(SEE_TROUBLESHOOTING)
             }
         }
     }

@@ -6,7 +6,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Kind, instance, status, task};
+use crate::deployment::{PROBATION, healthy_by_time};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
+use crate::scheduler::Unfit;
+use crate::state::service::{SEE_TROUBLESHOOTING, Service};
 use crate::state::task::LastStatus;
 use crate::{ClusterState, Timestamp, arn};
 
@@ -105,10 +108,14 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         Some(progress) if progress.activity().is_some() => {
             text.push_str(&format!(" Its deployment {}.", progress.describe()));
         }
+        Some(_) if is_unchecked(state, service) => text.push_str(&format!(
+            " Its tasks have no health check, so each counts as healthy after {} s.",
+            PROBATION.as_secs()
+        )),
         Some(_) | None => {}
     }
     if let Some(problem) = &service.problem {
-        text.push_str(&format!(" It {problem}"));
+        text.push_str(&format!(" It {}", plain_problem(state, problem)));
     }
     if let Some(failure) = service
         .primary()
@@ -122,6 +129,31 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         ));
     }
     Some(text)
+}
+
+fn is_unchecked(state: &ClusterState, service: &Service) -> bool {
+    let primary = service.primary().id;
+    state.live_tasks_of(&service.id).any(|task| {
+        task.service
+            .as_ref()
+            .is_some_and(|of| of.deployment == primary)
+            && healthy_by_time(state, service, task).is_some()
+    })
+}
+
+/// Rewords the problem of a service for people. It is stored as the event of ECS, which scripts look for.
+pub(crate) fn plain_problem(state: &ClusterState, problem: &str) -> String {
+    let text = problem
+        .replace(SEE_TROUBLESHOOTING, "")
+        .replace(&Unfit::AgentDisconnected.to_string(), instance::NO_AGENT);
+    let named = text
+        .split_once("(container-instance ")
+        .and_then(|(before, rest)| {
+            let (id, after) = rest.split_once(')')?;
+            let name = instance::name_in(state, &ContainerInstanceId::new(id));
+            Some(format!("{before}instance {name}{after}"))
+        });
+    named.unwrap_or(text)
 }
 
 /// What a user has typed: a name, an id or its beginning, `task/ID`, or an ARN.

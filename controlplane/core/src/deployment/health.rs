@@ -9,7 +9,7 @@ use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, 
 
 /// Without a load balancer and without a health check, a task has to run so long before it counts
 /// towards the minimum healthy percent.
-const PROBATION: Duration = Duration::from_secs(40);
+pub(crate) const PROBATION: Duration = Duration::from_secs(40);
 
 /// A task whose agent has been disconnected for so long is lost, as far as nothing else tells how it fares: docs/design/0008.
 const GIVEN_UP_AFTER: Duration = Duration::from_secs(3);
@@ -36,7 +36,8 @@ pub fn fitness(state: &ClusterState, service: &Service, task: &Task, now: Timest
 }
 
 /// Tells whether a task shall run, runs, and has passed its checks when they were last heard of.
-pub(crate) fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bool {
+#[must_use]
+pub fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bool {
     task.desired_status == DesiredStatus::Running
         && task.last_status == LastStatus::Running
         && matches!(

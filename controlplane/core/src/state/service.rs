@@ -35,6 +35,7 @@ pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
 pub use discovery::{ClientAlias, Connectivity, ServiceConnect, ServiceRegistry, is_dns_name};
+pub(crate) use events::SEE_TROUBLESHOOTING;
 pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;

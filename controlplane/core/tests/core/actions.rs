@@ -66,6 +66,25 @@ fn every_placement_and_every_service_event_is_told_once_and_in_order() {
 }
 
 #[test]
+fn a_service_without_room_names_the_host_and_its_event_keeps_the_words_of_ecs() {
+    let mut world = World::new(50, 200);
+    world.settle();
+    for instance in 0..3 {
+        world.take(&Step::Connect(instance, false));
+    }
+    world.take(&Step::Wait(10));
+    world.take(&Step::Pass);
+    let state = world.into_parts().0;
+    let summary = Subject::Service(ServiceName::new("api")).summary(&state, &cluster());
+    assert!(
+        summary.contains("closest matching instance ") && !summary.contains("Troubleshooting"),
+        "{summary}"
+    );
+    let mut events = state.services.values().flat_map(|one| &one.events);
+    assert!(events.any(|one| one.message.ends_with("Amazon ECS Developer Guide.")));
+}
+
+#[test]
 fn a_name_may_be_short_or_say_what_it_is() {
     let (state, _) = history();
     let meant = |typed| Vec::from_iter(Name::new(typed).in_state(&state, &cluster()));

@@ -13,6 +13,9 @@ use crate::{Event, Rejection, Timestamp};
 
 /// ECS keeps the newest hundred.
 const MOST_EVENTS: usize = 100;
+/// How ECS ends the events that tell of a problem.
+pub(crate) const SEE_TROUBLESHOOTING: &str =
+    " For more information, see the Troubleshooting section of the Amazon ECS Developer Guide.";
 
 /// One message of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,9 +147,9 @@ impl ClusterState {
             };
         });
         if worth_telling {
-            let message = "is unable to consistently start tasks successfully. For more information, \
-                           see the Troubleshooting section of the Amazon ECS Developer Guide.";
-            self.tell(&id, message, at);
+            let message =
+                format!("is unable to consistently start tasks successfully.{SEE_TROUBLESHOOTING}");
+            self.tell(&id, &message, at);
         }
     }
 
