@@ -65,6 +65,14 @@ pub enum Verdict {
     Slower,
 }
 
+impl Verdict {
+    /// Returns whether it speaks against the new revision.
+    #[must_use]
+    pub fn is_worse(self) -> bool {
+        matches!(self, Self::MoreErrors | Self::Slower)
+    }
+}
+
 /// Two revisions side by side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {

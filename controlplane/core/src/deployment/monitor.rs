@@ -1,6 +1,6 @@
 //! What alarms and load balancers mean for a deployment: it fails, it is reported, its weights are in force, it gets its receipt.
 
-use super::analysis::{Comparison, Verdict};
+use super::analysis::Comparison;
 use super::{Outside, steps};
 use crate::id::DeploymentId;
 use crate::state::service::{
@@ -61,9 +61,7 @@ fn change(
     }
     let rollout = &service.spec.rollout;
     let comparison = reported.compare(deployment, rollout.analysis);
-    if let Some(worse) =
-        comparison.filter(|one| matches!(one.verdict, Verdict::MoreErrors | Verdict::Slower))
-    {
+    if let Some(worse) = comparison.filter(|one| one.verdict.is_worse()) {
         if rollout.rolls_back_when_worse() {
             return Some(DeploymentChange::Fail {
                 failure: Failure::Worse(worse),

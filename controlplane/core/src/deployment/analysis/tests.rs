@@ -38,7 +38,7 @@ fn watch(
         ours.add(&second(new, &mut seed), Timestamp(at * 1000));
         theirs.add(&second(old, &mut seed), Timestamp(at * 1000));
         let verdict = compare(&ours, &theirs, analysis)?.verdict;
-        matches!(verdict, Verdict::MoreErrors | Verdict::Slower).then_some(verdict)
+        verdict.is_worse().then_some(verdict)
     })
 }
 

@@ -259,6 +259,8 @@ impl Entry<'_> {
         let (deployment, progress) = (self.deployment, &self.deployment.progress);
         let activity = progress.activity().filter(|_| self.is_under_way());
         let counts = deployment.receipt.or(counted);
+        // The stored comparison has the counts of the first bad verdict, and a deployment that only reports it goes on.
+        let still_worse = compared.filter(|now| self.is_under_way() && now.verdict.is_worse());
         let report = ecs::DeploymentReport {
             deployment: Some(deployment.id.to_string()),
             task_definition: Some(
@@ -277,7 +279,10 @@ impl Entry<'_> {
             retried: counts.map(|counts| counts.retried.cast_signed()),
             failed: counts.map(|counts| counts.failed.cast_signed()),
             cut: counts.map(|counts| counts.cut.cast_signed()),
-            comparison: deployment.comparison.or(compared).map(comparison),
+            comparison: still_worse
+                .or(deployment.comparison)
+                .or(compared)
+                .map(comparison),
         };
         ecs::ServiceDeployment {
             report: Some(report),
