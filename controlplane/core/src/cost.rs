@@ -14,7 +14,7 @@ use crate::resources::Resources;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::Task;
 use crate::state::task_definition::TaskDefinition;
-pub use spare::{NoSpare, spare};
+pub use spare::{NoSpare, spare, unplaced};
 
 /// The attribute of a container instance that has its price.
 pub const PRICE: &str = "price-per-month";

@@ -64,7 +64,7 @@ pub fn spare<'a>(
     for host in candidates {
         let mut others = all.iter().filter(|other| other.id != host.id);
         let Some((lost, group)) =
-            others.find_map(|lost| Some((lost, unplaced(state, [host, lost])?)))
+            others.find_map(|lost| Some((lost, unplaced(state, &[host, lost])?)))
         else {
             return Ok(host);
         };
@@ -77,10 +77,11 @@ pub fn spare<'a>(
     Err(first_obstacle.unwrap_or(NoSpare::Volumes))
 }
 
-/// Places the tasks of two hosts on the others, the largest first, and returns a group that finds no place.
-fn unplaced(state: &ClusterState, gone: [&ContainerInstance; 2]) -> Option<String> {
+/// Places the tasks of some hosts on the others, the largest first, and returns a group that finds no place.
+#[must_use]
+pub fn unplaced(state: &ClusterState, gone: &[&ContainerInstance]) -> Option<String> {
     let (mut without, mut kinds) = (state.clone(), BTreeMap::new());
-    for host in gone {
+    for &host in gone {
         let draining = ContainerInstance {
             status: InstanceStatus::Draining,
             ..host.clone()

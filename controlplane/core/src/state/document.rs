@@ -32,6 +32,7 @@ pub enum DocumentKind {
     AcmeAccount,
     CertificateOrder,
     HostedZone,
+    ConsoleSession,
 }
 
 /// A document, by its kind and its name.

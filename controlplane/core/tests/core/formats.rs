@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use crate::strategies::by;
 use crate::world::{Step, World};
 use roadstead_core::deployment::analysis::Verdict;
+use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 10;
+const NEWEST: u32 = 11;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -59,6 +60,7 @@ fn eventful() -> World {
     world.keep_a_schedule_and_a_daemon();
     world.keep_what_terraform_makes();
     world.keep_images().expect("no rule refuses them");
+    world.keep_a_console_session();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -104,6 +106,13 @@ fn every_stored_state_and_log_still_loads() {
         }
         for state in [&state, &replica] {
             assert_eq!(state.registry.blobs.is_empty(), version < 10);
+            assert_eq!(
+                state
+                    .documents_of(DocumentKind::ConsoleSession)
+                    .next()
+                    .is_none(),
+                version < 11
+            );
             let mut tasks = state.tasks.values();
             assert_eq!(
                 tasks.all(|task| task.assigned_address.is_none()),

@@ -182,22 +182,33 @@ impl Progress {
     /// Says what the deployment does now, as the rest of a sentence.
     #[must_use]
     pub fn describe(&self) -> String {
-        let stage = self.stage().name();
-        match self.activity() {
-            Some(Activity::Hook(_)) => match self.awaited_hook() {
+        self.describe_step(self.step)
+    }
+
+    /// Says the same of any step.
+    #[must_use]
+    pub fn describe_step(&self, step: usize) -> String {
+        let Some((stage, activity)) = self.steps.get(step) else {
+            return "cleans up".to_owned();
+        };
+        let stage = stage.name();
+        match *activity {
+            Activity::Hook(_) => match self
+                .hook_of(step)
+                .filter(|_| self.hook_status(step) != Some(HookStatus::Succeeded))
+            {
                 Some(Hook { url: Some(_), .. }) => {
                     format!("waits for the answer of its hook at {stage}")
                 }
                 Some(_) => format!("waits at {stage} until it is continued"),
                 None => format!("has passed its hook at {stage}"),
             },
-            Some(Activity::ScaleUp) => "waits until its tasks are healthy".to_owned(),
-            Some(Activity::ShiftTest) => "takes the test requests".to_owned(),
-            Some(Activity::Shift { permille }) => {
+            Activity::ScaleUp => "waits until its tasks are healthy".to_owned(),
+            Activity::ShiftTest => "takes the test requests".to_owned(),
+            Activity::Shift { permille } => {
                 format!("takes {} % of the requests", f64::from(permille) / 10.0)
             }
-            Some(Activity::Bake { seconds }) => format!("bakes for {seconds} s"),
-            None => "cleans up".to_owned(),
+            Activity::Bake { seconds } => format!("bakes for {seconds} s"),
         }
     }
 }

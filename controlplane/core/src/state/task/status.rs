@@ -43,7 +43,8 @@ impl Task {
     }
 
     /// Returns why the task ended, with what its containers left: their exit codes, and reasons of their own.
-    pub(crate) fn why_it_ended(&self) -> String {
+    #[must_use]
+    pub fn why_it_ended(&self) -> String {
         let reason = self.stopped_reason.as_deref().unwrap_or("Task stopped");
         let left = |container: &Container| {
             let code = container.exit_code.map(|code| format!("exit code {code}"));

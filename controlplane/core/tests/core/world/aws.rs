@@ -54,6 +54,18 @@ impl World {
         self.keep_an_ordinary_web_service();
     }
 
+    pub(crate) fn keep_a_console_session(&mut self) {
+        let id = DocumentId {
+            kind: DocumentKind::ConsoleSession,
+            name: "0".repeat(32),
+        };
+        self.must(&Command::ChangeDocument {
+            id,
+            before: None,
+            after: Some("{}".into()),
+        });
+    }
+
     fn keep_an_ordinary_web_service(&mut self) {
         self.must(&Command::ChangeDocument {
             id: DocumentId {
