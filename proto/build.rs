@@ -86,7 +86,7 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 14] = [
+const SECRET: [&str; 15] = [
     "roadstead.acm.v1.ImportCertificateRequest",
     "roadstead.secretsmanager.v1.CreateSecretRequest",
     "roadstead.secretsmanager.v1.PutSecretValueRequest",
@@ -95,6 +95,7 @@ const SECRET: [&str; 14] = [
     "roadstead.ssm.v1.Parameter",
     "roadstead.console.v1.PutEnvironmentFileRequest",
     "roadstead.console.v1.RegistryLogin",
+    "roadstead.console.v1.CreateConsoleLinkResponse",
     "roadstead.iam.v1.AccessKey",
     "roadstead.agent.v1.ContainerSecrets",
     "roadstead.agent.v1.RegistryCredentials",

@@ -25,6 +25,7 @@ shows_only! {
     crate::ssm::Parameter { name, version }
     crate::console::PutEnvironmentFileRequest { arn }
     crate::console::RegistryLogin { address }
+    crate::console::CreateConsoleLinkResponse { expires_at }
     crate::iam::AccessKey { access_key_id, user_name }
     crate::agent::ContainerSecrets { container }
     crate::agent::RegistryCredentials {}

@@ -65,6 +65,7 @@ pub(crate) use application_autoscaling::ApplicationAutoScaling;
 pub(crate) use cloud_map::CloudMap;
 pub(crate) use cloudwatch::CloudWatch;
 pub(crate) use console::Console;
+pub(crate) use console::session::{ConsoleSession, ConsoleSessions};
 pub(crate) use daemon::Daemons;
 pub(crate) use daemon::definition::{DaemonDefinitions, content as daemon_definition};
 pub(crate) use daemon::deployment::DaemonDeployments;
@@ -77,9 +78,10 @@ pub(crate) use ecs::account_setting::AccountSettings;
 pub(crate) use ecs::attribute::Attributes;
 pub(crate) use ecs::capacity_provider::CapacityProviders;
 pub(crate) use ecs::execute_command::{Allowed, Execute, allowed};
-pub(crate) use ecs::service_deployment::ServiceDeployments;
+pub(crate) use ecs::service_deployment::{ServiceDeployments, pause as pause_deployment};
 pub(crate) use ecs::tag::Tags;
 pub(crate) use ecs::task_definition::deletion::Deletion;
+pub(crate) use ecs::task_definition::preview as preview_definition;
 pub(crate) use ecs::task_placement::chosen::Chosen;
 pub(crate) use ecs::task_placement::scheduled::place as place_scheduled;
 pub(crate) use ecs::task_protection::TaskProtection;
@@ -96,9 +98,9 @@ pub(crate) use join::Join;
 pub(crate) use logs::Logs;
 pub(crate) use membership::Membership;
 pub(crate) use metric_data::MetricData;
-pub(crate) use metrics::MetricsConsole;
+pub(crate) use metrics::{MetricsConsole, query as query_metrics};
 pub(crate) use network::Network;
-pub(crate) use placement::Placement;
+pub(crate) use placement::{Placement, foresee};
 pub(crate) use principal::{Principal, Session, of_role as policies_of_role};
 pub(crate) use registry::ImageRegistry;
 pub(crate) use scaling::Scaling;
@@ -230,10 +232,10 @@ pub(crate) const MOST_DECISIONS: usize = 100;
 /// What every handler works with.
 #[derive(Debug, Clone)]
 pub(crate) struct Api {
-    node: Arc<Node>,
+    pub(crate) node: Arc<Node>,
     sealing: Arc<Sealing>,
     reigns: Reigns,
-    logs: Arc<ContainerLogs>,
+    pub(crate) logs: Arc<ContainerLogs>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) registry: Arc<Registry>,
     issuers: Arc<Issuers>,

@@ -2,12 +2,13 @@
 //!
 //! connection, encrypted for other hosts (`tls`) → head and body → who has signed it (`caller`) → whether they may (`permission`,
 //! `resource`, `task`) → the operation's handler (`dispatch`) → answer. `terminal` is a command in a container, and `task_endpoint` what containers ask.
-//! On the same port, `prometheus` serves metrics and `distribution` images.
+//! On the same port, `prometheus` serves metrics, `distribution` images and `console` browsers.
 
 mod caller;
 #[cfg(test)]
 mod compatibility;
 mod compression;
+mod console;
 mod dispatch;
 mod distribution;
 mod permission;
@@ -17,6 +18,7 @@ mod task;
 pub(crate) mod task_endpoint;
 mod terminal;
 mod tls;
+mod websocket;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -40,10 +42,12 @@ use tokio_util::task::TaskTracker;
 use tracing::{debug, info, warn};
 
 use crate::api::Api;
+use console::Console;
 pub(crate) use dispatch::respond;
 pub(crate) use permission::Origin;
 use tls::Tls;
 pub(crate) use tls::names;
+use websocket::WebSockets;
 
 /// More than any other request: a secret has 64 KiB.
 const LARGEST_BODY: usize = 1 << 20;
@@ -79,7 +83,8 @@ pub(crate) struct Server {
 struct Served {
     server: Server,
     tls: Tls,
-    terminals: Arc<Semaphore>,
+    terminals: WebSockets,
+    console: Console,
     layer_parts: Semaphore,
 }
 
@@ -107,8 +112,9 @@ pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
         let _ = address.set(local);
     }
     let tls = Tls::new(tls::names(at.ip(), server.host.as_deref()));
-    let terminals = Arc::new(Semaphore::new(MOST_TERMINALS));
+    let terminals = WebSockets::new(MOST_TERMINALS, terminal::LARGEST, &server.stop);
     let served = Served {
+        console: Console::new(&server.api, &server.socket, &server.stop),
         server,
         tls,
         terminals,
@@ -225,12 +231,10 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
     let server = &served.server;
     let is_allowed = from.is_private();
     if is_allowed && terminal::is_wanted(&request) {
-        let Ok(place) = Arc::clone(&served.terminals).try_acquire_owned() else {
-            let mut response = Response::new(Vec::new());
-            *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-            return response;
-        };
-        return terminal::begin(server, request, place);
+        return terminal::begin(server, request, &served.terminals);
+    }
+    if console::is_wanted(&request) {
+        return served.console.respond(from, request);
     }
     let (head, body) = request.into_parts();
     let is_layer = head

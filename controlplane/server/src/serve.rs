@@ -16,6 +16,7 @@ use roadstead_proto::agent::blobs_server::BlobsServer;
 use roadstead_proto::agent::image_sources_server::ImageSourcesServer;
 use roadstead_proto::console::actions_server::ActionsServer;
 use roadstead_proto::console::console_server::ConsoleServer;
+use roadstead_proto::console::console_sessions_server::ConsoleSessionsServer;
 use roadstead_proto::console::dns_server::DnsServer;
 use roadstead_proto::console::environment_files_server::EnvironmentFilesServer;
 use roadstead_proto::console::image_registry_server::ImageRegistryServer;
@@ -50,9 +51,9 @@ use tracing::info;
 
 use crate::actions::Authored;
 use crate::api::{
-    Acm, Acme, Actions, Api, Console, Daemons, Dns, Ecs, Elb, EnvironmentFiles, Iam, ImageRegistry,
-    Join, Membership, MetricsConsole, Network, Placement, Scaling, Schedules, SecretsManager,
-    ServiceDeployments, Ssm,
+    Acm, Acme, Actions, Api, Console, ConsoleSessions, Daemons, Dns, Ecs, Elb, EnvironmentFiles,
+    Iam, ImageRegistry, Join, Membership, MetricsConsole, Network, Placement, Scaling, Schedules,
+    SecretsManager, ServiceDeployments, Ssm,
 };
 use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
@@ -271,6 +272,10 @@ fn routes(
         .add_service(allow(ElbServer::new(Elb::new(&api)), USERS))
         .add_service(allow(AcmServer::new(Acm::new(&api)), USERS))
         .add_service(allow(AcmeServer::new(Acme::new(&api)), USERS))
+        .add_service(allow(
+            ConsoleSessionsServer::new(ConsoleSessions::new(&api)),
+            USERS,
+        ))
         .add_service(allow(DnsServer::new(Dns::new(&api)), USERS))
         .add_service(allow(MetricsServer::new(MetricsConsole::new(&api)), USERS))
         .add_service(allow(ScalingServer::new(Scaling::new(&api)), USERS))

@@ -1,5 +1,6 @@
 //! Live views and logs, served by the leader: it has the counts and the agents' sessions.
 
+pub(super) mod session;
 mod streams;
 mod task_logs;
 mod usage;

@@ -23,7 +23,7 @@ operations! {
     }
 }
 
-async fn query(
+pub(crate) async fn query(
     api: &Api,
     request: wire::QueryMetricsRequest,
 ) -> Result<wire::QueryMetricsResponse, Refusal> {

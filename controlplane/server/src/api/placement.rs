@@ -28,7 +28,10 @@ const LONGEST_PLANNING: Duration = Duration::from_secs(8);
 const MOST_MOVES: usize = 1000;
 const MOST_INSTANCES: usize = 1000;
 
-async fn foresee(api: &Api, request: wire::PlanRequest) -> Result<wire::PlanResponse, Refusal> {
+pub(crate) async fn foresee(
+    api: &Api,
+    request: wire::PlanRequest,
+) -> Result<wire::PlanResponse, Refusal> {
     let mut state = ClusterState::clone(&*api.read().await?);
     let cluster = name::cluster(request.cluster.as_deref());
     let change = read_change(&mut state, &cluster, request)?;

@@ -1,7 +1,7 @@
 //! Who asks, in the words of Identity and Access Management, and what they may do.
 
 use roadstead_core::ClusterState;
-use roadstead_core::id::RoleName;
+use roadstead_core::id::{AccessKeyId, RoleName};
 use roadstead_core::policy::Policy;
 use roadstead_core::state::access_key::AccessKey;
 use roadstead_core::state::role::Role;
@@ -39,6 +39,14 @@ impl Principal {
         } else {
             Self::Operator(name)
         }
+    }
+
+    /// Returns whether an access key is active, and is its own.
+    pub(crate) fn has_key(&self, state: &ClusterState, id: &AccessKeyId) -> bool {
+        state
+            .access_keys
+            .get(id)
+            .is_some_and(|key| !key.inactive && Self::of_key(state, key) == *self)
     }
 
     /// Returns the name of the user, or of the role's session.

@@ -38,6 +38,19 @@ impl From<Fault> for Refusal {
     }
 }
 
+/// What another server or an agent has refused.
+impl From<Status> for Refusal {
+    fn from(status: Status) -> Self {
+        let exception = status.metadata().get(EXCEPTION_METADATA);
+        match exception.and_then(|name| name.to_str().ok()) {
+            Some(name) => Fault::new(name, status.message()).into(),
+            None => Fault::new("ServiceUnavailable", status.message())
+                .with_status(StatusCode::SERVICE_UNAVAILABLE)
+                .into(),
+        }
+    }
+}
+
 impl From<Rejection> for Refusal {
     fn from(rejection: Rejection) -> Self {
         Self::Rejected(rejection)

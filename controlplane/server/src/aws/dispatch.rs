@@ -1,9 +1,11 @@
 //! From a whole request to its answer: who has signed it, whether they may, and the operation that carries it out.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
-use http::Response;
 use http::request::Parts;
+use http::{HeaderMap, Response};
+use roadstead_core::ClusterState;
 use roadstead_wire::protocol::{self, Call, Protocol, Service};
 use roadstead_wire::{Answer, Fault};
 use tracing::{debug, info};
@@ -50,12 +52,9 @@ pub(super) async fn respond_to(
                 Some(seen) => seen,
                 None => api.read().await?,
             };
-            if !matches!(principal, Principal::Operator(_)) {
-                permission::check(&seen, &principal, protocol, asked, from)?;
-            }
-            let api = api.of_caller(principal, address(head, from), seen);
-            let done = crate::actions::by(who.clone(), carry_out(&api, protocol, asked)).await;
-            done.map_err(|fault| in_words_of(asked.service, fault))
+            let address = address(&head.headers, from);
+            let done = permitted(api, seen, principal, (from, address), protocol, asked);
+            crate::actions::by(who.clone(), done).await
         };
         let outcome = outcome.await;
         log(asked, &who, from.address, outcome.as_ref().err());
@@ -78,9 +77,23 @@ pub(super) async fn respond_to(
     answer.write()
 }
 
+/// Carries out a call if the policies of its caller allow it in the state that was `seen`.
+pub(super) async fn permitted(
+    api: &Api,
+    seen: Arc<ClusterState>,
+    principal: Principal,
+    (from, address): (Origin, String),
+    protocol: Protocol,
+    call: &Call,
+) -> Called {
+    permission::check(&seen, &principal, protocol, call, from)?;
+    let done = carry_out(&api.of_caller(principal, address, seen), protocol, call).await;
+    done.map_err(|fault| in_words_of(call.service, fault))
+}
+
 /// Returns where the client finds this server again, for a WebSocket.
-fn address(head: &Parts, from: Origin) -> String {
-    let host = head.headers.get(http::header::HOST);
+pub(super) fn address(headers: &HeaderMap, from: Origin) -> String {
+    let host = headers.get(http::header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
     let scheme = if from.secure { "wss" } else { "ws" };
     format!("{scheme}://{}", host.unwrap_or_default())
@@ -142,7 +155,7 @@ fn in_words_of(service: Service, fault: Fault) -> Fault {
 }
 
 /// Says who changed what, from where, and what came of it.
-fn log(call: &Call, user: &str, from: SocketAddr, fault: Option<&Fault>) {
+pub(super) fn log(call: &Call, user: &str, from: SocketAddr, fault: Option<&Fault>) {
     let (service, operation) = (call.service.name(), &call.operation);
     let outcome = fault.map_or("done", |fault| fault.code.as_str());
     let is_denied = [

@@ -111,7 +111,7 @@ fn of_repository(
 }
 
 /// Returns what policies call a service.
-fn prefix(service: Service) -> &'static str {
+pub(super) fn prefix(service: Service) -> &'static str {
     match service {
         Service::CloudWatch => "cloudwatch",
         other => other.name(),

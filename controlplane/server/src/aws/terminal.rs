@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
-use http::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, UPGRADE};
-use http::{HeaderValue, Request, Response, StatusCode};
+use http::header::SEC_WEBSOCKET_KEY;
+use http::{Request, Response};
 use hyper::body::{Bytes, Incoming};
-use hyper_util::rt::TokioIo;
 use roadstead_client::Endpoint;
 use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::stream::purpose::Purpose as Wanted;
@@ -18,17 +17,16 @@ use roadstead_proto::stream::{Execute, Open, Purpose, TerminalSize, ToAgent, ToC
 use roadstead_wire::data_channel::{DataChannel, Said};
 use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc};
+use tokio::sync::{Mutex, mpsc};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::{Status, Streaming};
 use tracing::{debug, info};
 
 use super::Server;
+use super::websocket::WebSockets;
 use crate::api::{Allowed, Api, allowed};
 use crate::clock;
 
@@ -36,7 +34,7 @@ const PREFIX: &str = "/v1/data-channel/";
 /// The plugin says who it is, and that it is ready, within this.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// More than a plugin sends at once.
-const LARGEST: usize = 64 * 1024;
+pub(super) const LARGEST: usize = 64 * 1024;
 const QUEUE: usize = 16;
 const BETWEEN_PINGS: Duration = Duration::from_secs(30);
 /// Of a plugin that is asked twice in it.
@@ -63,42 +61,15 @@ pub(super) fn is_wanted<B>(request: &Request<B>) -> bool {
 pub(super) fn begin(
     server: &Server,
     request: Request<Incoming>,
-    place: OwnedSemaphorePermit,
+    terminals: &WebSockets,
 ) -> Response<Vec<u8>> {
     let session = request.uri().path()[PREFIX.len()..].to_owned();
-    let key = request.headers().get(SEC_WEBSOCKET_KEY);
-    let accept = derive_accept_key(key.map_or(&[][..], HeaderValue::as_bytes));
     let (api, socket) = (server.api.clone(), server.socket.clone());
-    let stop = server.stop.clone();
-    tokio::spawn(async move {
-        let Ok(upgraded) = hyper::upgrade::on(request).await else {
-            return;
-        };
-        let settings = WebSocketConfig::default()
-            .max_message_size(Some(LARGEST))
-            .max_frame_size(Some(LARGEST));
-        let stream = TokioIo::new(upgraded);
-        let stream = WebSocketStream::from_raw_socket(stream, Role::Server, Some(settings)).await;
-        let served = async {
-            if let Err(error) = serve(&api, &socket, &session, stream).await {
-                debug!(session, %error, "a session of AWS's plugin has ended early");
-            }
-        };
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = served => {}
+    terminals.accept(request, async move |stream| {
+        if let Err(error) = serve(&api, &socket, &session, stream).await {
+            debug!(session, %error, "a session of AWS's plugin has ended early");
         }
-        drop(place);
-    });
-    let mut response = Response::new(Vec::new());
-    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    let headers = response.headers_mut();
-    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
-    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-    if let Ok(accept) = accept.parse() {
-        headers.insert(SEC_WEBSOCKET_ACCEPT, accept);
-    }
-    response
+    })
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -233,14 +204,14 @@ async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &Speaker<S>) -> 
 }
 
 /// Begins the command, by this server's own socket: whichever server leads, it finds the agent.
-async fn open(
+pub(super) async fn open(
     socket: &Path,
     allowed: Allowed,
 ) -> Result<(mpsc::Sender<ToAgent>, Streaming<ToClient>), Status> {
     info!(
         caller = allowed.caller,
         task = allowed.task,
-        "AWS's session plugin opens a terminal"
+        "a terminal is opened"
     );
     let execute = Execute {
         command: allowed.command,
@@ -266,7 +237,7 @@ async fn open(
     Ok((there, stream.into_inner()))
 }
 
-fn to_agent(message: ToThere) -> ToAgent {
+pub(super) fn to_agent(message: ToThere) -> ToAgent {
     ToAgent {
         message: Some(message),
     }

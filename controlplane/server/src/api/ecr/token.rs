@@ -64,12 +64,7 @@ pub(crate) async fn open(
         .await
         .ok()?;
     let token: Token = rmp_serde::from_slice(&content).ok()?;
-    let is_active = |id| {
-        state
-            .access_keys
-            .get(id)
-            .is_some_and(|key| !key.inactive && Principal::of_key(state, key) == token.principal)
-    };
+    let is_active = |id| token.principal.has_key(state, id);
     (clock::now() < token.until && token.access_keys.iter().all(is_active))
         .then_some(token.principal)
 }

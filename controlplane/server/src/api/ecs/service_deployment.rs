@@ -182,7 +182,7 @@ async fn go_on(
 }
 
 /// Returns the command that pauses the deployment with this ARN.
-pub(in crate::api) fn pause(state: &ClusterState, reference: &str) -> Result<Command, Refusal> {
+pub(crate) fn pause(state: &ClusterState, reference: &str) -> Result<Command, Refusal> {
     Ok(command(
         required(state, reference)?,
         DeploymentChange::Pause,

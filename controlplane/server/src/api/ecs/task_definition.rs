@@ -41,7 +41,7 @@ pub(super) async fn register(
 }
 
 /// Answers as `register` would, on a copy of the state.
-pub(in crate::api) fn preview(
+pub(crate) fn preview(
     state: &ClusterState,
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Rejection> {

@@ -65,6 +65,11 @@ pub(in crate::api) fn exists(state: &ClusterState, name: &str) -> bool {
     document::is_there::<User>(state, name)
 }
 
+/// Returns what tells a user from an earlier one of the same name.
+pub(in crate::api) fn unique_id(state: &ClusterState, name: &str) -> Option<String> {
+    Some(document::find::<User>(state, name).ok()??.id)
+}
+
 /// Returns the ARN of a user, with its path if somebody has created it.
 pub(crate) fn arn(state: &ClusterState, name: &str) -> String {
     let user = document::find::<User>(state, name).ok().flatten();

@@ -6,12 +6,13 @@ use serde_json::json;
 pub(super) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
 /// Reads of everything that is served, but no secret.
-const READS: [&str; 25] = [
+const READS: [&str; 26] = [
     "acm:Describe*",
     "acm:List*",
     "application-autoscaling:Describe*",
     "application-autoscaling:List*",
     "cloudwatch:Describe*",
+    "cloudwatch:Get*",
     "cloudwatch:List*",
     "ec2:Describe*",
     "ecr:Describe*",

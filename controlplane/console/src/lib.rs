@@ -1,0 +1,7 @@
+//! The console: pages for people, and the rules behind them. It opens no socket; the server's `aws/console.rs` does.
+//!
+//! `files` serves the application in `web/`. `overview` says of everything whether it is well and why not, and `search` finds text in a log.
+
+pub mod files;
+pub mod overview;
+pub mod search;

@@ -1,0 +1,199 @@
+//! Says of everything that runs whether it is well, and if not, why: a pure function of a snapshot and of what a server has observed.
+//!
+//! `service`, `task` and `instance` judge the things of clusters, and `control_plane` what they share.
+
+mod control_plane;
+mod instance;
+mod service;
+mod task;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
+use roadstead_core::{ClusterState, Timestamp};
+use serde::Serialize;
+
+pub use instance::without_room;
+pub use task::row as task;
+
+/// A failure counts for so long: a task that dies every minute runs most of the time.
+const RECENT: Duration = Duration::from_mins(10);
+
+/// How something fares, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Health {
+    /// It does not do its job.
+    Down,
+    /// It does, but something is wrong.
+    Degraded,
+    /// It is on the way to what was asked for.
+    Changing,
+    Healthy,
+    /// Nothing is asked of it.
+    Idle,
+}
+
+/// What a row is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Kind {
+    Service,
+    Task,
+    Instance,
+    Server,
+    LoadBalancer,
+    Certificate,
+    Alarm,
+    /// A part of it, such as the registry.
+    ControlPlane,
+}
+
+/// One thing with its health.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Row {
+    pub kind: Kind,
+    pub cluster: Option<ClusterName>,
+    /// What the API calls it.
+    pub id: String,
+    /// What people call it.
+    pub name: String,
+    pub health: Health,
+    /// A few words, such as its revision and its number of tasks.
+    pub detail: String,
+    /// Why it is not healthy, in sentences.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The task whose log may say more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_task: Option<TaskId>,
+    /// Why the loss of one host would be an outage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk: Option<String>,
+}
+
+impl Row {
+    fn healthy(kind: Kind, cluster: Option<&ClusterName>, id: &str, detail: String) -> Self {
+        Self {
+            kind,
+            cluster: cluster.cloned(),
+            id: id.to_owned(),
+            name: id.to_owned(),
+            health: Health::Healthy,
+            detail,
+            reason: None,
+            failed_task: None,
+            risk: None,
+        }
+    }
+
+    /// Returns it with another health, if there is a reason for that.
+    fn unless(self, health: Health, reason: Option<String>) -> Self {
+        match reason {
+            Some(_) => Self {
+                health,
+                reason,
+                ..self
+            },
+            None => self,
+        }
+    }
+
+    fn key(&self) -> String {
+        format!(
+            "{:?}/{}/{}",
+            self.kind,
+            self.cluster.as_ref().map_or("", ClusterName::as_str),
+            self.id
+        )
+    }
+}
+
+/// Rows by a key that tells each from all others.
+pub type Rows = BTreeMap<String, Row>;
+
+/// What no snapshot tells, or only by more work than each change is worth.
+#[derive(Debug, Default)]
+pub struct Observed {
+    pub servers: Vec<Server>,
+    /// The load balancer nodes that report to the leader, each with its trouble.
+    pub load_balancers: BTreeMap<String, Option<String>>,
+    /// By the part of the control plane that has them.
+    pub problems: BTreeMap<&'static str, Vec<String>>,
+    pub traffic: BTreeMap<ServiceId, Traffic>,
+    /// The alarms that are meant for people. One that scales a service is in ALARM on any quiet night.
+    pub alarms: Vec<String>,
+    /// The instances whose tasks would not all fit elsewhere, each with the group of such a task.
+    pub without_room: BTreeMap<ContainerInstanceId, String>,
+}
+
+/// A member of the control plane.
+#[derive(Debug)]
+pub struct Server {
+    pub id: i64,
+    pub leads: bool,
+    pub votes: bool,
+    pub trouble: Option<String>,
+}
+
+/// The requests of a service in the last minute.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Traffic {
+    pub requests: f64,
+    /// Those that got a 5xx.
+    pub errors: f64,
+}
+
+/// Judges everything. A service stands for its tasks.
+#[must_use]
+pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
+    let mut failures = BTreeMap::new();
+    let mut rows = control_plane::rows(state, observed, now);
+    for one in state.tasks.values() {
+        let failed_at = task::failed_at(one);
+        if one.service.is_none() {
+            if !one.stopped() || failed_at.is_some_and(|at| now.since(at) < RECENT) {
+                rows.push(task(state, one, now));
+            }
+        } else if let Some(at) = failed_at
+            && let Some(service) = one.service_id()
+        {
+            let newest = failures.entry(service).or_insert((at, &one.id));
+            *newest = (at, &one.id).max(*newest);
+        }
+    }
+    rows.extend(state.services.values().filter_map(|one| {
+        let traffic = observed.traffic.get(&one.id).copied().unwrap_or_default();
+        let mut row = service::row(state, one, traffic, now)?;
+        let failure = failures.get(&one.id).filter(|(at, _)| {
+            row.health == Health::Down || row.health == Health::Degraded && now.since(*at) < RECENT
+        });
+        row.failed_task = failure.map(|(_, task)| (*task).clone());
+        Some(row)
+    }));
+    rows.extend(
+        state
+            .container_instances
+            .values()
+            .filter_map(|one| instance::row(state, one, observed)),
+    );
+    rows.into_iter().map(|row| (row.key(), row)).collect()
+}
+
+/// Returns what turns `old` into `new`: a row, or `None` for one that is gone.
+pub fn changes<'a>(
+    old: &'a Rows,
+    new: &'a Rows,
+) -> impl Iterator<Item = (&'a String, Option<&'a Row>)> {
+    let changed = new.iter().filter(|(key, row)| old.get(*key) != Some(row));
+    let gone = old.keys().filter(|key| !new.contains_key(*key));
+    changed
+        .map(|(key, row)| (key, Some(row)))
+        .chain(gone.map(|key| (key, None)))
+}
+
+fn sentence(text: &str) -> String {
+    format!("{}.", text.trim_end_matches('.'))
+}

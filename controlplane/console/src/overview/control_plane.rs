@@ -1,0 +1,167 @@
+//! The health of what all clusters share: servers, load balancers, certificates, alarms, the task network and the registry.
+
+use roadstead_core::state::alarm::AlarmState;
+use roadstead_core::state::certificate::Certificate;
+use roadstead_core::{ClusterState, Timestamp};
+
+use super::{Health, Kind, Observed, Row, sentence};
+
+/// ACME renews a month early, so by then it has failed for two weeks.
+const FEWEST_DAYS: u64 = 14;
+
+pub(super) fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Vec<Row> {
+    let problems = observed
+        .problems
+        .iter()
+        .filter(|(_, problems)| !problems.is_empty());
+    let problems = problems.map(|(part, problems)| {
+        Row::healthy(Kind::ControlPlane, None, part, String::new())
+            .unless(Health::Degraded, Some(problems.join(" ")))
+    });
+    servers(observed)
+        .chain(load_balancers(state, observed))
+        .chain(
+            state
+                .certificates
+                .values()
+                .map(|one| certificate(state, one, now)),
+        )
+        .chain(observed.alarms.iter().map(|name| alarm(state, name)))
+        .chain(problems)
+        .collect()
+}
+
+fn servers(observed: &Observed) -> impl Iterator<Item = Row> {
+    let voters = observed.servers.iter().filter(|one| one.votes);
+    let (all, present) = (
+        voters.clone().count(),
+        voters.filter(|one| one.trouble.is_none()).count(),
+    );
+    observed.servers.iter().map(move |server| {
+        let (role, health) = match (server.leads, server.votes) {
+            (true, _) => ("leader", Health::Healthy),
+            (false, true) => ("follower", Health::Healthy),
+            (false, false) => ("learner", Health::Changing),
+        };
+        let is_needed = server.votes && server.trouble.is_none() && present == all / 2 + 1;
+        let row = Row {
+            health,
+            risk: is_needed.then(|| "The control plane has no majority without it.".to_owned()),
+            ..Row::healthy(
+                Kind::Server,
+                None,
+                &format!("server {}", server.id),
+                role.to_owned(),
+            )
+        };
+        row.unless(
+            Health::Down,
+            server
+                .trouble
+                .as_deref()
+                .map(|why| format!("It cannot be reached: {}", sentence(why))),
+        )
+    })
+}
+
+fn load_balancers(state: &ClusterState, observed: &Observed) -> impl Iterator<Item = Row> {
+    let is_needed = state.load_balancer_nodes.len() == 1 && !state.listeners.is_empty();
+    state.load_balancer_nodes.values().map(move |node| {
+        let address = node
+            .location
+            .bind
+            .or(node.location.addresses.first().copied());
+        let row = Row {
+            name: format!("{:.8}", node.id.as_str()),
+            risk: is_needed.then(|| "No other load balancer takes requests.".to_owned()),
+            ..Row::healthy(
+                Kind::LoadBalancer,
+                None,
+                node.id.as_str(),
+                address.map_or_else(String::new, |address| address.to_string()),
+            )
+        };
+        match observed.load_balancers.get(node.id.as_str()) {
+            Some(trouble) => row.unless(Health::Degraded, trouble.clone()),
+            None => row.unless(
+                Health::Changing,
+                Some("No report of it has come yet.".to_owned()),
+            ),
+        }
+    })
+}
+
+fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) -> Row {
+    let days = certificate.not_after.since(now).as_secs() / 86_400;
+    let row = Row {
+        name: certificate
+            .domains
+            .first()
+            .unwrap_or(&certificate.subject)
+            .clone(),
+        ..Row::healthy(
+            Kind::Certificate,
+            None,
+            &state.arns().certificate(&certificate.id),
+            format!("{days} days left"),
+        )
+    };
+    let (health, reason) = if state.listeners_with(&certificate.id).next().is_none() {
+        (Health::Idle, "No listener uses it.")
+    } else if certificate.not_after <= now {
+        (
+            Health::Down,
+            "It has expired; `ctl certificate` imports or requests a new one.",
+        )
+    } else if days < FEWEST_DAYS {
+        (
+            Health::Degraded,
+            "It expires soon; `ctl certificate` imports or requests a new one.",
+        )
+    } else {
+        return row;
+    };
+    row.unless(health, Some(reason.to_owned()))
+}
+
+fn alarm(state: &ClusterState, name: &str) -> Row {
+    let now = state.alarm_state(name);
+    let health = match now {
+        AlarmState::Ok => Health::Healthy,
+        AlarmState::Alarm => Health::Degraded,
+        AlarmState::InsufficientData => Health::Idle,
+    };
+    let status = state.alarms.get(name).filter(|_| now != AlarmState::Ok);
+    Row {
+        health,
+        reason: status.map(|status| status.last.reason.clone()),
+        ..Row::healthy(Kind::Alarm, None, name, now.name().to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::overview::Server;
+
+    #[test]
+    fn a_server_is_a_risk_when_the_majority_has_none_to_spare() {
+        let risks = |(all, lost)| {
+            let server = |id| Server {
+                id,
+                leads: false,
+                votes: true,
+                trouble: (id < lost).then(String::new),
+            };
+            let observed = Observed {
+                servers: (0..all).map(server).collect(),
+                ..Observed::default()
+            };
+            servers(&observed).filter(|row| row.risk.is_some()).count()
+        };
+        assert_eq!(
+            [(1, 0), (2, 0), (3, 0), (3, 1), (5, 1)].map(risks),
+            [1, 2, 0, 2, 0]
+        );
+    }
+}

@@ -1,0 +1,75 @@
+//! The health of a container instance, and whether its cluster could do without it.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::action::why::Subject;
+use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_core::{ClusterState, cost};
+
+use super::{Health, Kind, Observed, Row};
+
+/// Returns `None` for an instance that is deregistered.
+pub(super) fn row(
+    state: &ClusterState,
+    host: &ContainerInstance,
+    observed: &Observed,
+) -> Option<Row> {
+    let health = match host.status {
+        InstanceStatus::Inactive => return None,
+        _ if !host.agent_connected => Health::Down,
+        InstanceStatus::Active => Health::Healthy,
+        InstanceStatus::Draining if !host.drained_by.is_empty() => Health::Degraded,
+        InstanceStatus::Draining if state.live_tasks_on(&host.id).next().is_some() => {
+            Health::Changing
+        }
+        InstanceStatus::Draining => Health::Idle,
+    };
+    let reason = (health != Health::Healthy).then(|| {
+        let daemons = host
+            .drained_by
+            .iter()
+            .map(|daemon| format!("Its critical daemon {daemon} has failed. "));
+        daemons
+            .chain([Subject::Instance(host.id.clone()).summary(state, &host.cluster)])
+            .collect()
+    });
+    let percent = |part: u32, whole: u32| 100 * u64::from(part) / u64::from(whole.max(1));
+    let detail = format!(
+        "{} % of CPU and {} % of memory reserved",
+        percent(host.reserved.cpu_units, host.registered.cpu_units),
+        percent(host.reserved.memory_mib, host.registered.memory_mib)
+    );
+    Some(Row {
+        name: host.host_name.clone(),
+        health,
+        reason,
+        risk: observed
+            .without_room
+            .get(&host.id)
+            .map(|group| format!("No other host has room for {group}.")),
+        ..Row::healthy(
+            Kind::Instance,
+            Some(&host.cluster),
+            host.id.as_str(),
+            detail,
+        )
+    })
+}
+
+/// Has the scheduler place the tasks of each cluster's fullest instances on the others, and returns those for which it cannot.
+#[must_use]
+pub fn without_room(state: &ClusterState) -> BTreeMap<ContainerInstanceId, String> {
+    /// Each try looks at every other instance, and this is asked every few seconds.
+    const MOST_TRIED: usize = 3;
+    let mut found = BTreeMap::new();
+    for cluster in state.clusters.keys() {
+        let mut hosts = cost::hosts(state, cluster);
+        hosts.sort_by_key(|host| (host.reserved.memory_mib, host.reserved.cpu_units));
+        let fullest = hosts.into_iter().rev().take(MOST_TRIED);
+        found.extend(
+            fullest.filter_map(|host| Some((host.id.clone(), cost::unplaced(state, &[host])?))),
+        );
+    }
+    found
+}

@@ -1,0 +1,205 @@
+//! The health of a service. Only tasks that pass their checks count, and what clients get counts more than that.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::action::why::Subject;
+use roadstead_core::deployment::passes_checks;
+use roadstead_core::state::service::{Failure, Service, ServiceStatus};
+use roadstead_core::{ClusterState, Timestamp};
+
+use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
+
+/// Fewer errors in a minute are noise.
+const FEWEST_ERRORS: f64 = 5.0;
+const DEGRADED_FROM_PERCENT: f64 = 1.0;
+const DOWN_FROM_PERCENT: f64 = 90.0;
+
+/// All that the health of a service depends on.
+#[derive(Debug, Clone, Copy, Default)]
+struct Facts {
+    desired: usize,
+    serving: usize,
+    /// Whether its first deployment is under way.
+    is_new: bool,
+    /// Whether it is being deployed or deleted.
+    is_changing: bool,
+    has_trouble: bool,
+    /// Whether requests fail, whatever the checks of its tasks say.
+    is_unreachable: bool,
+}
+
+impl Facts {
+    fn health(self) -> Health {
+        let is_out = self.serving == 0 && (self.has_trouble || !self.is_new);
+        if self.desired == 0 && self.serving == 0 {
+            Health::Idle
+        } else if is_out || self.is_unreachable {
+            Health::Down
+        } else if self.has_trouble {
+            Health::Degraded
+        } else if self.is_changing || self.serving != self.desired {
+            Health::Changing
+        } else {
+            Health::Healthy
+        }
+    }
+}
+
+/// Returns `None` for a service that is gone.
+pub(super) fn row(
+    state: &ClusterState,
+    service: &Service,
+    traffic: Traffic,
+    now: Timestamp,
+) -> Option<Row> {
+    if service.status == ServiceStatus::Inactive {
+        return None;
+    }
+    let (id, spec) = (&service.id, &service.spec);
+    let is_balanced = !spec.load_balancers.is_empty();
+    let (mut serving, mut hosts, mut of_task) = (0, BTreeSet::new(), None);
+    for one in state.live_tasks_of(id) {
+        let host = state.container_instances.get(&one.container_instance);
+        // Load balancers see for themselves whether a task on a silent host answers.
+        match host.filter(|host| {
+            (is_balanced || host.agent_connected) && passes_checks(state, service, one)
+        }) {
+            Some(host) => {
+                serving += 1;
+                hosts.insert((&host.id, &host.host_name));
+            }
+            None => of_task = of_task.or_else(|| task::trouble(state, one, now)),
+        }
+    }
+    let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
+    let errors = error_percent(traffic);
+    let troubles = [
+        lacks_balancer.then(|| "No load balancer is connected; `ctl lb` starts one.".to_owned()),
+        errors.map(|percent| format!("{percent:.0} % of its requests failed in the last minute.")),
+        trouble_of_deployments(service, now),
+        of_task,
+    ];
+    let mut sentences: Vec<_> = troubles.into_iter().flatten().collect();
+    let has_failed_task = service
+        .primary()
+        .failed_at
+        .is_some_and(|at| now.since(at) < RECENT);
+    let deploys = service.deployment_under_way().is_some();
+    let facts = Facts {
+        desired: spec.desired_count as usize,
+        serving,
+        is_new: deploys && service.completed.is_empty(),
+        is_changing: deploys || service.status == ServiceStatus::Draining,
+        has_trouble: !sentences.is_empty()
+            || has_failed_task
+            || service.problem.is_some()
+            || service.failed_starts > 0,
+        is_unreachable: lacks_balancer
+            || errors.is_some_and(|percent| percent >= DOWN_FROM_PERCENT),
+    };
+    let health = facts.health();
+    let reason = (health < Health::Healthy).then(|| {
+        sentences.push(Subject::Service(id.service.clone()).summary(state, &id.cluster));
+        // The summary tells a failure only until the service is steady again.
+        let failure = service
+            .primary()
+            .newest_failure
+            .as_ref()
+            .filter(|_| has_failed_task && service.steady);
+        sentences
+            .extend(failure.map(|why| format!("A task has failed recently: {}", sentence(why))));
+        sentences.join(" ")
+    });
+    let only_host = hosts
+        .first()
+        .filter(|_| hosts.len() == 1 && !spec.settings.is_daemon());
+    let detail = format!(
+        "{serving} of {} tasks, {}",
+        spec.desired_count, spec.task_definition
+    );
+    Some(Row {
+        health,
+        reason,
+        risk: only_host.map(|(_, host)| format!("All its tasks run on {host}.")),
+        ..Row::healthy(
+            Kind::Service,
+            Some(&id.cluster),
+            id.service.as_str(),
+            detail,
+        )
+    })
+}
+
+fn error_percent(Traffic { requests, errors }: Traffic) -> Option<f64> {
+    let percent = 100.0 * errors / requests.max(errors);
+    (errors >= FEWEST_ERRORS && percent >= DEGRADED_FROM_PERCENT).then_some(percent)
+}
+
+/// A rollback that nobody asked for ends in a steady state, and must not pass for a success.
+fn trouble_of_deployments(service: &Service, now: Timestamp) -> Option<String> {
+    let primary = service.primary();
+    if let Some(failure) = &primary.failure {
+        return Some(format!(
+            "The deployment of {} has failed: {failure}.",
+            primary.task_definition
+        ));
+    }
+    if let Some(comparison) = primary.comparison
+        && comparison.verdict.is_worse()
+        && (service.deployment_under_way().is_some() || now.since(primary.updated_at) < RECENT)
+    {
+        return Some(format!("{} {comparison}.", primary.task_definition));
+    }
+    let (undone, _) = service.all_deployments(now).nth(1)?;
+    let failure = undone
+        .failure
+        .as_ref()
+        .filter(|failure| **failure != Failure::Stopped)?;
+    (undone.rolled_back_by == Some(primary.id) && now.since(undone.updated_at) < RECENT)
+        .then(|| format!("{} was rolled back: {failure}.", undone.task_definition))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn health(change: fn(&mut Facts)) -> Health {
+        let mut facts = Facts {
+            desired: 2,
+            serving: 2,
+            ..Facts::default()
+        };
+        change(&mut facts);
+        facts.health()
+    }
+
+    #[test]
+    fn a_service_is_healthy_only_when_nothing_is_wrong_or_under_way() {
+        assert_eq!(health(|_| {}), Health::Healthy);
+        assert_eq!(health(|it| it.serving = 1), Health::Changing);
+        assert_eq!(health(|it| it.is_changing = true), Health::Changing);
+        assert_eq!(health(|it| it.has_trouble = true), Health::Degraded);
+        assert_eq!(health(|it| it.is_unreachable = true), Health::Down);
+    }
+
+    #[test]
+    fn a_service_without_tasks_is_down_unless_it_is_new_or_wants_none() {
+        assert_eq!(health(|it| it.serving = 0), Health::Down);
+        assert_eq!(health(|it| (it.serving, it.desired) = (0, 0)), Health::Idle);
+        assert_eq!(
+            health(|it| (it.serving, it.is_new) = (0, true)),
+            Health::Changing
+        );
+        assert_eq!(
+            health(|it| (it.serving, it.is_new, it.has_trouble) = (0, true, true)),
+            Health::Down
+        );
+    }
+
+    #[test]
+    fn a_few_errors_are_no_trouble() {
+        let of = |(requests, errors)| error_percent(Traffic { requests, errors });
+        let minutes = [(0.0, 0.0), (4.0, 4.0), (1000.0, 9.0), (1000.0, 10.0)];
+        assert_eq!(minutes.map(of), [None, None, None, Some(1.0)]);
+    }
+}

@@ -1,0 +1,120 @@
+//! The health of a task.
+
+use roadstead_core::deployment::{Fitness, fitness, passes_checks};
+use roadstead_core::state::task::{
+    DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task,
+};
+use roadstead_core::{ClusterState, Timestamp};
+
+use super::{Health, Kind, Row, sentence};
+
+/// Judges a task, also one that has stopped.
+#[must_use]
+pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
+    let has_failed = failed_at(task).is_some();
+    let (health, reason) = if task.stopped() {
+        (
+            if has_failed {
+                Health::Down
+            } else {
+                Health::Idle
+            },
+            Some(sentence(&task.why_it_ended())),
+        )
+    } else if let Some(trouble) = trouble(state, task, now) {
+        (Health::Down, Some(trouble))
+    } else if let Some(awaited) = awaited(state, task) {
+        (Health::Changing, Some(awaited))
+    } else {
+        (Health::Healthy, None)
+    };
+    let host = state.container_instances.get(&task.container_instance);
+    let host = host.map_or("a host that is gone", |host| &host.host_name);
+    Row {
+        name: format!("{:.8}", task.id.as_str()),
+        health,
+        reason,
+        failed_task: has_failed.then(|| task.id.clone()),
+        ..Row::healthy(
+            Kind::Task,
+            Some(&task.cluster),
+            task.id.as_str(),
+            format!("{} on {host}", task.task_definition),
+        )
+    }
+}
+
+/// Returns when a task ended that should not have. Only a task without a service may end with success.
+pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
+    let has_failed = match task.stop_code.filter(|_| task.stopped())? {
+        StopCode::TaskFailedToStart => true,
+        StopCode::EssentialContainerExited => task.service.is_some() || !has_succeeded(task),
+        StopCode::ServiceSchedulerInitiated => failed_check(task).is_some(),
+        StopCode::UserInitiated => false,
+    };
+    has_failed.then(|| {
+        task.times
+            .stopped
+            .or(task.stopping_at)
+            .unwrap_or(task.created_at)
+    })
+}
+
+fn has_succeeded(task: &Task) -> bool {
+    /// Of a sidecar that is stopped after the work is done.
+    const TERMINATED: i32 = 143;
+    let codes = || task.containers.iter().map(|one| one.exit_code);
+    codes().any(|code| code == Some(0)) && codes().all(|code| matches!(code, Some(0 | TERMINATED)))
+}
+
+/// Says what is wrong with a task that shall run.
+pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Option<String> {
+    if task.desired_status != DesiredStatus::Running {
+        return None;
+    }
+    let host = state.container_instances.get(&task.container_instance)?;
+    let is_in_grace = state
+        .service_of(task)
+        .is_some_and(|service| fitness(state, service, task, now) == Fitness::Pending);
+    let what = if host.agent_connected {
+        failed_check(task).filter(|_| !is_in_grace)?
+    } else {
+        format!("is on {}, whose agent is not connected", host.host_name)
+    };
+    Some(format!("Task {:.8} {}", task.id.as_str(), sentence(&what)))
+}
+
+fn failed_check(task: &Task) -> Option<String> {
+    if task.health == HealthStatus::Unhealthy {
+        return Some("fails its container health check".to_owned());
+    }
+    task.target_health
+        .iter()
+        .find_map(|(group, health)| match health {
+            TargetHealth::Unhealthy { description, .. } => Some(format!(
+                "is unhealthy in target group {group}: {description}"
+            )),
+            TargetHealth::Initial { .. } | TargetHealth::Healthy => None,
+        })
+}
+
+fn awaited(state: &ClusterState, task: &Task) -> Option<String> {
+    if task.desired_status == DesiredStatus::Stopped || task.last_status > LastStatus::Running {
+        let why = task
+            .stopped_reason
+            .as_deref()
+            .unwrap_or("its containers end");
+        return Some(format!("It is stopping: {}", sentence(why)));
+    }
+    let what = match (
+        task.last_status,
+        task.times.pull_started,
+        task.times.pull_stopped,
+    ) {
+        (LastStatus::Pending, Some(_), None) => "It pulls its images.",
+        (LastStatus::Pending, ..) => "Its host starts its containers.",
+        _ if passes_checks(state, state.service_of(task)?, task) => return None,
+        _ => "It runs, and has not passed its health checks yet.",
+    };
+    Some(what.to_owned())
+}

@@ -1,0 +1,37 @@
+// Task definitions as values: what can be registered again, and how two differ. Pure functions.
+
+const OF_THE_SERVER = [
+  "taskDefinitionArn",
+  "revision",
+  "status",
+  "registeredAt",
+  "registeredBy",
+  "deregisteredAt",
+  "requiresAttributes",
+  "compatibilities",
+];
+
+/** Returns a described revision without what the server has added. */
+export const content = (definition) => Object.fromEntries(Object.entries(definition).filter(([name]) => !OF_THE_SERVER.includes(name)));
+
+/** Lists `[path, text]` of every value. Containers and variables go by their names, so their order makes no difference. */
+function flatten(value, path) {
+  const isNamed = Array.isArray(value) && value.every((one) => one.name) && new Set(value.map((one) => one.name)).size === value.length;
+  if (isNamed)
+    return value.flatMap(({ name, ...rest }) => flatten(Object.keys(rest).join() === "value" ? rest.value : rest, [...path, name]));
+  const members = value?.constructor === Object ? Object.entries(value) : [];
+  if (members.length) return members.flatMap(([name, one]) => flatten(one, [...path, name]));
+  return [[path.join(" › "), value && typeof value === "string" ? value : JSON.stringify(value)]];
+}
+
+export function differences(one, other) {
+  const [before, after] = [one, other].map((definition) => new Map(flatten(content(definition), [])));
+  const paths = [...new Set([...before.keys(), ...after.keys()])];
+  return paths.map((path) => ({ path, before: before.get(path), after: after.get(path) })).filter(({ before, after }) => before !== after);
+}
+
+/** Reads lines of KEY=VALUE. */
+export function readEnvironment(text) {
+  const lines = text.split(/\r?\n/).filter((line) => line.trim());
+  return lines.map((line) => line.split("=")).map(([name, ...value]) => ({ name: name.trim(), value: value.join("=") }));
+}

@@ -1,0 +1,39 @@
+// Numbers, times, names and commands as people read them. Pure functions.
+
+export const lastPart = (arn) => arn?.split("/").at(-1);
+export const shortId = (id) => lastPart(id).slice(0, 8);
+export const count = (value) => value.toLocaleString("en");
+export const plural = (value, one, many = `${one}s`) => `${count(value)} ${value === 1 ? one : many}`;
+export const number = (value) => value.toLocaleString("en", { maximumFractionDigits: value < 1 ? 2 : value < 100 ? 1 : 0 });
+export const percent = (value) => `${number(value)} %`;
+export const latency = (seconds) => (seconds < 1 ? `${number(seconds * 1000)} ms` : `${number(seconds)} s`);
+export const bytes = (value) => (value < 2 ** 30 ? `${number(value / 2 ** 20)} MiB` : `${number(value / 2 ** 30)} GiB`);
+export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export function duration(seconds) {
+  const [size, unit] = [
+    [86400, "days"],
+    [3600, "h"],
+    [60, "min"],
+  ].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
+  return `${Math.max(0, Math.round(seconds / size))} ${unit}`;
+}
+
+/** Local time, with the date unless it is today's. */
+export function time(seconds) {
+  const date = new Date(seconds * 1000);
+  const [day, clock] = new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).split("T");
+  return date.toDateString() === new Date().toDateString() ? clock : `${day} ${clock}`;
+}
+
+/** Quotes a word for a POSIX shell. */
+export const quote = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+/** A template for command lines, which quotes each value: sh`ctl why ${name}`. */
+export const sh = (parts, ...values) => String.raw({ raw: parts }, ...values.map((value) => quote(String(value))));
+
+/** A selector of PromQL. Labels without a value are left out. */
+export function selector(labels) {
+  const given = Object.entries(labels).filter(([, value]) => value);
+  return `{${given.map(([name, value]) => `${name}=${JSON.stringify(value)}`)}}`;
+}

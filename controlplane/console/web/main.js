@@ -1,0 +1,124 @@
+// The console's frame and its table of pages. docs/design/0024 says how to add one.
+
+import { connect, connection, logOut } from "./connection.js";
+import { useLive, usePermission, useStore } from "./data.js";
+import { time } from "./format.js";
+import { useKeys } from "./keys.js";
+import { Create, RIGHTS_TO_CREATE } from "./pages/create.js";
+import { Definitions } from "./pages/definitions.js";
+import { Deployment } from "./pages/deployment.js";
+import { Instance } from "./pages/instance.js";
+import { Login } from "./pages/login.js";
+import { Hosts, Overview } from "./pages/overview.js";
+import { Service } from "./pages/service.js";
+import { Task } from "./pages/task.js";
+import { ClusterTimeline } from "./pages/timeline.js";
+import { Failure, Loaded, Page } from "./parts/page.js";
+import { link, replace, route } from "./route.js";
+import { html, render, useErrorBoundary, useLayoutEffect, useState } from "./view.js";
+
+// By the first part of the path. A page gets the rest as `path`, and `query` and `overview`. One with a label is in the menu.
+const PAGES = [
+  { name: "", View: Overview, label: "Overview" },
+  { name: "hosts", View: Hosts, label: "Hosts" },
+  { name: "timeline", View: ClusterTimeline, label: "Timeline" },
+  { name: "definitions", View: Definitions, label: "Definitions" },
+  { name: "create", View: Create, label: "Create" },
+  { name: "service", View: Service },
+  { name: "deployment", View: Deployment },
+  { name: "task", View: Task },
+  { name: "instance", View: Instance },
+];
+const THEME = "roadstead-theme";
+
+function foldOverview(known, news) {
+  const rows = new Map(known?.rows);
+  for (const [key, row] of Object.entries(news.rows)) {
+    if (row) rows.set(key, { ...row, key });
+    else rows.delete(key);
+  }
+  return { ...news, rows };
+}
+
+/** Says why the page may not show the present. */
+function staleness({ state, since, reason = "" }, overview) {
+  if (state === "lost" && since) return `The connection is lost. This is how it was at ${time(since)}. Trying again… ${reason}`;
+  if (state === "lost") return `The server cannot be reached. Trying again… ${reason}`;
+  if (overview?.majority === "lost") {
+    return "This server reaches no majority of the control plane. It shows what it knew last, and can change nothing. Containers and load balancers go on.";
+  }
+}
+
+function Console({ status }) {
+  const { path, query } = useStore(route);
+  const live = useLive("WatchOverview", {}, foldOverview);
+  const mayCreate = RIGHTS_TO_CREATE.map((action) => usePermission([[action, {}]])).some(({ allowed }) => allowed);
+  const menu = PAGES.filter(({ label, View }) => label && (View !== Create || mayCreate));
+  const stale = staleness(status, live.data);
+  const [health, word] = stale ? ["down", "Not live"] : live.data ? ["healthy", "Live"] : ["idle", "Connecting"];
+  useKeys(menu);
+  return html`
+    <header>
+      <div class="bar">
+        <a class="brand" href="#/"><img src="icon.svg" alt="" />Roadstead</a>
+        <nav aria-label="Main" class="tabs">
+          ${menu.map(({ name, label }) => html`<a href=${link([name])} aria-current=${name === path[0] && "page"}>${label}</a>`)}
+        </nav>
+        <span class="badge ${health}">${word}</span>
+      </div>
+      ${stale && html`<p class="banner" role="alert">${stale}</p>`}
+    </header>
+    <main class=${stale && "stale"}>
+      <${Loaded} result=${live}>
+        ${(overview) => html`<${Routed} key=${path.slice(0, 3).join()} path=${path} query=${query} overview=${{ ...overview, stale }} />`}
+      <//>
+    </main>
+    <${Footer} name=${status.name} />
+  `;
+}
+
+function Routed({ path: [name, ...path], ...rest }) {
+  const [error] = useErrorBoundary(reportError);
+  const View = PAGES.find((page) => page.name === name)?.View;
+  if (error) return html`<${Page} title="This page cannot be shown"><${Failure} error=${error} /><//>`;
+  if (!View) return html`<${Page} title="There is no such page"><a href="#/">Go to the overview</a><//>`;
+  return html`<${View} path=${path} ...${rest} />`;
+}
+
+function Footer({ name }) {
+  const [theme, setTheme] = useState(localStorage.getItem(THEME) ?? "system");
+  const [error, setError] = useState();
+  useLayoutEffect(() => {
+    document.documentElement.dataset.theme = theme;
+    localStorage.setItem(THEME, theme);
+  }, [theme]);
+  return html`
+    <footer>
+      <span class="keys"><kbd>/</kbd> search <kbd>j</kbd><kbd>k</kbd> rows <kbd>g</kbd> and a page's first letter</span>
+      <span>Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}</span>
+      <select aria-label="Theme" value=${theme} onChange=${(event) => setTheme(event.target.value)}>
+        ${["system", "light", "dark"].map((one) => html`<option value=${one}>Theme: ${one}</option>`)}
+      </select>
+      <span class="buttons">${name}<button class="quiet" onClick=${() => logOut().catch(setError)}>Log out</button></span>
+      <${Failure} error=${error} />
+    </footer>
+  `;
+}
+
+function Root() {
+  const status = useStore(connection);
+  return status.state === "out" ? html`<${Login} reason=${status.reason} />` : html`<${Console} status=${status} />`;
+}
+
+/** Uses the code of a link from `ctl console`, and takes it out of the address. */
+function followLink() {
+  const [name, code] = route.get().path;
+  if (name !== "login") return false;
+  replace([""]);
+  connect(code && { code });
+  return true;
+}
+
+addEventListener("hashchange", followLink);
+if (!followLink()) connect();
+render(html`<${Root} />`, document.getElementById("console"));

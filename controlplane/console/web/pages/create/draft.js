@@ -1,0 +1,31 @@
+// What the five steps have been told so far. It lasts until the tab is loaded again.
+
+import { useStore } from "../../data.js";
+import { store } from "../../store.js";
+
+const drafts = store({
+  repository: "my-app",
+  scanOnPush: true,
+  newCluster: "production",
+  loadBalancer: "my-app-alb",
+  port: 80,
+  targetGroup: "my-app",
+  healthCheckPath: "/health",
+  service: "my-app-service",
+  desiredCount: 2,
+  scales: true,
+  minimum: 2,
+  maximum: 10,
+  outPercent: 70,
+  outMinutes: 2,
+  inPercent: 30,
+  inMinutes: 5,
+});
+
+const change = (values) => drafts.set({ ...drafts.get(), ...values });
+
+/** `field(name)` gives a `Field` its `value` and `onValue`. */
+export function useDraft() {
+  const draft = useStore(drafts);
+  return { draft, change, field: (name) => ({ value: draft[name], onValue: (value) => change({ [name]: value }) }) };
+}

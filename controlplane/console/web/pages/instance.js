@@ -1,0 +1,45 @@
+// A host: what runs there, and what its drain or its loss would do.
+
+import * as actions from "../actions.js";
+import { useLive } from "../data.js";
+import { sh, shortId } from "../format.js";
+import { ofInstance } from "../metrics.js";
+import { Action, Command } from "../parts/action.js";
+import { Badge, Reason, Tasks, findRow } from "../parts/health.js";
+import { Facts, Loaded, Page, Section } from "../parts/page.js";
+import { Plan } from "../parts/plan.js";
+import { Timeline } from "../parts/timeline.js";
+import { html } from "../view.js";
+
+function Plans({ cluster, id, isActive, refresh }) {
+  return html`
+    <div class="columns">
+      <${Section} title=${isActive ? "If it is drained" : "What is left of its drain"}>
+        <${Plan} request=${{ cluster, drainedInstances: [id] }} refresh=${refresh} />
+        <${Action} action=${isActive ? actions.drain(cluster, id) : actions.activate(cluster, id)} />
+      <//>
+      <${Section} title="If it is lost">
+        <${Plan} request=${{ cluster, lostInstances: [id] }} refresh=${refresh} />
+        <${Command} text=${sh`ctl plan loss ${id} --cluster ${cluster}`} />
+      <//>
+    </div>
+  `;
+}
+
+export function Instance({ path: [cluster, id], overview, query }) {
+  const result = useLive("WatchInstance", { cluster, name: id });
+  const row = findRow(overview, "instance", cluster, id);
+  const draw = ({ instance: { status, versionInfo }, address, tasks }) => html`
+    <div class="card"><${Facts} of=${{ Status: status, Address: address, Capacity: row?.detail, Agent: versionInfo?.agentVersion }} /></div>
+    ${row && html`<${Plans} cluster=${cluster} id=${id} isActive=${status === "ACTIVE"} refresh=${row.health} />`}
+    <${Section} title="Tasks"><${Tasks} ...${tasks} withService /><//>
+  `;
+  return html`
+    <${Page} title=${result.data?.hostName ?? shortId(id)} above="Container instance in cluster ${cluster}"
+      badge=${row && html`<${Badge} health=${row.health} />`}>
+      <${Reason} row=${row} />
+      <${Loaded} result=${result} missing="The cluster has no such container instance.">${draw}<//>
+      <${Timeline} cluster=${cluster} name="instance/${id}" metrics=${ofInstance({ container_instance: id })} query=${query} />
+    <//>
+  `;
+}

@@ -1,0 +1,115 @@
+// The first screen: is it well, and if not, why?
+
+import { count, plural } from "../format.js";
+import { Field } from "../parts/field.js";
+import { Badge, HEALTHS, Name, Reason } from "../parts/health.js";
+import { Page, Table } from "../parts/page.js";
+import { setQuery } from "../route.js";
+import { html, useMemo } from "../view.js";
+
+// In the order of rows with the same health.
+const KINDS = {
+  service: "Service",
+  task: "Task",
+  instance: "Host",
+  loadBalancer: "Load balancer",
+  server: "Server",
+  controlPlane: "Control plane",
+  certificate: "Certificate",
+  alarm: "Alarm",
+};
+const KIND_ORDER = Object.keys(KINDS);
+/** Each of these rows reads a log. */
+const WITH_LOG = 5;
+const { compare } = new Intl.Collator("en", { numeric: true });
+
+const worstFirst = (one, other) =>
+  HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health) ||
+  KIND_ORDER.indexOf(one.kind) - KIND_ORDER.indexOf(other.kind) ||
+  compare(one.name, other.name);
+
+const useRows = (overview) => useMemo(() => [...overview.rows.values()].sort(worstFirst), [overview.rows]);
+
+/** Says that all is well only when it is known to be. */
+function verdict(rows, { stale, majority, hidden }) {
+  if (stale) return "The present state is not known";
+  const told = (health) => {
+    const some = rows.filter((row) => row.health === health);
+    return some.length > 0 && (some.length === 1 ? `${some[0].name} is ${health}` : `${count(some.length)} are ${health}`);
+  };
+  const broken = [told("down"), told("degraded")].filter(Boolean);
+  if (broken.length) return broken.join(", ");
+  if (majority !== "present") return "Asking the other servers…";
+  if (!rows.length) return "Your policies allow you to see nothing here";
+  return told("changing") || (hidden ? "All that you may see is well" : "All is well");
+}
+
+function Risks({ rows }) {
+  const risks = rows.filter((row) => row.risk);
+  const columns = { Name: (row) => html`<${Name} row=${row} />`, Kind: (row) => KINDS[row.kind], Why: (row) => row.risk };
+  return (
+    risks.length > 0 &&
+    html`
+      <details class="note degraded">
+        <summary>The loss of one host would be an outage, for ${plural(risks.length, "reason")}.</summary>
+        <${Table} rows=${risks} columns=${columns} />
+      </details>
+    `
+  );
+}
+
+function Rows({ rows, overview, query: { text = "", health } }) {
+  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const has = (row, word) =>
+    `${row.name} ${KINDS[row.kind]} ${row.cluster ?? ""} ${row.detail}`.toLowerCase().includes(word) || row.id.startsWith(word);
+  const found = rows.filter((row) => words.every((word) => has(row, word)));
+  const columns = {
+    Name: (row) => html`<${Name} row=${row} />`,
+    Health: (row) => html`<${Badge} health=${row.health} />`,
+    Kind: (row) => KINDS[row.kind],
+    ...(overview.clusters.length !== 1 && { Cluster: (row) => row.cluster }),
+    Now: (row) => row.detail,
+  };
+  function filter(one) {
+    const number = found.filter((row) => row.health === one).length;
+    const toggle = () => setQuery({ health: one !== health && one });
+    const badge = html`<${Badge} health=${one} label="${count(number)} ${one}" />`;
+    return (
+      (number > 0 || one === health) &&
+      html`<button key=${one} class="quiet" aria-pressed=${one === health} onClick=${toggle}>${badge}</button>`
+    );
+  }
+  const below = (row, index) => row.reason && html`<${Reason} row=${row} withLog=${index < WITH_LOG} />`;
+  return html`
+    <div class="toolbar filters">
+      <${Field} type="search" label="Filter" placeholder="Filter by name, kind or revision" value=${text} onValue=${(text) => setQuery({ text })} />
+      ${HEALTHS.map(filter)}
+    </div>
+    <section class="card" aria-label="Health">
+      <${Table} rows=${found.filter((row) => !health || row.health === health)} columns=${columns} below=${below} empty="Nothing matches." />
+      ${overview.hidden > 0 && html`<p class="muted">Your policies hide ${plural(overview.hidden, "row")}.</p>`}
+    </section>
+  `;
+}
+
+export function Overview({ overview, query }) {
+  const rows = useRows(overview);
+  const isEmpty = !overview.hidden && !rows.some((row) => row.kind === "service");
+  return html`
+    <${Page} title=${verdict(rows, overview)}>
+      ${isEmpty && html`<p class="note idle">There is no service yet. <a href="#/create">Five steps lead to the first.</a></p>`}
+      <${Risks} rows=${rows} />
+      <${Rows} rows=${rows} overview=${overview} query=${query} />
+    <//>
+  `;
+}
+
+export function Hosts({ overview, query }) {
+  const rows = useRows(overview);
+  return html`
+    <${Page} title="Hosts">
+      <${Risks} rows=${rows} />
+      <${Rows} rows=${rows.filter((row) => row.kind === "instance")} overview=${overview} query=${query} />
+    <//>
+  `;
+}

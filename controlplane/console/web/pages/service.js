@@ -1,0 +1,111 @@
+// A service: why it is as it is, then its tasks, logs, history and settings.
+
+import * as actions from "../actions.js";
+import { useLive, usePermission } from "../data.js";
+import { capital, lastPart } from "../format.js";
+import { ofService, traffic } from "../metrics.js";
+import { Action } from "../parts/action.js";
+import { Charts } from "../parts/chart.js";
+import { Deployments, deploymentLink } from "../parts/deployments.js";
+import { Events } from "../parts/events.js";
+import { Field } from "../parts/field.js";
+import { Badge, Reason, Tasks, findRow } from "../parts/health.js";
+import { Log } from "../parts/log.js";
+import { Facts, Failure, Loaded, Page, Section, Tabs } from "../parts/page.js";
+import { Comparison, useRevisions } from "../parts/revisions.js";
+import { Timeline } from "../parts/timeline.js";
+import { go, link } from "../route.js";
+import { html, useState } from "../view.js";
+
+function Status({ of, row, view: { service, tasks, listeners, deployments } }) {
+  const revision = lastPart(service.taskDefinition);
+  const [running, stopped] = [false, true].map((is) => tasks.rows.filter((task) => task.stopped === is));
+  const facts = {
+    Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
+    Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
+    Listeners: listeners.map(({ loadBalancer, protocol, port }) => `${protocol} ${port} of ${loadBalancer}`).join(", "),
+    "If a host is lost": row?.risk,
+  };
+  return html`
+    <div class="card">
+      <${Facts} of=${facts} />
+      ${listeners.length > 0 && html`<${Charts} metrics=${traffic(of)} seconds=${900} marks=${deployments.map((one) => one.createdAt)} />`}
+    </div>
+    <${Section} title="Tasks">
+      <${Tasks} rows=${running} omitted=${tasks.omitted} />
+      ${stopped.length > 0 && html`<details><summary>${stopped.length} stopped</summary><${Tasks} rows=${stopped} /></details>`}
+    <//>
+    <${Section} title="Events"><${Events} cluster=${of.cluster} name="service/${of.service}" /><//>
+  `;
+}
+
+const Logs = ({ of, query }) => html`<div class="card"><${Log} cluster=${of.cluster} name=${of.service} query=${query} /></div>`;
+
+const Metrics = ({ of, view, query }) =>
+  html`<${Timeline} cluster=${of.cluster} name="service/${of.service}" metrics=${ofService(of)} deployments=${view.deployments} query=${query} />`;
+
+function History({ of, row, view }) {
+  const back = row && actions.rollBack(of, view);
+  return html`
+    ${back && html`<div class="card"><${Action} action=${back} refresh=${row.detail} /></div>`}
+    <div class="card"><${Deployments} deployments=${view.deployments} /></div>
+  `;
+}
+
+function Change({ of, row, view: { service } }) {
+  const current = lastPart(service.taskDefinition);
+  const { data: revisions = [current], error } = useRevisions(current.split(":")[0], current);
+  const [desired = service.desiredCount, setDesired] = useState();
+  const [revision = revisions[0] ?? current, setRevision] = useState();
+  const follow = ([{ service }]) => go(["deployment", of.cluster, of.service, lastPart(service.deployments[0].id)]);
+  return html`
+    <${Section} title="Revision">
+      <${Failure} error=${error} />
+      <${Action} action=${actions.deploy(of, revision)} disabled=${revision === current} refresh=${row.detail} onDone=${follow}>
+        <div class="fields"><${Field} label="Revision to deploy" options=${revisions} value=${revision} onValue=${setRevision} /></div>
+        ${revision !== current && html`<${Comparison} from=${current} to=${revision} />`}
+      <//>
+      <a href=${link(["create", "definition"], { from: current, ...of })}>Make a new revision from ${current}</a>
+    <//>
+    <div class="columns">
+      ${
+        service.schedulingStrategy !== "DAEMON" &&
+        html`
+        <${Section} title="Number of tasks">
+          <${Action} action=${actions.scale(of, desired)} disabled=${desired === "" || Number(desired) === service.desiredCount} refresh=${row.detail}>
+            <${Field} type="number" label="Desired count" min="0" required value=${desired} onValue=${setDesired} />
+          <//>
+        <//>
+      `
+      }
+      <${Section} title="Restart or delete">
+        <${Action} action=${actions.redeploy(of)} refresh=${row.detail} onDone=${follow} />
+        <${Action} action=${actions.deleteService(of)} onDone=${() => go([""])} />
+      <//>
+    </div>
+  `;
+}
+
+export function Service({ path: [cluster, service, wanted], overview, query }) {
+  const of = { cluster, service };
+  const result = useLive("WatchService", { cluster, name: service });
+  const row = findRow(overview, "service", cluster, service);
+  const mayChange = usePermission([["ecs:UpdateService", of]]).allowed && row;
+  const views = { status: Status, logs: Logs, metrics: Metrics, deployments: History, ...(mayChange && { change: Change }) };
+  const tab = Object.hasOwn(views, wanted) ? wanted : "status";
+  const tabs = Object.keys(views).map((one) => [capital(one), link(["service", cluster, service, one]), one === tab]);
+  const underWay = result.data?.deployments.find((one) => one.status === "IN_PROGRESS");
+  const badge = html`
+    ${row && html`<${Badge} health=${row.health} />`}
+    ${result.data?.service.status === "INACTIVE" && html`<${Badge} health="idle" label="Deleted" />`}
+    ${underWay && html`<a href=${deploymentLink(underWay)}>Follow the deployment of ${lastPart(underWay.report.taskDefinition)}</a>`}
+  `;
+  const draw = (view) => html`<${views[tab]} of=${of} row=${row} view=${view} query=${query} />`;
+  return html`
+    <${Page} title=${service} above="Service in cluster ${cluster}" badge=${badge}>
+      <${Reason} row=${row} withLog=${tab === "status"} />
+      <${Tabs} label="Service" tabs=${tabs} />
+      ${tab === "logs" ? draw() : html`<${Loaded} result=${result} missing="The cluster has no such service. Logs of it may still be kept.">${draw}<//>`}
+    <//>
+  `;
+}

@@ -1,0 +1,43 @@
+// Deployments in lists.
+
+import { count, duration, lastPart, time } from "../format.js";
+import { link } from "../route.js";
+import { html } from "../view.js";
+import { Badge } from "./health.js";
+import { Table } from "./page.js";
+
+const STATUSES = {
+  IN_PROGRESS: ["changing", "In progress"],
+  SUCCESSFUL: ["healthy", "Completed"],
+  STOPPED: ["degraded", "Stopped"],
+  ROLLBACK_IN_PROGRESS: ["degraded", "Rolling back"],
+  ROLLBACK_SUCCESSFUL: ["degraded", "Rolled back"],
+  ROLLBACK_FAILED: ["down", "Rollback failed"],
+};
+
+export const isWorse = ({ report }) => ["MORE_ERRORS", "SLOWER"].includes(report.comparison?.verdict);
+
+/** Its ARN ends with its cluster, its service and its number. */
+export const deploymentLink = (deployment) => link(["deployment", ...deployment.serviceDeploymentArn.split("/").slice(-3)]);
+
+export function DeploymentBadge({ deployment }) {
+  const [health, label] = STATUSES[deployment.status];
+  return health === "healthy" && isWorse(deployment)
+    ? html`<${Badge} health="degraded" label="Completed, but worse" />`
+    : html`<${Badge} health=${health} label=${label} />`;
+}
+
+export function Deployments({ deployments, withService }) {
+  const columns = {
+    Revision: (one) =>
+      html`<a href=${deploymentLink(one)}>${lastPart(one.report.taskDefinition)}</a>${one.rollsBack && html` <small>rollback</small>`}`,
+    Status: (one) => html`<${DeploymentBadge} deployment=${one} />`,
+    ...(withService && { Service: (one) => lastPart(one.serviceArn) }),
+    Began: (one) => time(one.createdAt),
+    Took: (one) => one.finishedAt && duration(one.finishedAt - one.createdAt),
+    Unanswered: ({ finishedAt, report: { served, failed } }) =>
+      finishedAt && served + failed > 0 && `${count(failed)} of ${count(served + failed)}`,
+  };
+  const why = (one) => one.finishedAt && one.stoppedAt && html`<p class="muted">${one.statusReason}</p>`;
+  return html`<div class="labelled"><${Table} rows=${deployments} columns=${columns} below=${why} empty="There is no deployment." /></div>`;
+}

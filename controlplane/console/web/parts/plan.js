@@ -1,0 +1,50 @@
+// What a change would do, as `ctl plan` says it.
+
+import { useCall } from "../data.js";
+import { duration, plural, shortId } from "../format.js";
+import { html } from "../view.js";
+import { Loaded, Table } from "./page.js";
+
+const MOST_WARNINGS = 5;
+
+const MOVES = {
+  Step: (move) => move.step,
+  Service: (move) => move.service,
+  What: ({ action, task, taskDefinition, hostName }) =>
+    hostName ? `${action === "START" ? "starts" : "stops"} ${task ? shortId(task) : "a task"} of ${taskDefinition} on ${hostName}` : action,
+  After: (move) => move.afterSeconds > 0 && duration(move.afterSeconds),
+};
+
+function warnings({ services, standaloneTasks, cutShort }) {
+  const ofService = ({ service, unfinished, fewestRunning, runningBefore }) =>
+    unfinished
+      ? `Service ${service} then ${unfinished}`
+      : fewestRunning === 0 && runningBefore > 0 && `Service ${service} would be without a task.`;
+  return [
+    cutShort && "The plan is not complete: the server has stopped after 8 s.",
+    standaloneTasks.length && `Nothing replaces the ${plural(standaloneTasks.length, "task")} without a service.`,
+    ...services.map(ofService),
+  ].filter(Boolean);
+}
+
+function summary({ moves, omittedMoves, services }) {
+  const [starts, stops] = ["START", "STOP"].map((kind) => moves.filter(({ action }) => action === kind).length);
+  const fewest = services.length === 1 ? `, with never fewer than ${services[0].fewestRunning} running` : "";
+  return `Would start ${omittedMoves ? "at least " : ""}${plural(starts, "task")} and stop ${stops}${fewest}.`;
+}
+
+export function Plan({ request, refresh }) {
+  const draw = (plan) => {
+    const all = warnings(plan);
+    return html`
+      ${all.slice(0, MOST_WARNINGS).map((text) => html`<p class="note degraded">${text}</p>`)}
+      ${all.length > MOST_WARNINGS && html`<p class="note degraded">And ${all.length - MOST_WARNINGS} more; ctl plan lists all.</p>`}
+      ${
+        plan.moves.length
+          ? html`<details class="labelled"><summary>${summary(plan)}</summary><${Table} rows=${plan.moves} columns=${MOVES} /></details>`
+          : html`<p class="muted">Would start and stop no task.</p>`
+      }
+    `;
+  };
+  return html`<${Loaded} result=${useCall("Plan", request, { typed: true, refresh, every: 30 })}>${draw}<//>`;
+}

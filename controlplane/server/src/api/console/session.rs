@@ -1,0 +1,201 @@
+//! Who is logged in to the console. Sessions are documents, so every server knows them and each can be ended.
+//!
+//! A link is a session that has not begun. Its use replaces its secret, and raft lets only one such change through.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_core::id::AccessKeyId;
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::{ClusterState, Rejection, Timestamp};
+use roadstead_proto::console as wire;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::api::convert::{count, seconds};
+use crate::api::document::{self, Document};
+use crate::api::iam::user;
+use crate::api::status::Refusal;
+use crate::api::{Api, Principal, operations};
+use crate::{actions, clock, id};
+
+operations! {
+    /// Serves `ctl console`.
+    ConsoleSessions as console_sessions_server::ConsoleSessions {
+        create_console_link: CreateConsoleLinkRequest => CreateConsoleLinkResponse, create_link,
+        end_console_sessions: EndConsoleSessionsRequest => EndConsoleSessionsResponse, end_all,
+    }
+}
+
+const LINK_VALID: Duration = Duration::from_mins(10);
+const SESSION_VALID: Duration = Duration::from_hours(12);
+/// Beyond it, those go that would end first.
+const MOST_OF_A_USER: usize = 50;
+
+/// A session, or the link to one.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ConsoleSession {
+    id: String,
+    /// SHA-256 of the token, or of the link's code.
+    digest: String,
+    has_begun: bool,
+    until: Timestamp,
+    pub(crate) principal: Principal,
+    /// Who it is in logs.
+    pub(crate) name: String,
+    /// Tells its user from a later one of the same name.
+    user_id: Option<String>,
+    /// The session ends with the key that began it.
+    access_key: Option<AccessKeyId>,
+}
+
+impl Document for ConsoleSession {
+    const KIND: DocumentKind = DocumentKind::ConsoleSession;
+}
+
+impl ConsoleSession {
+    /// Returns the session of a token, while it holds.
+    pub(crate) fn of_token(state: &ClusterState, token: &str) -> Result<Self, Fault> {
+        Self::find(state, token)
+            .filter(|one| one.has_begun)
+            .ok_or_else(|| Self::refusal("Your session has ended."))
+    }
+
+    /// Returns the fault on which a page asks for a login.
+    pub(crate) fn refusal(text: &str) -> Fault {
+        Fault::new("NotLoggedIn", text)
+    }
+
+    /// Uses up a link, and returns the token of its session.
+    pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, Refusal> {
+        let (id, _) = code.split_once('.').unwrap_or_default();
+        let token = new_token(id);
+        document::change(api, id, |state, _| {
+            let link = Self::find(state, code).filter(|one| !one.has_begun);
+            let link = link.ok_or_else(|| {
+                Self::refusal("This link was used already, or is older than 10 minutes.")
+            })?;
+            Ok(Some(Self {
+                digest: digest(&token),
+                has_begun: true,
+                until: clock::now().after(SESSION_VALID),
+                ..link
+            }))
+        })
+        .await?;
+        Ok(token)
+    }
+
+    /// Makes a link and returns its code. Sessions that are over go meanwhile.
+    pub(crate) async fn link(
+        api: &Api,
+        principal: Principal,
+        access_key: Option<AccessKeyId>,
+    ) -> Result<String, Refusal> {
+        let (state, id) = (api.read().await?, id::hex32());
+        let code = new_token(&id);
+        let by_ctl = actions::author().filter(|_| matches!(principal, Principal::Operator(_)));
+        let link = Self {
+            id,
+            digest: digest(&code),
+            has_begun: false,
+            until: clock::now().after(LINK_VALID),
+            name: by_ctl.unwrap_or_else(|| principal.arn(&state)),
+            user_id: user_id(&state, &principal),
+            principal,
+            access_key,
+        };
+        let (mut own, over): (Vec<Self>, _) = document::all(&state)?
+            .into_iter()
+            .partition(|one: &Self| one.holds(&state));
+        own.retain(|one| one.name == link.name);
+        own.sort_by_key(|one| Reverse(one.until));
+        for old in over.iter().chain(own.iter().skip(MOST_OF_A_USER - 1)) {
+            old.end(api).await?;
+        }
+        api.write(document::replacement(&state, &link.id, &link)?)
+            .await?;
+        Ok(code)
+    }
+
+    pub(crate) async fn end(&self, api: &Api) -> Result<(), Refusal> {
+        document::change::<Self>(api, &self.id, |_, _| Ok(None))
+            .await
+            .map(drop)
+    }
+
+    fn find(state: &ClusterState, token: &str) -> Option<Self> {
+        let (id, _) = token.split_once('.')?;
+        let known: Self = document::find(state, id).ok()??;
+        (known.digest == digest(token) && known.holds(state)).then_some(known)
+    }
+
+    fn holds(&self, state: &ClusterState) -> bool {
+        clock::now() < self.until
+            && self.user_id == user_id(state, &self.principal)
+            && self
+                .access_key
+                .iter()
+                .all(|id| self.principal.has_key(state, id))
+    }
+}
+
+fn new_token(id: &str) -> String {
+    format!("{id}.{}", id::secret())
+}
+
+fn digest(token: &str) -> String {
+    STANDARD.encode(Sha256::digest(token))
+}
+
+fn user_id(state: &ClusterState, principal: &Principal) -> Option<String> {
+    match principal {
+        Principal::User(name) => user::unique_id(state, name),
+        Principal::Operator(_) | Principal::Session(_) => None,
+    }
+}
+
+async fn create_link(
+    api: &Api,
+    request: wire::CreateConsoleLinkRequest,
+) -> Result<wire::CreateConsoleLinkResponse, Refusal> {
+    let principal = match request.user {
+        None => Principal::clone(&api.caller),
+        Some(name) if user::exists(&*api.read().await?, &name) => Principal::User(name),
+        Some(name) => {
+            return Err(Rejection::invalid(format!(
+                "There is no IAM user {name:.64}; `aws iam create-user` makes one."
+            ))
+            .into());
+        }
+    };
+    Ok(wire::CreateConsoleLinkResponse {
+        expires_at: Some(seconds(clock::now().after(LINK_VALID))),
+        code: Some(ConsoleSession::link(api, principal, None).await?),
+    })
+}
+
+async fn end_all(
+    api: &Api,
+    request: wire::EndConsoleSessionsRequest,
+) -> Result<wire::EndConsoleSessionsResponse, Refusal> {
+    let state = api.read().await?;
+    let mut sessions = document::all::<ConsoleSession>(&state)?;
+    sessions.retain(|one| {
+        request
+            .user
+            .as_ref()
+            .is_none_or(|name| name == one.principal.name())
+    });
+    for session in &sessions {
+        session.end(api).await?;
+    }
+    Ok(wire::EndConsoleSessionsResponse {
+        ended: Some(count(
+            sessions.iter().filter(|one| one.holds(&state)).count(),
+        )),
+    })
+}
