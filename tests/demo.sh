@@ -121,6 +121,7 @@ Try next:
 
   export PATH="$(dirname "$(realpath "$ctl")"):\$PATH" ROADSTEAD_CONTEXT=$data/context.toml
   curl $url
+  ctl console                       prints a link for your browser
   ctl service list
   ctl service describe web
   ctl service rollback web          back to v1

@@ -11,6 +11,7 @@ mod aws;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 mod condition;
+mod console;
 pub(crate) mod context;
 mod cost;
 mod cp;
@@ -75,6 +76,8 @@ pub(crate) enum Command {
     /// Say what an update, a drain or the loss of a host would do, and change nothing.
     #[command(subcommand)]
     Plan(plan::Command),
+    /// Print a link that logs a browser in to the console.
+    Console(console::Console),
     /// Create, list, describe and delete clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
@@ -206,6 +209,7 @@ pub(crate) fn run(
 async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
+        Command::Console(console) => Box::pin(console::run(connection, console)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,
         Command::Registry(command) => Box::pin(registry::run(command, connection)).await,
         Command::Repository(command) => Box::pin(repository::run(command, connection)).await,

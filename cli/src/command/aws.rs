@@ -55,7 +55,7 @@ struct Variables {
 
 fn unserved(address: &str) -> Error {
     Error::Unfit(format!(
-        "this server takes no requests of AWS's tools from here: start it with `--aws-bind {address}:7480`, or set aws_bind in its \
+        "this server takes no requests of AWS's tools or browsers from here: start it with `--aws-bind {address}:7480`, or set aws_bind in its \
          configuration"
     ))
 }
@@ -78,10 +78,8 @@ fn keep_authority(control_plane: &str, authority: &str) -> Result<String, Error>
     Ok(path.display().to_string())
 }
 
-pub(super) async fn run(command: &Command, connection: &Connection) -> Result<(), Error> {
-    match command {
-        Command::Env => {}
-    }
+/// Returns where this host finds the server's port for AWS's tools and browsers, with what the server says of it.
+pub(super) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndpoint), Error> {
     let described = connection
         .console(async |mut console| {
             console
@@ -89,29 +87,30 @@ pub(super) async fn run(command: &Command, connection: &Connection) -> Result<()
                 .await
         })
         .await?;
-    let AwsEndpoint {
-        url,
-        region,
-        control_plane_id,
-        port,
-        authority,
-    } = described.aws.unwrap_or_default();
-    let control_plane_id = control_plane_id.unwrap_or_default();
-    let (url, bundle) = match &connection.host {
-        None => (url.ok_or_else(|| unserved("127.0.0.1"))?, None),
-        Some(host) => {
-            let port = port.ok_or_else(|| unserved("0.0.0.0"))?;
-            let host = if host.contains(':') {
-                format!("[{host}]")
-            } else {
-                host.clone()
-            };
-            let bundle = keep_authority(&control_plane_id, &authority.unwrap_or_default())?;
-            (format!("https://{host}:{port}"), Some(bundle))
-        }
+    let endpoint = described.aws.unwrap_or_default();
+    let url = match (&connection.host, endpoint.port) {
+        (None, _) => endpoint.url.clone().ok_or_else(|| unserved("127.0.0.1"))?,
+        (Some(_), None) => return Err(unserved("0.0.0.0")),
+        (Some(host), Some(port)) if host.contains(':') => format!("https://[{host}]:{port}"),
+        (Some(host), Some(port)) => format!("https://{host}:{port}"),
     };
-    let key = key(connection, &control_plane_id).await?;
-    let region = region
+    Ok((url, endpoint))
+}
+
+pub(super) async fn run(command: &Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::Env => {}
+    }
+    let (url, endpoint) = endpoint(connection).await?;
+    let control_plane_id = endpoint.control_plane_id();
+    let bundle = connection
+        .host
+        .as_ref()
+        .map(|_| keep_authority(control_plane_id, endpoint.authority()))
+        .transpose()?;
+    let key = key(connection, control_plane_id).await?;
+    let region = endpoint
+        .region
         .filter(|name| is_of_aws(name))
         .unwrap_or_else(|| REGION.to_owned());
     let variables = Variables {

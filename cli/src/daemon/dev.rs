@@ -270,7 +270,8 @@ fn welcome(
 
 Try next, in another terminal:
 
-{export}  ctl status
+{export}  ctl console
+  ctl status
   ctl instance list
   ctl task-definition register --file FILE
   ctl service create NAME --task-definition FAMILY --desired-count 2
@@ -346,6 +347,7 @@ mod tests {
             Try next, in another terminal:
 
               export ROADSTEAD_CONTEXT=/data/context.toml
+              ctl console
               ctl status
               ctl instance list
               ctl task-definition register --file FILE

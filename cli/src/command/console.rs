@@ -1,0 +1,73 @@
+//! `ctl console`: a link that logs a browser in.
+
+use clap::Subcommand;
+use roadstead_client::proto::console::console_sessions_client::ConsoleSessionsClient;
+use roadstead_client::proto::console::{CreateConsoleLinkRequest, EndConsoleSessionsRequest};
+use serde_json::json;
+
+use super::aws;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::Format;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Console {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// For this IAM user, who may do what their policies allow.
+    #[arg(long, global = true, value_name = "NAME")]
+    user: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// End everybody's sessions and unused links, or those of --user.
+    Logout,
+}
+
+pub(super) async fn run(connection: &Connection, console: Console) -> Result<(), Error> {
+    match console.command {
+        None => link(connection, CreateConsoleLinkRequest { user: console.user }).await,
+        Some(Command::Logout) => {
+            let request = EndConsoleSessionsRequest { user: console.user };
+            let response = connection
+                .call(async |to| {
+                    ConsoleSessionsClient::new(to)
+                        .end_console_sessions(request.clone())
+                        .await
+                })
+                .await?;
+            connection.show(&response, |response| {
+                format!("sessions and links ended: {}", response.ended())
+            })
+        }
+    }
+}
+
+async fn link(connection: &Connection, request: CreateConsoleLinkRequest) -> Result<(), Error> {
+    let (url, endpoint) = aws::endpoint(connection).await?;
+    let link = connection
+        .call(async |to| {
+            ConsoleSessionsClient::new(to)
+                .create_console_link(request.clone())
+                .await
+        })
+        .await?;
+    // A browser sends no fragment, so the code is in no proxy's log.
+    let path = format!("/console/#/login/{}", link.code());
+    let shown = json!({"url": format!("{url}{path}"), "expiresAt": link.expires_at, "authority": endpoint.authority});
+    connection.show(&shown, |_| format!("{url}{path}"))?;
+    if connection.format == Format::Table {
+        eprintln!("The link logs in once, within 10 minutes.");
+        match (&connection.host, endpoint.port, url.rsplit_once(':')) {
+            (None, Some(port), _) => {
+                eprintln!("On another computer, begin it with https://THIS_HOST:{port}.");
+            }
+            (None, None, Some((_, port))) => eprintln!(
+                "On another computer, first run `ssh -L {port}:127.0.0.1:{port} THIS_HOST`."
+            ),
+            _ => {}
+        }
+    }
+    Ok(())
+}
