@@ -14,7 +14,7 @@ programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sampl
 # What the tests need of the dependencies beside the programs: with it, `make test` goes on where `make demo` has ended.
 as_tests := --features tokio/test-util,rustix/fs,tracing-subscriber/default,roadstead-server/simulation
 
-.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant fuzz check bench bench-lb bench-network
+.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant screenshots fuzz check bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -69,6 +69,13 @@ test-vagrant:
 	$(MAKE) build
 	tests/vagrant.sh "$(binaries)"
 
+# Every page of the console at three widths, from its tests, and the pictures of the docs.
+screenshots:
+	tests/setup.sh build run test
+	$(cargo) build --locked --workspace --bins --tests
+	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=console)'
+	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/console/$$name.png; done
+
 # The load balancer's parsers and rules on this much random input each; `make test` has 256 of each.
 CASES := 200000
 fuzz:
@@ -82,7 +89,8 @@ check:
 	cargo fmt --all --check
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
 	cargo deny --locked check licenses sources bans
-	shellcheck .ci/run tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh
+	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console
+	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 

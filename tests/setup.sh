@@ -30,11 +30,19 @@ need_tool() {
     tools+=("$1")
 }
 
-# need_module MODULE WHY: a module for Node.js, in target/javascript. Its version runs on the Node.js of Debian 12.
+# need_module MODULE@VERSION WHY: a module for Node.js, in target/javascript. Its version runs on the Node.js of Debian 12.
 need_module() {
-    [ ! -d "$javascript/node_modules/$1" ] || return 0
+    [ ! -d "$javascript/node_modules/${1%@*}" ] || return 0
+    [ ${#modules[@]} -gt 0 ] || need_command npm npm "installs modules for Node.js"
     echo "missing: $1 ($2)"
-    modules+=("$1@3.901.0")
+    modules+=("$1")
+}
+
+need_browser() {
+    need_command chromium chromium "shows the console"
+    need_package fonts-inter "the type in its pictures"
+    need_module playwright-core@1.56.1 "drives Chromium"
+    need_module axe-core@4.14.1 "checks that everybody can use the console"
 }
 
 # need_program COMMAND PACKAGE WHY: a program that Debian 12 lacks, on the path or from conda-forge in target/conda.
@@ -99,14 +107,14 @@ for_mode() {
             need_package systemd-sysv "what those hosts boot"
             need_package dbus "through which systemd tells those hosts' units"
             need_command mmdebstrap mmdebstrap "makes the Debian in which the package is tried"
+            need_browser
             ;;
         long)
             need_package awscli "the AWS CLI 2, which must run services"
             need_command promtool prometheus "Prometheus, whose answers to queries ours must equal"
             need_command node nodejs "runs AWS's SDK for JavaScript"
-            need_command npm npm "installs it"
-            need_module "@aws-sdk/client-ecs" "which must run services too"
-            need_module "@aws-sdk/client-sts" "and say who it is"
+            need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
+            need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
             need_program minio minio-server "a bucket for images"
             need_program cosign 'cosign>=3' "signs them"
             ;;
@@ -127,6 +135,7 @@ for_mode() {
         check)
             need_tool cargo-deny "checks licences and sources of the dependencies"
             need_command shellcheck shellcheck "checks the scripts"
+            need_module prettier@3.10.3 "checks the formatting of the console"
             need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
             ;;
         bench)
@@ -139,6 +148,7 @@ for_mode() {
             need_command slowhttptest slowhttptest "attacks while others are served"
             need_command iperf3 iperf3 "measures the links between hosts"
             need_command dockerd docker.io "Swarm's overlay, to compare them with"
+            need_browser
             ;;
         *)
             echo "usage: $0 build|run|test|long|vagrant|check|bench ..." >&2
@@ -205,7 +215,7 @@ install_tools() {
 install_modules() {
     echo "installing ${modules[*]}"
     mkdir -p "$javascript"
-    npm install --loglevel error --no-audit --no-fund --prefix "$javascript" "${modules[@]}"
+    npm install --loglevel error --no-audit --no-fund --save-exact --prefix "$javascript" "${modules[@]}"
 }
 
 install_programs() {

@@ -5,6 +5,7 @@
 //! programs. Nothing here retries or waits in silence: a condition has a deadline, a failed request has a kind.
 
 pub mod binaries;
+pub mod browser;
 pub mod certificate;
 pub mod client;
 pub mod cluster;

@@ -5,6 +5,7 @@
 
 mod bare;
 mod commits;
+mod console;
 mod failovers;
 mod losses;
 mod memory;
@@ -39,6 +40,8 @@ enum Part {
     Metrics,
     /// gRPC beside the JSON of AWS's clients.
     Wires,
+    /// A browser with 2,000 services.
+    Console,
 }
 
 #[derive(Debug, Parser)]
@@ -131,6 +134,9 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if wanted(Part::Metrics) {
         metrics::measure(args.metric_seconds).await?;
+    }
+    if wanted(Part::Console) {
+        console::measure().await?;
     }
     if wanted(Part::Wires) {
         wires::measure().await?;

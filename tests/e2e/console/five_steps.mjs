@@ -1,0 +1,142 @@
+// From an empty cluster to a service that answers, by the forms. Then the commands under their buttons make its twin.
+
+import assert from "node:assert/strict";
+import {
+  button,
+  commandOf,
+  ctl,
+  eventually,
+  fill,
+  follow,
+  freePort,
+  look,
+  press,
+  region,
+  see,
+  shell,
+  story,
+  title,
+  visit,
+} from "./browser.mjs";
+
+const ODD = `it's "$(exit 1)" <b>=1`;
+const commands = [];
+
+async function submit(page, name) {
+  commands.push(await commandOf(page, name));
+  await press(page, name);
+}
+
+async function makeRepository(page) {
+  await submit(page, "Create repository");
+  const [, image] = (await region(page, "Push an image").innerText()).match(/docker push (\S+)/);
+  const { username, password } = ctl("registry login");
+  shell(`sample-service image --version pushed --output image.tar
+    skopeo --insecure-policy copy --dest-tls-verify=false --dest-creds ${username}:${password} oci-archive:image.tar docker://${image}`);
+  await see(page, "It has 1 image.");
+  await look(page, "repository");
+  await follow(page, "Next: cluster");
+}
+
+async function makeCluster(page) {
+  await submit(page, "Create cluster");
+  await see(page, "Cluster production has no host");
+  await look(page, "cluster");
+  await page.getByLabel("Cluster", { exact: true }).selectOption("default");
+  await follow(page, "Next: task definition");
+}
+
+async function makeDefinition(page) {
+  const json = await page.getByLabel("JSON").inputValue();
+  await fill(page, "JSON", json.replace("portMappings", "port_mappings"));
+  await see(page.getByRole("status"), /port_mappings.*portMappings/);
+  assert(await button(page, "Register task definition").isDisabled());
+  await fill(page, "JSON", json.slice(0, -2));
+  await see(page.getByRole("status"), /line \d+/);
+  await fill(page, "JSON", `\ufeff${json.replace('"512"', "128")}`);
+  assert.equal(await page.getByLabel("CPU").inputValue(), "128");
+  await fill(page, "Memory", "128");
+  await fill(page, "Environment", `PORT=80\nODD=${ODD}`);
+  await see(page, "Valid. It becomes my-app-task:1.");
+  await look(page, "definition");
+  await submit(page, "Register task definition");
+}
+
+async function makeLoadBalancer(page, port) {
+  const taken = await freePort();
+  shell(`ctl load-balancer create other; ctl listener create --load-balancer other --port ${taken} --fixed-response 200`);
+  await fill(page, "HTTP port", taken);
+  await press(page, "Create load balancer");
+  await see(page, "Done before that: CreateTargetGroup, CreateLoadBalancer.");
+  await look(page, "load-balancer");
+  await fill(page, "HTTP port", port);
+  await submit(page, "Create load balancer");
+}
+
+async function answers(port) {
+  const ask = () => fetch(`http://127.0.0.1:${port}/`).then((response) => response.text(), String);
+  await eventually(`an answer at ${port}`, async () => (await ask()).includes("pushed"));
+}
+
+/** What was made under a name, without that name, ids and times. */
+function made(name) {
+  const { environment } = ctl(`task-definition describe ${name}-task`).taskDefinition.containerDefinitions[0];
+  const alarms = ctl("alarm list").MetricAlarms.filter((alarm) => alarm.AlarmName.includes(name));
+  const settings = (key, value) => (/Time|ARN|Arn|^State|Actions$|Activities/.test(key) ? undefined : value);
+  return JSON.parse(
+    JSON.stringify({ environment, alarms, scaling: ctl(`scaling describe ${name}-service`) }, settings).replaceAll(name, ""),
+  );
+}
+
+await story(async (open) => {
+  const [page, port] = [await open(), await freePort()];
+  await title(page, "All is well");
+  await follow(page, "Five steps lead to the first.");
+  await makeRepository(page);
+  await makeCluster(page);
+  await makeDefinition(page);
+  await makeLoadBalancer(page, port);
+  await see(page, "--load-balancer my-app:my-app:80");
+  await look(page, "create-service");
+  await submit(page, "Create service");
+  await see(page.locator(".title"), "Healthy");
+  await answers(port);
+  await see(region(page, "Events"), "in the console");
+
+  const otherPort = await freePort();
+  shell(
+    commands
+      .join("\n")
+      .replace(/(?<!\/)my-app|production/g, "twin")
+      .replace(`--port ${port}`, `--port ${otherPort}`),
+  );
+  await answers(otherPort);
+  const byForms = made("my-app");
+  assert.deepEqual(byForms, made("twin"));
+  assert.equal(byForms.environment.find(({ name }) => name === "ODD").value, ODD);
+  assert.deepEqual(byForms.alarms.map((alarm) => alarm.Threshold).sort(), [30, 70]);
+
+  // A new revision, and one click back.
+  await follow(page, "Change");
+  await follow(page, "Make a new revision from my-app-task:1");
+  await fill(page, "Environment", "PORT=80");
+  await see(page, "It becomes my-app-task:2.");
+  await press(page, "Register task definition");
+  await see(region(page, "Revision").locator("del"), ODD);
+  await see(region(page, "Revision"), "Would start 2 tasks and stop 2, with never fewer than 2 running.");
+  await look(page, "change");
+  await press(page, "Deploy my-app-task:2");
+  await region(page, "Receipt").waitFor();
+  await press(page, "Roll back to my-app-task:1");
+  await eventually("the rollback", () => ctl("service describe my-app-service").services[0].taskDefinition.endsWith(":1"));
+
+  await visit(page, "service/default/twin-service/change");
+  await fill(page, "Desired count", 3);
+  await see(region(page, "Number of tasks"), "Would start 1 task and stop 0");
+  await press(page, "Scale");
+  await eventually("three tasks", () => ctl("service describe twin-service").services[0].desiredCount === 3);
+  await press(page, "Delete service");
+  await press(page, "Yes, delete service");
+  await title(page, "All is well");
+  await page.getByRole("link", { name: "twin-service" }).waitFor({ state: "detached" });
+});

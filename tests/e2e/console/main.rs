@@ -1,0 +1,52 @@
+//! The console in a real browser. The stories are the scripts beside this file, and `browser.mjs` is what they share.
+
+use std::fs;
+use std::path::Path;
+
+use roadstead_tests::cluster::Role;
+use roadstead_tests::image::{Config, Image, root};
+use roadstead_tests::{Cluster, Hosts, browser};
+
+async fn on_one_host(script: &str) -> anyhow::Result<()> {
+    let cluster = Cluster::start().await?;
+    let busybox = fs::read("/bin/busybox")?;
+    let files = root(&[(Path::new("/bin/sh"), 0o755, busybox.as_slice())])?;
+    cluster.import(&Image::new("shell:1", &files, &Config::default())?)?;
+    browser::run(script, &cluster.socket(), &[]).await?;
+    cluster.finish().await
+}
+
+#[tokio::test]
+async fn five_steps_lead_to_a_service_that_answers() -> anyhow::Result<()> {
+    on_one_host("five_steps").await
+}
+
+#[tokio::test]
+async fn a_bad_rollout_and_a_crash_are_seen_understood_and_undone() -> anyhow::Result<()> {
+    on_one_host("incident").await
+}
+
+#[tokio::test]
+async fn a_session_has_the_rights_of_its_user_and_no_more() -> anyhow::Result<()> {
+    on_one_host("roles").await
+}
+
+#[tokio::test]
+async fn any_server_serves_it_and_says_when_it_does_not_know() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(3)?;
+    hosts.start_control_plane(&[0, 1, 2]).await?;
+    hosts.start_agent(0).await?;
+    let leader = hosts.leader().await?;
+    let mut servers = Vec::new();
+    for host in (0..3).map(|offset| (leader + offset) % 3) {
+        servers.push((
+            hosts[host].address(),
+            hosts.host(host).role(Role::Server)?.pid()?,
+        ));
+    }
+    let socket = hosts[leader]
+        .data_directory("controlplane")
+        .join("server.sock");
+    browser::run("servers", &socket, &[&serde_json::to_string(&servers)?]).await?;
+    hosts.finish().await
+}
