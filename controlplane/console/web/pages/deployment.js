@@ -25,10 +25,11 @@ const MARGIN = 60;
 
 const awaitedHook = (deployment) => deployment.lifecycleHookDetails?.findLast((hook) => hook.status === "AWAITING_ACTION");
 
-function Side({ side, revision, summary, answers }) {
+/** The tasks of a deployment that is over may run on under a later one, so they are not counted. */
+function Side({ side, revision, summary, answers, isOver }) {
   const weight = summary.requestedProductionTrafficWeight;
   const facts = {
-    Tasks: `${summary.runningTaskCount} running${summary.pendingTaskCount ? `, ${summary.pendingTaskCount} pending` : ""}`,
+    Tasks: !isOver && `${summary.runningTaskCount} running${summary.pendingTaskCount ? `, ${summary.pendingTaskCount} pending` : ""}`,
     Requests: answers && count(answers.requests),
     Errors: answers?.requests > 0 && percent((100 * answers.errors) / answers.requests),
     "Latency, p95": answers?.requests > 0 && latency(answers.p95Milliseconds / 1000),
@@ -87,6 +88,7 @@ function Traffic({ of, deployment: { createdAt, report, sourceServiceRevisions }
 function Rollout({ of, view, deployment }) {
   const {
     report,
+    finishedAt,
     sourceDefinition,
     newestFailure,
     sourceServiceRevisions: [source],
@@ -104,11 +106,12 @@ function Rollout({ of, view, deployment }) {
     ${deployment.stoppedAt && html`<p class="note degraded">${deployment.statusReason}</p>`}
     ${verdict && html`<p class="note ${health}" role="status"><b>${verdict}</b></p>`}
     <${Reason} row=${failure} withLog />
-    ${deployment.finishedAt && html`<${Receipt} deployment=${deployment} />`}
+    ${finishedAt && html`<${Receipt} deployment=${deployment} />`}
     <div class="sides">
-      ${source && html`<${Side} side="old" revision=${sourceDefinition} summary=${source} answers=${report.comparison?.oldRevision} />`}
-      <${Side} side="new" revision=${revision} summary=${deployment.targetServiceRevision} answers=${report.comparison?.newRevision} />
+      ${source && html`<${Side} side="old" revision=${sourceDefinition} summary=${source} answers=${report.comparison?.oldRevision} isOver=${finishedAt} />`}
+      <${Side} side="new" revision=${revision} summary=${deployment.targetServiceRevision} answers=${report.comparison?.newRevision} isOver=${finishedAt} />
     </div>
+    ${finishedAt && isWorse(deployment) && html`<small>These are the answers that led to the verdict.</small>`}
     ${isNewest && html`<${Controls} of=${of} view=${view} deployment=${deployment} />`}
     ${view.listeners.length > 0 && html`<${Traffic} of=${of} deployment=${deployment} />`}
     <div class="columns">
