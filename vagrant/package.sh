@@ -31,7 +31,10 @@ install "$binaries"/{load,sample-service} tests/demo.sh tests/demo-down.sh vagra
 strip --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
 install --mode 0644 vagrant/units/*.service "$root/lib/roadstead/units/"
 install --mode 0644 README.md CHANGELOG.md docs/*.md "$share/doc/roadstead/"
-install -D --mode 0644 --target-directory "$share/doc/roadstead/load-balancer" docs/load-balancer/*.md
+for topic in console load-balancer registry; do
+    install -D --mode 0644 --target-directory "$share/doc/roadstead/$topic" "docs/$topic"/*
+done
+install --mode 0644 controlplane/console/web/vendor/LICENSES.txt "$share/doc/roadstead/console/"
 "$binaries/ctl" man-pages "$share/man/man1"
 "$binaries/ctl" completions bash >"$share/bash-completion/completions/ctl"
 "$binaries/ctl" completions zsh >"$share/zsh/vendor-completions/_ctl"
