@@ -25,7 +25,7 @@ async function memory(browser, name) {
   return Math.max(...processInfo.filter(({ type }) => type === "renderer").map(read));
 }
 
-await story(async (open, browser) => {
+async function measure(open, browser) {
   let page = await open();
   await title(page, "All is well", { timeout: 600_000 });
   const [loads, changes, own, shared] = [[], [], [], []];
@@ -45,4 +45,6 @@ await story(async (open, browser) => {
   print("from the start of `ctl service update` to the changed row", "ms", changes);
   print("the tab's own memory", "MiB", own);
   print("with its share of Chromium's code, PSS", "MiB", shared);
-});
+}
+
+await story(measure, { hasContainers: false });

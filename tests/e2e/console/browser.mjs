@@ -19,6 +19,8 @@ const SCREENS = [
   { width: 768, height: 1000, colorScheme: "light" },
   { width: 1280, height: 800, colorScheme: "light" },
 ];
+// A page that Node.js has fetched counts as public, and could not open its socket to loopback.
+const ARGUMENTS = ["--no-proxy-server", "--disable-features=LocalNetworkAccessChecks"];
 export const pictures = process.env.SCREENSHOTS;
 
 export const shell = (script, input) => execFileSync("bash", ["-ec", script], { input, encoding: "utf8", stdio: "pipe" }).trim();
@@ -82,9 +84,15 @@ export async function look(page, name) {
   }
 }
 
+/** Chromium cancels its requests when a container gives the host a new interface, so Node.js makes them in its place. */
+async function passOn(route) {
+  const response = await route.fetch({ maxRedirects: 0, maxRetries: 2 });
+  await route.fulfill({ response });
+}
+
 /** Runs a story. It gets a function that opens a URL in a browser profile of its own, by default the link of `ctl console`. */
-export async function story(tell) {
-  const browser = await chromium.launch({ executablePath: shell("command -v chromium"), args: ["--no-proxy-server"] });
+export async function story(tell, { hasContainers = true } = {}) {
+  const browser = await chromium.launch({ executablePath: shell("command -v chromium"), args: ARGUMENTS });
   const [pages, errors] = [[], []];
   async function open(url = ctl("console").url) {
     const page = await browser.newPage({ ignoreHTTPSErrors: true });
@@ -97,6 +105,7 @@ export async function story(tell) {
       (message) => message.type() === "error" && !/^WebSocket connection/.test(message.text()) && errors.push(message.text()),
     );
     page.on("request", (request) => new URL(request.url()).origin !== new URL(url).origin && errors.push(`asked for ${request.url()}`));
+    if (hasContainers) await page.route("**", passOn);
     await page.goto(url);
     return page;
   }
@@ -108,6 +117,7 @@ export async function story(tell) {
     console.error(errors);
     throw error;
   } finally {
+    await Promise.all(pages.filter((one) => !one.isClosed()).map((page) => page.unrouteAll({ behavior: "ignoreErrors" })));
     await browser.close();
   }
 }
