@@ -1,35 +1,44 @@
 // The console's frame and its table of pages. docs/design/0024 says how to add one.
 
-import { connect, connection, logOut } from "./connection.js";
+import { connection, logOut } from "./connection.js";
 import { useLive, usePermission, useStore } from "./data.js";
 import { time } from "./format.js";
 import { useKeys } from "./keys.js";
-import { Create, RIGHTS_TO_CREATE } from "./pages/create.js";
-import { Definitions } from "./pages/definitions.js";
-import { Deployment } from "./pages/deployment.js";
-import { Instance } from "./pages/instance.js";
 import { Login } from "./pages/login.js";
 import { Hosts, Overview } from "./pages/overview.js";
-import { Service } from "./pages/service.js";
-import { Task } from "./pages/task.js";
-import { ClusterTimeline } from "./pages/timeline.js";
 import { Failure, Loaded, Page } from "./parts/page.js";
-import { link, replace, route } from "./route.js";
-import { html, render, useErrorBoundary, useLayoutEffect, useState } from "./view.js";
+import { link, route } from "./route.js";
+import { store } from "./store.js";
+import { html, render, useEffect, useErrorBoundary, useLayoutEffect, useState } from "./view.js";
 
 // By the first part of the path. A page gets the rest as `path`, and `query` and `overview`. One with a label is in the menu.
+// The first screen does not wait for the files of the others.
 const PAGES = [
   { name: "", View: Overview, label: "Overview" },
   { name: "hosts", View: Hosts, label: "Hosts" },
-  { name: "timeline", View: ClusterTimeline, label: "Timeline" },
-  { name: "definitions", View: Definitions, label: "Definitions" },
-  { name: "create", View: Create, label: "Create" },
-  { name: "service", View: Service },
-  { name: "deployment", View: Deployment },
-  { name: "task", View: Task },
-  { name: "instance", View: Instance },
+  { name: "timeline", View: later("ClusterTimeline"), label: "Timeline" },
+  { name: "definitions", View: later("Definitions"), label: "Definitions" },
+  { name: "create", View: later("Create"), label: "Create" },
+  { name: "service", View: later("Service") },
+  { name: "deployment", View: later("Deployment") },
+  { name: "task", View: later("Task") },
+  { name: "instance", View: later("Instance") },
 ];
+/** Who has one of them has Create in the menu. */
+const RIGHTS_TO_CREATE = ["ecr:CreateRepository", "ecs:RegisterTaskDefinition", "ecs:CreateService"];
 const THEME = "roadstead-theme";
+
+const otherPages = store({});
+const loadOtherPages = () =>
+  import("./pages.js").then(
+    (data) => otherPages.set({ data }),
+    () => otherPages.set({ error: new Error("The files of this page could not be fetched; load it again.") }),
+  );
+
+/** Returns the page that pages.js exports by this name. */
+function later(name) {
+  return (properties) => html`<${Loaded} result=${useStore(otherPages)}>${(pages) => html`<${pages[name]} ...${properties} />`}<//>`;
+}
 
 function foldOverview(known, news) {
   const rows = new Map(known?.rows);
@@ -53,7 +62,7 @@ function Console({ status }) {
   const { path, query } = useStore(route);
   const live = useLive("WatchOverview", {}, foldOverview);
   const mayCreate = RIGHTS_TO_CREATE.map((action) => usePermission([[action, {}]])).some(({ allowed }) => allowed);
-  const menu = PAGES.filter(({ label, View }) => label && (View !== Create || mayCreate));
+  const menu = PAGES.filter(({ name, label }) => label && (name !== "create" || mayCreate));
   const stale = staleness(status, live.data);
   const [health, word] = stale ? ["down", "Not live"] : live.data ? ["healthy", "Live"] : ["idle", "Connecting"];
   useKeys(menu);
@@ -79,6 +88,7 @@ function Console({ status }) {
 
 function Routed({ path: [name, ...path], ...rest }) {
   const [error] = useErrorBoundary(reportError);
+  useEffect(() => void loadOtherPages(), []);
   const View = PAGES.find((page) => page.name === name)?.View;
   if (error) return html`<${Page} title="This page cannot be shown"><${Failure} error=${error} /><//>`;
   if (!View) return html`<${Page} title="There is no such page"><a href="#/">Go to the overview</a><//>`;
@@ -110,15 +120,4 @@ function Root() {
   return status.state === "out" ? html`<${Login} reason=${status.reason} />` : html`<${Console} status=${status} />`;
 }
 
-/** Uses the code of a link from `ctl console`, and takes it out of the address. */
-function followLink() {
-  const [name, code] = route.get().path;
-  if (name !== "login") return false;
-  replace([""]);
-  connect(code && { code });
-  return true;
-}
-
-addEventListener("hashchange", followLink);
-if (!followLink()) connect();
 render(html`<${Root} />`, document.getElementById("console"));

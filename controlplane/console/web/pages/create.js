@@ -12,9 +12,6 @@ import { DefinitionStep } from "./create/definition.js";
 import { useDraft } from "./create/draft.js";
 import { ClusterChoice, ServiceStep } from "./create/service.js";
 
-/** Who has one of them has this page in the menu. */
-export const RIGHTS_TO_CREATE = ["ecr:CreateRepository", "ecs:RegisterTaskDefinition", "ecs:CreateService"];
-
 function Push({ repositoryName, repositoryUri }) {
   const { data, error } = useCall("ecr:ListImages", { repositoryName }, { every: 2 });
   const [image, pushed] = [`${repositoryUri}:latest`, data?.imageIds.length];
