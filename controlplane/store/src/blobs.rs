@@ -61,6 +61,12 @@ impl Disk {
         read(self.blobs.join(name), offset, expected).await
     }
 
+    /// Returns the file of a blob, for who fills this directory while no server runs.
+    #[must_use]
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.blobs.join(name)
+    }
+
     /// Returns the names and sizes of all blobs.
     ///
     /// # Errors

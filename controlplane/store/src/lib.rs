@@ -4,6 +4,7 @@
 //! on in both cases. A store knows neither raft nor the orchestrator's rules.
 
 pub mod actions;
+pub mod backup;
 pub mod blobs;
 mod logs;
 pub mod metrics;
