@@ -31,6 +31,11 @@ const FILES: &[&str] = &[
     "v1/registry.proto",
     "v1/join.proto",
     "v1/stream.proto",
+    "v1/authority.proto",
+    "v1/operators.proto",
+    "v1/backup.proto",
+    "v1/hosts.proto",
+    "v1/maintenance.proto",
 ];
 
 /// Lists that ECS sends even when they are empty, by their name or by that of their message too; every other
@@ -86,7 +91,11 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 15] = [
+const SECRET: [&str; 19] = [
+    "roadstead.console.v1.PutOperatorResponse",
+    "roadstead.console.v1.PutLoginProviderRequest",
+    "roadstead.console.v1.PutBackupScheduleRequest",
+    "roadstead.console.v1.BackupPart",
     "roadstead.acm.v1.ImportCertificateRequest",
     "roadstead.secretsmanager.v1.CreateSecretRequest",
     "roadstead.secretsmanager.v1.PutSecretValueRequest",
@@ -111,14 +120,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .btree_map(".")
         .skip_debug(SECRET);
     for file in &files.file {
-        let case = match file.package() {
-            "roadstead.ecs.v1" | "roadstead.console.v1" => "camelCase",
-            "roadstead.elb.v1"
-            | "roadstead.acm.v1"
-            | "roadstead.secretsmanager.v1"
-            | "roadstead.ssm.v1"
-            | "roadstead.iam.v1" => "PascalCase",
-            _ => continue,
+        let Some(case) = case_of(file.package()) else {
+            continue;
         };
         for message in &file.message_type {
             let path = format!("{}.{}", file.package(), message.name());
@@ -148,8 +151,45 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             }
         }
     }
+    let out = std::path::PathBuf::from(std::env::var("OUT_DIR")?);
+    std::fs::write(out.join("requests.rs"), requests(&files))?;
     config.compile_fds(files)?;
     Ok(())
+}
+
+/// Returns how the messages of a package are written in JSON, if they are.
+fn case_of(package: &str) -> Option<&'static str> {
+    match package {
+        "roadstead.ecs.v1" | "roadstead.console.v1" => Some("camelCase"),
+        "roadstead.elb.v1"
+        | "roadstead.acm.v1"
+        | "roadstead.secretsmanager.v1"
+        | "roadstead.ssm.v1"
+        | "roadstead.iam.v1" => Some("PascalCase"),
+        _ => None,
+    }
+}
+
+/// Returns the body of `request_as_json`: an arm for each method whose request has a JSON form.
+fn requests(files: &FileDescriptorSet) -> String {
+    let mut arms = String::new();
+    for file in &files.file {
+        for service in &file.service {
+            for method in &service.method {
+                let input = method.input_type().trim_start_matches('.');
+                let Some((package, message)) = input
+                    .rsplit_once('.')
+                    .filter(|(package, _)| case_of(package).is_some())
+                else {
+                    continue;
+                };
+                let module = package.split('.').nth(1).unwrap_or_default();
+                let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
+                arms += &format!("{path:?} => as_json::<crate::{module}::{message}>(message),\n");
+            }
+        }
+    }
+    format!("match path {{\n{arms}_ => None,\n}}")
 }
 
 fn field_attributes(

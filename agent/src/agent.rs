@@ -141,6 +141,7 @@ pub async fn run(
         control_plane: control_plane.clone(),
         cluster: config.cluster.clone(),
         retention: config.image_retention,
+        share: config.image_share,
         data_dir: config.data_dir.clone(),
     };
     tokio::spawn(keep_images(images, stop.clone()));
@@ -210,6 +211,7 @@ async fn serve<R: Runtime>(
     let settings = plan::Settings {
         stop_timeout: config.stop_timeout,
         stopped_task_retention: config.stopped_task_retention,
+        stopped_task_bytes: machine::share_of_disk(&config.data_dir, config.stopped_task_share),
     };
     let streams = Streams {
         runtime: Arc::clone(&runtime),

@@ -177,9 +177,14 @@ impl ClusterRegistry {
             return;
         };
         let listen = || {
+            let control_plane = self.control_plane.clone();
             let listener = neighbours::listen(
                 self.address,
-                credentials,
+                move || {
+                    control_plane
+                        .credentials()
+                        .unwrap_or_else(|| Arc::clone(&credentials))
+                },
                 content,
                 Arc::clone(&self.offered),
             );
@@ -218,6 +223,7 @@ impl ClusterRegistry {
 
     async fn connect(&self, source: &BlobSource) -> Result<Channel, Status> {
         let credentials = self.control_plane.credentials();
+        let credentials = credentials.as_deref();
         if let Some((neighbour, credentials)) = source.neighbour.as_ref().zip(credentials) {
             return tls::connect(neighbour, credentials)
                 .await

@@ -63,6 +63,10 @@ pub struct Config {
     pub stopped_task_retention: Duration,
     /// How long an image stays that no container has. Imported ones stay until they are removed.
     pub image_retention: Duration,
+    /// Beyond so many percent of the disk, unused images go before their time.
+    pub image_share: u8,
+    /// Stopped tasks go before their time where their logs could take more percent of the disk.
+    pub stopped_task_share: u8,
     /// Where the host announces its end, so that it is drained in time; nowhere by default.
     pub end_notices: Vec<EndNotice>,
     /// Another OCI runtime in place of `runc`.
@@ -110,6 +114,8 @@ impl Config {
             stop_timeout: Duration::from_secs(30),
             stopped_task_retention: Duration::from_secs(3600),
             image_retention: Duration::from_secs(24 * 3600),
+            image_share: 25,
+            stopped_task_share: 20,
             end_notices: Vec::new(),
             oci_runtime: None,
             logger,

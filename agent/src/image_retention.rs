@@ -2,7 +2,7 @@
 //!
 //! An image that a container has is never removed, nor by itself one that was imported, because no registry could bring
 //! it back. Others go when no container has had them for a while, unless the control plane may start them next, and sooner
-//! when the disk fills up.
+//! when the disk fills up or images have more than their share of it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,7 @@ use roadstead_client::{ControlPlane, with_causes};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tracing::{info, warn};
 
+use crate::machine::share_of_disk;
 use crate::runtime::containerd::{Images, complete_name};
 use crate::session::LARGEST_MESSAGE;
 
@@ -38,6 +39,8 @@ pub(crate) struct ImageRetention {
     pub(crate) cluster: String,
     /// So long an image stays that no container has.
     pub(crate) retention: Duration,
+    /// The percent of the disk beyond which it counts as full of images.
+    pub(crate) share: u8,
     /// Watched when containerd does not say where it keeps images.
     pub(crate) data_dir: PathBuf,
 }
@@ -74,7 +77,15 @@ impl ImageRetention {
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
         let idle = self.images.idle(seen).await?;
         let directory = self.images.directory().await;
-        let full = is_full(directory.as_deref().unwrap_or(&self.data_dir));
+        let directory = directory.as_deref().unwrap_or(&self.data_dir);
+        let bytes: u64 = self
+            .images
+            .list()
+            .await?
+            .iter()
+            .map(|image| image.size)
+            .sum();
+        let full = is_full(directory) || bytes > share_of_disk(directory, self.share);
         let idle = |needed: &dyn Fn(&str) -> bool| {
             let each = idle.iter().map(|(name, since)| Idle {
                 name,

@@ -8,6 +8,7 @@
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
 //! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
+//! `host` looks at this host and causes the faults of a drill, beside an agent that runs.
 
 mod agent;
 mod allocation;
@@ -16,6 +17,7 @@ mod config;
 mod end_notice;
 mod engine;
 mod health;
+pub mod host;
 mod identity;
 mod image_retention;
 mod init;

@@ -22,6 +22,8 @@ use crate::logs::line::{Splitter, Stream};
 
 /// A log has at most two files of this size.
 const LARGEST_FILE: u64 = 10 << 20;
+/// A log has two files.
+pub(crate) const LARGEST_LOG: u64 = 2 * LARGEST_FILE;
 const BUFFER: usize = 16 << 10;
 /// Between a writer's death and the next one: what kills it may do so again.
 const PAUSE: Duration = Duration::from_millis(100);

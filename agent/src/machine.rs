@@ -45,6 +45,14 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
     }
 }
 
+/// Returns so many percent of a directory's disk in bytes; of one that cannot be seen, no limit.
+pub(crate) fn share_of_disk(directory: &std::path::Path, percent: u8) -> u64 {
+    let disk = nix::sys::statvfs::statvfs(directory);
+    disk.map_or(u64::MAX, |disk| {
+        disk.blocks() * disk.fragment_size() / 100 * u64::from(percent)
+    })
+}
+
 /// Names what tasks may ask for that not every agent can do, in ECS's words. The scheduler looks for these, so
 /// that an agent is not given what it would leave out.
 fn capabilities() -> impl Iterator<Item = String> {

@@ -11,7 +11,7 @@ mod flows;
 mod link;
 mod mtu;
 pub(crate) mod namespace;
-mod program;
+pub(crate) mod program;
 mod task_network;
 
 use std::collections::BTreeMap;

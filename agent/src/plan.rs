@@ -89,6 +89,8 @@ pub(crate) struct Settings {
     pub stop_timeout: Duration,
     /// How long record and log of a stopped task are kept.
     pub stopped_task_retention: Duration,
+    /// What the logs of those may take together.
+    pub stopped_task_bytes: u64,
 }
 
 /// Returns what to do for all tasks.
@@ -106,7 +108,13 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
             probe(task, now.monotonic, &mut plan);
         }
     }
-    retention::forget(tasks, settings.stopped_task_retention, now, &mut plan);
+    retention::forget(
+        tasks,
+        settings.stopped_task_retention,
+        settings.stopped_task_bytes,
+        now,
+        &mut plan,
+    );
     plan.actions.sort();
     plan
 }

@@ -110,6 +110,14 @@ impl Records {
         Ok(kept)
     }
 
+    /// Returns the tasks whose records can be read now, and changes nothing: for who looks while an agent runs.
+    pub(crate) fn peek(&self) -> io::Result<Vec<Task>> {
+        let directories = fs::read_dir(&self.directory)?.flatten();
+        Ok(directories
+            .filter_map(|entry| read(&entry.path()).ok()?)
+            .collect())
+    }
+
     /// Keeps a task as it is now.
     ///
     /// # Errors

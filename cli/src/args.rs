@@ -71,6 +71,11 @@ pub(crate) enum Command {
     Context(context::Command),
     /// Get a certificate with which this user's commands may go to a control plane on other hosts.
     Join(command::join::Args),
+    /// Get such a certificate for 12 hours, by a login at the identity provider.
+    Login(command::join::Login),
+    /// Print the newest format of stored data that this program reads; `ctl upgrade` asks.
+    #[command(hide = true)]
+    Format,
     /// Print the completions of a shell.
     Completions {
         /// Shell that is to complete what is typed.

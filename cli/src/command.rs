@@ -7,18 +7,25 @@ mod access_key;
 mod action;
 mod alarm;
 pub(crate) mod apply;
+mod audit;
+mod authority;
 mod aws;
+pub(crate) mod backup;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 mod condition;
+pub(crate) mod confirm;
 mod console;
 pub(crate) mod context;
 mod cost;
 mod cp;
 mod daemon;
 mod dns;
+mod doctor;
+mod drill;
 pub(crate) mod environment_file;
 mod exec;
+mod hosts;
 pub(crate) mod instance;
 pub(crate) mod join;
 pub(crate) mod limits;
@@ -29,6 +36,7 @@ pub(crate) mod logs;
 mod metrics;
 mod name;
 mod network;
+mod operator;
 pub(crate) mod parameter;
 mod placement;
 mod plan;
@@ -51,6 +59,7 @@ pub(crate) mod task;
 pub(crate) mod task_definition;
 pub(crate) mod token;
 mod top;
+mod upgrade;
 mod volume;
 mod why;
 mod words;
@@ -179,7 +188,25 @@ pub(crate) enum Command {
     /// Create, list and delete the tokens with which hosts and people join.
     #[command(subcommand)]
     Token(token::Command),
-    /// Take servers out of the control plane.
+    /// Give people roles, take them away, and name the provider at which they log in.
+    #[command(subcommand)]
+    Operator(operator::Command),
+    /// Print who has changed what, when, from where, and what came of it.
+    Audit(audit::Audit),
+    /// Revoke a host, readmit expired certificates, and rotate the certificate authority.
+    #[command(subcommand)]
+    Authority(authority::Command),
+    /// Write an encrypted backup of the running control plane; verify one, or schedule them.
+    Backup(backup::Backup),
+    /// Make a server, or `ctl dev`, out of a backup.
+    Restore(backup::restore::Restore),
+    /// Give every server, load balancer and agent a new program, one after the other; go back if one is not well with it.
+    Upgrade(upgrade::Upgrade),
+    /// Check clocks, disks, ports, MTU, certificates, firewall and kernel of all hosts, and say what to do.
+    Doctor,
+    /// Kill a task, an agent, the leader and a host's network, and prove that the cluster survives it.
+    Drill(drill::Drill),
+    /// Take servers out of the control plane, or recover from the loss of its majority.
     #[command(subcommand)]
     Server(server::Command),
     /// Show how the control plane itself is doing.
@@ -201,9 +228,24 @@ pub(crate) fn run(
     {
         return runtime::block_on(Box::pin(apply::regions::run(apply, globals, environment)));
     }
+    let alone = match &command {
+        Command::Backup(backup) => backup::run_alone(backup, globals.output),
+        Command::Restore(restore) => backup::restore::run_alone(restore),
+        Command::Server(server::Command::Recover(args)) => Some(crate::daemon::recover::run(args)),
+        _ => None,
+    };
+    if let Some(outcome) = alone {
+        return outcome;
+    }
     let context = crate::context::find(globals, environment)?;
-    let connection = Connection::new(context, globals.output);
-    runtime::block_on(dispatch(command, &connection))
+    let mut connection = Connection::new(context, globals.output);
+    if let Command::Operator(_) = &command {
+        connection.cluster.clone_from(&globals.cluster);
+    }
+    runtime::block_on(async {
+        Box::pin(join::renew_if_due(&connection, environment)).await;
+        dispatch(command, &connection).await
+    })
 }
 
 async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
@@ -252,6 +294,14 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::TargetGroup(command) => Box::pin(target_group::run(command, connection)).await,
         Command::Token(command) => Box::pin(token::run(command, connection)).await,
         Command::Server(command) => Box::pin(server::run(command, connection)).await,
+        Command::Operator(command) => Box::pin(operator::run(command, connection)).await,
+        Command::Audit(audit) => Box::pin(audit::run(connection, audit)).await,
+        Command::Authority(command) => Box::pin(authority::run(command, connection)).await,
+        Command::Backup(backup) => Box::pin(backup::run(connection, backup)).await,
+        Command::Restore(restore) => Box::pin(backup::restore::run(connection, restore)).await,
+        Command::Upgrade(upgrade) => Box::pin(upgrade::run(connection, upgrade)).await,
+        Command::Doctor => Box::pin(doctor::run(connection)).await,
+        Command::Drill(drill) => Box::pin(drill::run(connection, drill)).await,
         Command::Status => Box::pin(status::run(connection)).await,
     }
 }

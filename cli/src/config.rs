@@ -160,6 +160,21 @@ pub(crate) fn duration(key: &'static str, text: &str) -> Result<Duration, Config
     })
 }
 
+/// Reads a share of a disk: `25%`, or the number alone.
+///
+/// # Errors
+/// As [`parse`].
+pub(crate) fn percent(key: &'static str, text: &str) -> Result<u8, ConfigError> {
+    let number = text.trim_end_matches('%').trim().parse().ok();
+    number
+        .filter(|number| (1..=100).contains(number))
+        .ok_or_else(|| ConfigError::Value {
+            key,
+            value: text.to_owned(),
+            cause: "expected 1% to 100%".into(),
+        })
+}
+
 /// Reads the seconds of a flag: `30`, or a duration such as `30s`.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 //!
 //! Settings are read as written (file, then environment, then flags), resolved and checked before
 //! anything is bound, and handed to the role by value. No role's logic lives here.
+//! `maintenance` and `program` are about the process of any role; `restore` and `recover` make a server's data directory.
 
 pub(crate) mod agent;
 pub(crate) mod controlplane;
@@ -10,8 +11,12 @@ pub(crate) mod dev;
 mod handover;
 pub(crate) mod image;
 pub(crate) mod lb;
+mod maintenance;
 mod open_files;
-mod stop;
+pub(crate) mod program;
+pub(crate) mod recover;
+pub(crate) mod restore;
+pub(crate) mod stop;
 mod systemd;
 
 use std::ffi::OsString;

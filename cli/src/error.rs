@@ -101,6 +101,11 @@ impl Error {
         }
     }
 
+    /// Whether the caller is not allowed, so that asking again is of no use.
+    pub(crate) fn is_denial(&self) -> bool {
+        matches!(self, Self::Refused { exception, .. } if ["PermissionDenied", "AccessDeniedException"].contains(&exception.as_str()))
+    }
+
     /// Names what a refusal is about, behind words that do not.
     pub(crate) fn about(self, name: &str) -> Self {
         match self {

@@ -143,6 +143,17 @@ fn replace_servers(data_dir: &Path, servers: &[Endpoint]) -> Result<(), ConfigEr
     record.save(data_dir)
 }
 
+/// Adds the servers that a role has heard of behind those that its settings name: after a restore they may be the only ones.
+///
+/// # Errors
+/// Fails when the record cannot be read.
+pub(crate) fn add_servers(data_dir: &Path, endpoints: &mut Vec<String>) -> Result<(), ConfigError> {
+    let mut heard = Record::load(data_dir)?.servers;
+    heard.retain(|server| !endpoints.contains(server));
+    endpoints.extend(heard);
+    Ok(())
+}
+
 /// Returns the credentials of a role that has joined.
 ///
 /// # Errors

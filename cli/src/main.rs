@@ -83,6 +83,8 @@ fn run(cli: Cli) -> Result<(), Error> {
         Command::ManPages { directory } => command::man_pages(&directory),
         Command::Demo(args) => demo::run(&args),
         Command::Context(command) => command::context::run(&command, &globals, &environment),
+        Command::Login(args) => command::join::login(&args, &environment),
+        Command::Format => output::write_line(&roadstead_server::FORMAT.to_string()),
         Command::Join(args) => command::join::run(&args, &environment),
     }
 }

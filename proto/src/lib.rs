@@ -2,7 +2,7 @@
 //!
 //! `ecs`, `elb`, `acm`, `secretsmanager`, `ssm` and `iam` are the public API in the words of Amazon ECS, Elastic Load Balancing v2,
 //! Certificate Manager, Secrets Manager, Systems Manager and Identity and Access Management; serde gives their messages the JSON shapes of the AWS CLI.
-//! `console` is what `ctl` needs beside them. `agent`, `lb`, `raft`, `join` and `stream` are internal.
+//! `console` is what `ctl` needs beside them. `agent`, `lb`, `raft`, `join`, `maintenance` and `stream` are internal.
 
 #![allow(
     missing_debug_implementations,
@@ -16,6 +16,14 @@ mod blob;
 pub mod container_log;
 mod document;
 mod secret;
+
+/// Returns the request of a public method in the JSON that AWS has for it, by the path of its call and its encoded message.
+pub fn request_as_json(path: &str, message: &[u8]) -> Option<String> {
+    fn as_json<T: prost::Message + Default + serde::Serialize>(message: &[u8]) -> Option<String> {
+        serde_json::to_string(&T::decode(message).ok()?).ok()
+    }
+    include!(concat!(env!("OUT_DIR"), "/requests.rs"))
+}
 
 /// Amazon ECS, operation by operation.
 pub mod ecs {
@@ -94,6 +102,14 @@ pub mod stream {
     pub use v1::*;
     pub mod v1 {
         tonic::include_proto!("roadstead.stream.v1");
+    }
+}
+
+/// Orders to the process of a role.
+pub mod maintenance {
+    pub use v1::*;
+    pub mod v1 {
+        tonic::include_proto!("roadstead.maintenance.v1");
     }
 }
 

@@ -26,6 +26,10 @@ shows_only! {
     crate::console::PutEnvironmentFileRequest { arn }
     crate::console::RegistryLogin { address }
     crate::console::CreateConsoleLinkResponse { expires_at }
+    crate::console::PutOperatorResponse { operator }
+    crate::console::PutLoginProviderRequest { issuer }
+    crate::console::PutBackupScheduleRequest { destination }
+    crate::console::BackupPart { name }
     crate::iam::AccessKey { access_key_id, user_name }
     crate::agent::ContainerSecrets { container }
     crate::agent::RegistryCredentials {}

@@ -9,10 +9,9 @@ use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use roadstead_client::proto::agent::blobs_server::{Blobs, BlobsServer};
 use roadstead_client::proto::agent::{BlobChunk, ReadBlobRequest};
-use roadstead_client::{Credentials, with_causes};
+use roadstead_client::{Credentials, accept, with_causes};
 use tokio_util::task::AbortOnDropHandle;
-use tonic::transport::server::TcpIncoming;
-use tonic::transport::{Certificate, Server, ServerTlsConfig};
+use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 use tracing::warn;
 
@@ -21,7 +20,6 @@ use super::tls::{self, Failure};
 
 /// No task gets it as a host port, because it is that of Amazon ECS's agent.
 pub(super) const PORT: u16 = 51678;
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// Reads a blob of this host by its digest.
@@ -36,25 +34,19 @@ struct Neighbours {
 
 pub(super) fn listen(
     address: IpAddr,
-    credentials: &Credentials,
+    credentials: impl Fn() -> Arc<Credentials> + Send + 'static,
     content: Content,
     offered: Arc<Mutex<BTreeSet<String>>>,
 ) -> Result<Listener, Failure> {
-    let tls = ServerTlsConfig::new()
-        .identity(credentials.identity())
-        .client_ca_root(Certificate::from_pem(&credentials.authority))
-        .timeout(HANDSHAKE_TIMEOUT);
-    let incoming = TcpIncoming::bind((address, PORT).into())
+    let listener = std::net::TcpListener::bind((address, PORT))
         .map_err(|error| format!("cannot listen on port {PORT} of {address}: {error}"))?;
+    listener.set_nonblocking(true)?;
+    let incoming = accept::connections(listener.try_into()?, credentials)?.map(std::io::Result::Ok);
     let server = Server::builder()
         .http2_keepalive_interval(Some(KEEPALIVE))
-        .tls_config(tls)?
         .add_service(BlobsServer::new(Neighbours { content, offered }));
     Ok(AbortOnDropHandle::new(tokio::spawn(async move {
-        if let Err(error) = server
-            .serve_with_incoming(incoming.with_nodelay(Some(true)))
-            .await
-        {
+        if let Err(error) = server.serve_with_incoming(incoming).await {
             warn!(
                 error = with_causes(&error),
                 "this host gives no more layers to its neighbours"

@@ -25,9 +25,9 @@ pub(super) async fn connect(
     credentials: &Credentials,
 ) -> Result<Channel, Failure> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(
-        credentials.authority.as_bytes(),
-    )?)?;
+    for authority in CertificateDer::pem_slice_iter(credentials.authority.as_bytes()) {
+        roots.add(authority?)?;
+    }
     let verifier = WebPkiClientVerifier::builder_with_provider(
         roots.into(),
         rustls::crypto::ring::default_provider().into(),

@@ -26,6 +26,7 @@ async fn engine(fake: &Fake, directory: &tempfile::TempDir, retention: Duration)
     let settings = plan::Settings {
         stop_timeout: Duration::from_secs(30),
         stopped_task_retention: retention,
+        stopped_task_bytes: u64::MAX,
     };
     Engine::restore(
         runtime,

@@ -12,7 +12,7 @@ use super::NetworkError;
 pub(super) const DEADLINE: Duration = Duration::from_secs(10);
 
 /// Runs a program and returns what it prints.
-pub(super) async fn run(
+pub(crate) async fn run(
     program: &'static str,
     arguments: &[&str],
     input: &str,

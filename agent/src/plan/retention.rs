@@ -7,22 +7,27 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Action, Plan};
+use crate::logger::LARGEST_LOG;
 use crate::task::{Now, Task, TaskId};
 
 /// The most stopped tasks that are kept, the newest.
 const MOST: usize = 200;
 
-/// Plans to forget the tasks that have been stopped for longer than `retention`, or are too many.
+/// Plans to forget the tasks that have been stopped for longer than `retention`, or are too many. Each log counts against `bytes` as
+/// if it were full, so that nothing has to be measured.
 pub(super) fn forget(
     tasks: &BTreeMap<TaskId, Task>,
     retention: Duration,
+    bytes: u64,
     now: Now,
     plan: &mut Plan,
 ) {
     let mut removed: Vec<&Task> = tasks.values().filter(|task| task.is_only_kept()).collect();
     removed.sort_by_key(|task| std::cmp::Reverse(task.times.stopped_at));
+    let mut logs = 0;
     for (newer, task) in removed.into_iter().enumerate() {
-        let left = if newer < MOST {
+        logs += task.containers.len() as u64;
+        let left = if newer < MOST && logs * LARGEST_LOG <= bytes {
             retention.saturating_sub(age(task, now))
         } else {
             Duration::ZERO
@@ -59,9 +64,20 @@ mod tests {
 
     fn forgotten(tasks: &BTreeMap<TaskId, Task>, now: Now) -> (Vec<String>, Plan) {
         let mut plan = Plan::default();
-        forget(tasks, HOUR, now, &mut plan);
+        forget(tasks, HOUR, u64::MAX, now, &mut plan);
         let ids = plan.actions.iter().map(|action| action.task().to_string());
         (ids.collect(), plan)
+    }
+
+    #[test]
+    fn the_oldest_go_where_their_logs_could_take_more_than_their_share() {
+        let (tasks, mut plan) = (
+            BTreeMap::from([removed(1, 400), removed(2, 500)]),
+            Plan::default(),
+        );
+        forget(&tasks, HOUR, LARGEST_LOG, now(), &mut plan);
+        let ids = plan.actions.iter().map(|action| action.task().to_string());
+        assert_eq!(Vec::from_iter(ids), ["a1"]);
     }
 
     #[test]

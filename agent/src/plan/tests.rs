@@ -7,6 +7,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const SETTINGS: Settings = Settings {
     stop_timeout: PATIENCE,
     stopped_task_retention: Duration::from_secs(3600),
+    stopped_task_bytes: u64::MAX,
 };
 
 fn image() -> Image {

@@ -1,18 +1,42 @@
-//! `ctl join`
+//! `ctl join` and `ctl login`: how a person gets a certificate, and keeps it.
 
-use roadstead_client::join::Applicant;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
 
+use roadstead_client::join::{Applicant, Joined, authority_digest, login as log_in, read_digest};
+use roadstead_client::renewal::{self, RenewalError};
+use roadstead_client::{Credentials, Endpoint, durable};
+use tracing::debug;
+
+use crate::connection::Connection;
 use crate::context::{self, ContextFile, Environment};
 use crate::error::Error;
-use crate::{config, join, output};
+use crate::output::terminal;
+use crate::{config, join, output, runtime};
+
+/// Beside the certificate: when to ask again whether it is to be renewed.
+const NEXT_RENEWAL: &str = "next-renewal";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     join: join::Invitation,
-    /// Names the certificate's holder in the servers' logs.
+    /// Names the certificate's holder in logs and for `ctl operator remove`; a token of `ctl operator add` has its own name.
     #[arg(long, default_value = "operator")]
     name: String,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "`ctl operator provider` prints both flags. After the first login, `ctl login` alone is enough."
+)]
+pub(crate) struct Login {
+    /// A server of the control plane, as https://host:port.
+    #[arg(long, value_name = "ENDPOINT")]
+    server: Option<String>,
+    /// The digest of its certificate authority; it is no secret.
+    #[arg(long, value_name = "DIGEST")]
+    authority: Option<String>,
 }
 
 /// Joins as an operator, and makes the control plane the one that the commands go to.
@@ -23,19 +47,93 @@ pub(crate) fn run(args: &Args, environment: &Environment) -> Result<(), Error> {
     let (path, _) = context::file_path(environment)?;
     let before: ContextFile = config::read_file_if_any(&path)?;
     let joined = args.join.join(Applicant::Operator(args.name.clone()))?;
-    let directory = context::credentials_directory(&path);
+    let servers = keep(&path, before, &joined)?;
+    output::write_line(&format!(
+        "joined {servers}; the certificate is in {}",
+        context::credentials_directory(&path).display()
+    ))
+}
+
+/// Does the same by a login at the identity provider.
+///
+/// # Errors
+/// Fails when no server is known or reached, the login is refused, or the context cannot be written.
+pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error> {
+    let (path, _) = context::file_path(environment)?;
+    let before: ContextFile = config::read_file_if_any(&path)?;
+    let known =
+        Credentials::load(&context::credentials_directory(&path)).map_err(anyhow::Error::from)?;
+    let digest = args
+        .authority
+        .as_deref()
+        .map_or_else(|| known.as_ref().and_then(authority_digest), read_digest);
+    let servers: Vec<Endpoint> = context::endpoints(
+        &args
+            .server
+            .clone()
+            .map_or_else(|| before.endpoints.clone(), |one| vec![one]),
+    )?;
+    let mut outcome = Err(Error::Unfit(
+        "say --server and --authority as `ctl operator provider` prints them".to_owned(),
+    ));
+    for (server, digest) in servers.iter().zip(digest.iter().cycle()) {
+        let login = log_in(server, *digest, |begun| {
+            eprintln!(
+                "Open {} and enter {}",
+                terminal::plain(&begun.verification_uri),
+                terminal::plain(&begun.user_code)
+            );
+        });
+        outcome = runtime::block_on(async { Ok(Box::pin(login).await?) });
+        if !matches!(
+            &outcome,
+            Err(Error::Join(roadstead_client::join::JoinError::Reach { .. }))
+        ) {
+            break;
+        }
+    }
+    let (name, joined) = outcome?;
+    let servers = keep(&path, before, &joined)?;
+    output::write_line(&format!("logged in to {servers} as {name}, for 12 hours"))
+}
+
+/// Returns the servers, for people.
+fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Error> {
     joined
         .credentials
-        .save(&directory)
+        .save(&context::credentials_directory(path))
         .map_err(anyhow::Error::from)?;
     let file = before.overlaid(ContextFile {
         endpoints: joined.servers.iter().map(ToString::to_string).collect(),
         cluster: None,
     });
-    config::write_file(&path, &file)?;
-    output::write_line(&format!(
-        "joined {}; the certificate is in {}",
-        file.endpoints.join(", "),
-        directory.display()
-    ))
+    config::write_file(path, &file)?;
+    Ok(file.endpoints.join(", "))
+}
+
+/// Renews this person's certificate before a command, now and then. The command is tried whatever comes of it.
+pub(super) async fn renew_if_due(connection: &Connection, environment: &Environment) {
+    let (Some(_), Ok((path, _))) = (
+        connection.control_plane.credentials(),
+        context::file_path(environment),
+    ) else {
+        return;
+    };
+    let (directory, now) = (context::credentials_directory(&path), SystemTime::now());
+    let due = std::fs::read_to_string(directory.join(NEXT_RENEWAL))
+        .ok()
+        .and_then(|text| humantime::parse_rfc3339(&text).ok());
+    if due.is_some_and(|due| (now..now + Duration::from_hours(24)).contains(&due)) {
+        return;
+    }
+    match renewal::once(&connection.control_plane, &directory).await {
+        Ok(again) => {
+            let due = humantime::format_rfc3339_seconds(now + again).to_string();
+            // A folder that cannot be written costs a question with each command.
+            durable::replace(&directory.join(NEXT_RENEWAL), due.as_bytes()).unwrap_or_default();
+        }
+        // The command's own error would only say that TLS has failed.
+        Err(RenewalError::Refused(why)) => eprintln!("warning: {}", terminal::plain(&why)),
+        Err(error) => debug!(%error, "the certificate is not renewed now"),
+    }
 }

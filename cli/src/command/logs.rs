@@ -115,8 +115,10 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
             () = sleep(due.min(LOOK)) => {}
             _ = look.tick(), if logs.follow => {
                 // A control plane that is away for a moment is asked again.
-                if let Ok(found) = find(connection, &logs.name).await {
-                    reading.open_new(found.log_streams);
+                match find(connection, &logs.name).await {
+                    Ok(found) => reading.open_new(found.log_streams),
+                    Err(error) if error.is_denial() => return Err(error),
+                    Err(_) => {}
                 }
             }
         }

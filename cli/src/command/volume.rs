@@ -2,7 +2,7 @@
 
 mod backup;
 mod free;
-mod restore;
+pub(super) mod restore;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{ListVolumesRequest, RemoveVolumeRequest};

@@ -103,6 +103,7 @@ async fn follow(connection: &Connection, mut request: ListActionsRequest) -> Res
                     continue;
                 }
             }
+            Err(error) if error.is_denial() => return Err(error),
             Err(error) => {
                 if !is_failing {
                     warn!("{error}; trying again");

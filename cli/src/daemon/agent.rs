@@ -6,6 +6,7 @@
 mod settings;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Subcommand;
 use roadstead_agent::{AgentError, Config, NameError, SubnetTaken};
@@ -14,6 +15,8 @@ use roadstead_client::{ControlPlane, Endpoint};
 
 pub(crate) use self::settings::DEFAULT_DATA_DIR;
 pub(super) use self::settings::Settings;
+use super::maintenance::{Maintenance, Role};
+use super::program::Programs;
 use super::{absolute, data_dir, open_files, stop};
 use crate::args::Globals;
 use crate::config::{self, ConfigError};
@@ -87,16 +90,27 @@ pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> R
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;
     settings.address_control_plane(context::given(globals, environment));
     let config = settings.resolve()?;
-    if settings.endpoints.is_empty() {
-        settings.endpoints = join::Record::load(&config.data_dir)?.servers;
-    }
+    let programs = Programs::launch(&config.data_dir)?;
+    join::add_servers(&config.data_dir, &mut settings.endpoints)?;
     let endpoints = endpoints(&settings)?;
     let credentials = join::credentials(&config.data_dir)?;
     open_files::raise();
-    let _claim = data_dir::claim(&config.data_dir).map_err(anyhow::Error::from)?;
+    let claim = data_dir::claim(&config.data_dir).map_err(anyhow::Error::from)?;
     record(&config.data_dir, &settings)?;
     let control_plane = ControlPlane::with_credentials(endpoints, credentials);
-    runtime::block_on(work(config, control_plane))
+    let id =
+        roadstead_agent::container_instance_id(&config.data_dir).map_err(anyhow::Error::from)?;
+    let role = Role::Agent(Box::new(config.clone()));
+    let maintenance = Maintenance::new(
+        role,
+        id,
+        config.data_dir.clone(),
+        control_plane.clone(),
+        Some(programs),
+    );
+    runtime::block_on(work(config, control_plane, &maintenance))?;
+    drop(claim);
+    maintenance.end()
 }
 
 fn join_as_agent(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> {
@@ -110,8 +124,13 @@ fn join_as_agent(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> 
     ))
 }
 
-async fn work(config: Config, control_plane: ControlPlane) -> Result<(), Error> {
+async fn work(
+    config: Config,
+    control_plane: ControlPlane,
+    maintenance: &Arc<Maintenance>,
+) -> Result<(), Error> {
     let stop = stop::on_signal()?;
+    maintenance.begin(&stop);
     let named = control_plane.named_servers();
     tokio::spawn(join::keep_servers(config.data_dir.clone(), named));
     let worked = Box::pin(roadstead_agent::run(config, control_plane, stop)).await;

@@ -4,19 +4,23 @@ mod member;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_client::Endpoint;
+use roadstead_client::{ControlPlane, Endpoint};
 use roadstead_server::Config;
 use serde::{Deserialize, Serialize};
 
+use super::maintenance::{Maintenance, Role};
+use super::program::Programs;
 use super::{absolute, data_dir, open_files, stop};
 use crate::config::{self, ConfigError};
 use crate::error::Error;
 use crate::join::{self, Record};
 use crate::{logging, runtime};
 
-const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/server";
+pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/server";
 
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -105,6 +109,24 @@ struct Settings {
     /// So many MiB of containers' logs are kept here, the newest; 0 for none [default: 1024].
     #[arg(long, env = "ROADSTEAD_LOG_STORAGE", value_name = "MEBIBYTES")]
     log_storage: Option<u32>,
+    /// The most of the disk that those logs take [default: 10%, unless --log-storage is given].
+    #[arg(long, env = "ROADSTEAD_LOG_SHARE", value_name = "PERCENT")]
+    log_share: Option<String>,
+    /// The most of the disk that metrics take [default: 10%].
+    #[arg(long, env = "ROADSTEAD_METRIC_SHARE", value_name = "PERCENT")]
+    metric_share: Option<String>,
+    /// The most of the disk that the registry's images take [default: 70%].
+    #[arg(long, env = "ROADSTEAD_REGISTRY_SHARE", value_name = "PERCENT")]
+    registry_share: Option<String>,
+    /// How long the certificates last that this server signs for hosts; 10s at least [default: 90d].
+    #[arg(long, env = "ROADSTEAD_CERTIFICATE_LIFETIME", value_name = "DURATION")]
+    certificate_lifetime: Option<String>,
+    /// How long a new certificate authority lasts; three times that at least [default: 3650d].
+    #[arg(long, env = "ROADSTEAD_AUTHORITY_LIFETIME", value_name = "DURATION")]
+    authority_lifetime: Option<String>,
+    /// Where this server sends its audit log: `syslog://HOST`, `syslog+tcp://HOST` or `https://HOST/PATH` [default: nowhere].
+    #[arg(long, env = "ROADSTEAD_AUDIT_URL", value_name = "URL")]
+    audit_url: Option<String>,
 }
 
 /// Runs a server until it is told to stop.
@@ -120,17 +142,27 @@ pub(crate) fn run(args: Args) -> Result<(), Error> {
     }
     let settings = config::layered(args.config.as_deref(), args.settings)?;
     let config = resolve(settings)?;
+    let (data_dir, programs) = (config.data_dir.clone(), Programs::launch(&config.data_dir)?);
     open_files::raise();
-    let _claim = data_dir::claim(&config.data_dir).map_err(anyhow::Error::from)?;
-    let data_dir = config.data_dir.clone();
+    let claim = data_dir::claim(&data_dir).map_err(anyhow::Error::from)?;
     member::check_log(&data_dir)?;
-    let served = runtime::block_on(serve(config));
+    let own = ControlPlane::new(vec![Endpoint::Unix(config.socket.clone())]);
+    let maintenance = Maintenance::new(
+        Role::Server,
+        config.id.to_string(),
+        data_dir.clone(),
+        own,
+        Some(programs),
+    );
+    let served = runtime::block_on(serve(config, &maintenance));
     member::check_log(&data_dir)?;
-    served
+    drop(claim);
+    served.and_then(|()| maintenance.end())
 }
 
-async fn serve(config: Config) -> Result<(), Error> {
+async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Error> {
     let stop = stop::on_signal()?;
+    maintenance.begin(&stop);
     Box::pin(roadstead_server::run(config, stop))
         .await
         .map_err(anyhow::Error::from)?;
@@ -177,6 +209,16 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
             &mut config.election_timeout,
         ),
         ("retention", settings.retention, &mut config.retention),
+        (
+            "certificate_lifetime",
+            settings.certificate_lifetime,
+            &mut config.certificate_lifetime,
+        ),
+        (
+            "authority_lifetime",
+            settings.authority_lifetime,
+            &mut config.authority_lifetime,
+        ),
     ] {
         if let Some(text) = text {
             *target = config::duration(key, &text)?;
@@ -184,9 +226,53 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
     }
     if let Some(mebibytes) = settings.log_storage {
         config.log_storage = u64::from(mebibytes) << 20;
+        config.log_share = 100;
     }
+    for (key, text, target) in [
+        ("log_share", settings.log_share, &mut config.log_share),
+        (
+            "metric_share",
+            settings.metric_share,
+            &mut config.metric_share,
+        ),
+        (
+            "registry_share",
+            settings.registry_share,
+            &mut config.registry_share,
+        ),
+    ] {
+        if let Some(text) = text {
+            *target = config::percent(key, &text)?;
+        }
+    }
+    check_lifetimes(&config)?;
+    config.audit_destination = settings
+        .audit_url
+        .map(|url| config::parse("audit_url", &url))
+        .transpose()?;
     config.snapshot_after = settings.snapshot_after.unwrap_or(config.snapshot_after);
     Ok(config)
+}
+
+fn check_lifetimes(config: &Config) -> Result<(), ConfigError> {
+    const LONGEST: Duration = Duration::from_hours(100 * 365 * 24);
+    let (of_hosts, of_authority) = (config.certificate_lifetime, config.authority_lifetime);
+    let (key, value, cause) = if of_hosts < Duration::from_secs(10) {
+        ("certificate_lifetime", of_hosts, "it is 10s at least")
+    } else if !(of_hosts.saturating_mul(3)..=LONGEST).contains(&of_authority) {
+        (
+            "authority_lifetime",
+            of_authority,
+            "it is three times certificate_lifetime at least, and 100 years at most",
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ConfigError::Value {
+        key,
+        value: humantime::format_duration(value).to_string(),
+        cause: cause.into(),
+    })
 }
 
 fn socket(listen: Option<&str>, data_dir: &Path) -> Result<PathBuf, ConfigError> {
@@ -243,8 +329,6 @@ fn twelve_digits(account: String) -> Result<String, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

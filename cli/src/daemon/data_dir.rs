@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Gid, Pid, Uid, setgid, setuid};
 
 const LOCK: &str = "ctl.pid";
 const OWNER_ONLY: u32 = 0o700;
@@ -149,6 +149,21 @@ pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
         pid,
         cause: io::ErrorKind::TimedOut.into(),
     })
+}
+
+/// Makes root the user whose directory it is, so that the role can read what this process writes there.
+///
+/// # Errors
+/// Fails when the system refuses.
+pub(super) fn become_owner(directory: &Path) -> anyhow::Result<()> {
+    if let Ok(found) = fs::metadata(directory)
+        && Uid::effective().is_root()
+        && found.uid() != 0
+    {
+        setgid(Gid::from_raw(found.gid()))?;
+        setuid(Uid::from_raw(found.uid()))?;
+    }
+    Ok(())
 }
 
 /// Makes a directory, or closes to others the one that is there.

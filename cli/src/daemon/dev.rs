@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::ready::Instance;
 use self::roles::Roles;
+use super::maintenance::{Maintenance, Role};
 use super::{absolute, agent, data_dir, open_files, stop};
 use crate::config::{self, ConfigError};
 use crate::connection::Connection;
@@ -208,12 +209,31 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     };
     let connection = Connection::new(context, Format::Table);
 
+    let agent_id =
+        roadstead_agent::container_instance_id(&agent.data_dir).map_err(anyhow::Error::from)?;
+    let maintained = [
+        (Role::Server, server.id.to_string(), server.data_dir.clone()),
+        (
+            Role::Agent(Box::new(agent.clone())),
+            agent_id.clone(),
+            agent.data_dir.clone(),
+        ),
+        (
+            Role::LoadBalancer,
+            roadstead_lb::node_id(&lb.data_dir).map_err(anyhow::Error::from)?,
+            lb.data_dir.clone(),
+        ),
+    ];
     roles.start("server", async move |stop| {
         let ended = Box::pin(roadstead_server::run(server, stop)).await;
         ended.map_err(anyhow::Error::from)
     })?;
     ready::leader(&connection).await?;
     ready::cluster(&connection, CLUSTER).await?;
+
+    for (role, id, directory) in maintained {
+        Maintenance::new(role, id, directory, control_plane.clone(), None).begin(&stop);
+    }
 
     let name = agent.name.clone();
     let address = agent.address;
@@ -227,7 +247,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
         let ended = Box::pin(roadstead_lb::run(lb, source, stop)).await;
         ended.map_err(anyhow::Error::from)
     })?;
-    let instance = ready::instance(&connection).await?;
+    let instance = ready::instance(&connection, &agent_id).await?;
     ready::load_balancer(&connection).await?;
 
     drop(roles);

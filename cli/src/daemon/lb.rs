@@ -13,6 +13,8 @@ use tokio::sync::watch;
 
 use super::data_dir::Claim;
 use super::handover::{Handover, Inheritance, Limits, Predecessor};
+use super::maintenance::{Maintenance, Role};
+use super::program::Programs;
 use super::systemd::Store;
 use super::{absolute, data_dir, open_files, stop};
 use crate::args::Globals;
@@ -72,14 +74,13 @@ pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> R
         settings.endpoints = given.endpoints;
     }
     let data_dir = data_dir(&settings)?;
-    if settings.endpoints.is_empty() {
-        settings.endpoints = join::Record::load(&data_dir)?.servers;
-    }
+    join::add_servers(&data_dir, &mut settings.endpoints)?;
     let source = source(&settings, join::credentials(&data_dir)?)?;
     let config = resolve(settings)?;
     if args.check {
         return output::write_line("the settings are valid");
     }
+    let programs = Programs::launch(&config.data_dir)?;
     let inheritance = Inheritance::take().map_err(anyhow::Error::from)?;
     let kept = Store::take().map_err(anyhow::Error::from)?;
     open_files::raise_for(config.max_connections);
@@ -96,7 +97,7 @@ pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> R
         }
     };
     let claim = claim.map_err(anyhow::Error::from)?;
-    runtime::block_on(serve(config, source, claim, predecessor, kept))
+    runtime::block_on(serve(config, source, claim, predecessor, kept, programs))
 }
 
 fn join_as_load_balancer(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> {
@@ -116,6 +117,7 @@ async fn serve(
     claim: Option<Claim>,
     predecessor: Option<Predecessor>,
     kept: (Store, Vec<TcpListener>),
+    programs: Programs,
 ) -> Result<(), Error> {
     let stop = stop::on_signal()?;
     let limits = Limits {
@@ -127,6 +129,15 @@ async fn serve(
     if let Source::ControlPlane(control_plane) = &source {
         let named = control_plane.named_servers();
         tokio::spawn(join::keep_servers(config.data_dir.clone(), named));
+        let id = roadstead_lb::node_id(&config.data_dir).map_err(anyhow::Error::from)?;
+        Maintenance::new(
+            Role::LoadBalancer,
+            id,
+            config.data_dir.clone(),
+            control_plane.clone(),
+            Some(programs),
+        )
+        .begin(&stop);
     }
     let handover = tokio::spawn(handover.keep());
     let reports = watch::Sender::default();

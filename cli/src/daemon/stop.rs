@@ -10,7 +10,7 @@ use crate::error::Error;
 ///
 /// # Errors
 /// Fails when the system refuses the handlers.
-pub(super) fn on_signal() -> Result<CancellationToken, Error> {
+pub(crate) fn on_signal() -> Result<CancellationToken, Error> {
     let mut terminate = signal(SignalKind::terminate()).map_err(anyhow::Error::from)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(anyhow::Error::from)?;
     let stop = CancellationToken::new();

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use roadstead_client::proto::console::{DescribeControlPlaneResponse, LoadBalancerNode};
+use roadstead_client::proto::console::{
+    DescribeControlPlaneResponse, DrillReceipt, LoadBalancerNode,
+};
 
-use super::grid::{fields, grid, joined, number, text};
+use super::grid::{fields, grid, joined, number, text, time};
+use super::{backup, terminal};
 
 /// Returns the servers, whether they can decide anything, then the term, and the load balancers that are connected with what keeps them
 /// from serving all that they should.
@@ -36,6 +39,15 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
     };
     let rest = rest + &super::network::problems(&status.network_problems);
     let rest = rest + &super::registry::problems(&status.registry_problems);
+    let more = [
+        status.backup_schedule.as_ref().map(backup::schedule),
+        (!status.drills.is_empty()).then(|| drills(&status.drills)),
+        status.restore.as_ref().map(backup::restore),
+    ];
+    let rest = more
+        .into_iter()
+        .flatten()
+        .fold(rest, |rest, more| format!("{rest}\n\n{more}"));
     let rest = match status.aws.as_ref().and_then(|aws| aws.region.as_ref()) {
         Some(region) => format!("Region:  {region}\n\n{rest}"),
         None => rest,
@@ -44,6 +56,30 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
         Some(warning) => format!("{servers}\n\n{warning}\n\n{rest}"),
         None => format!("{servers}\n\n{rest}"),
     }
+}
+
+/// Returns when each fault was tried last, and what came of it.
+pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
+    let rows = receipts.iter().map(|receipt| {
+        let result = match &receipt.trouble {
+            None => format!("survived, well after {:.1} s", receipt.seconds()),
+            Some(trouble) => format!("NOT SURVIVED: {trouble}"),
+        };
+        let failed = format!(
+            "{} of {}",
+            number(receipt.failed_requests),
+            number(receipt.requests)
+        );
+        [
+            receipt.fault(),
+            &time(receipt.at),
+            receipt.target(),
+            &failed,
+            &result,
+        ]
+        .map(terminal::plain)
+    });
+    grid(["DRILL", "AT", "TARGET", "REQUESTS FAILED", "RESULT"], rows)
 }
 
 fn load_balancers(nodes: &[LoadBalancerNode]) -> String {

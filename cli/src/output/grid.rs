@@ -62,7 +62,7 @@ pub(super) fn short(arn: Option<&String>) -> String {
 }
 
 /// Returns a point in time, given in seconds since the epoch, as RFC 3339 in UTC.
-pub(super) fn time(seconds: Option<f64>) -> String {
+pub(crate) fn time(seconds: Option<f64>) -> String {
     seconds
         .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok())
         .and_then(|since| UNIX_EPOCH.checked_add(since))

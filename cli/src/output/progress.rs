@@ -1,5 +1,6 @@
 //! How much of a long copy is done, on a terminal.
 
+use std::borrow::BorrowMut;
 use std::io::{self, IsTerminal as _, Read, Write as _};
 use std::time::{Duration, Instant};
 
@@ -27,14 +28,22 @@ impl Progress {
     }
 
     /// Counts what is read from `source`.
-    pub(crate) fn count<R: Read>(&mut self, source: R) -> Counted<'_, R> {
+    pub(crate) fn count<R: Read>(&mut self, source: R) -> Counted<&mut Self, R> {
         Counted {
             progress: self,
             source,
         }
     }
 
-    fn add(&mut self, bytes: usize) {
+    /// Does the same for as long as the reader lives.
+    pub(crate) fn into_count<R: Read>(self, source: R) -> Counted<Self, R> {
+        Counted {
+            progress: self,
+            source,
+        }
+    }
+
+    pub(crate) fn add(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
         if self.shown.is_some_and(|shown| shown.elapsed() >= PAUSE) {
             self.shown = Some(Instant::now());
@@ -61,15 +70,15 @@ fn write(text: &str) {
 
 /// A reader whose bytes are counted.
 #[derive(Debug)]
-pub(crate) struct Counted<'a, R> {
-    progress: &'a mut Progress,
+pub(crate) struct Counted<P, R> {
+    progress: P,
     source: R,
 }
 
-impl<R: Read> Read for Counted<'_, R> {
+impl<P: BorrowMut<Progress>, R: Read> Read for Counted<P, R> {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         let read = self.source.read(to)?;
-        self.progress.add(read);
+        self.progress.borrow_mut().add(read);
         Ok(read)
     }
 }

@@ -33,7 +33,6 @@ const MOST_SERVERS: usize = 32;
 pub struct ControlPlane {
     known: Arc<Mutex<Known>>,
     named: watch::Sender<Vec<Endpoint>>,
-    credentials: Option<Arc<Credentials>>,
 }
 
 #[derive(Debug)]
@@ -41,6 +40,7 @@ struct Known {
     /// Never empty.
     endpoints: Vec<Endpoint>,
     preferred: Endpoint,
+    credentials: Option<Arc<Credentials>>,
 }
 
 impl ControlPlane {
@@ -66,18 +66,41 @@ impl ControlPlane {
         let known = Known {
             endpoints,
             preferred,
+            credentials: credentials.map(Arc::new),
         };
         Self {
             known: Arc::new(Mutex::new(known)),
             named: watch::Sender::default(),
-            credentials: credentials.map(Arc::new),
         }
     }
 
     /// Returns the credentials of this process, unless it uses a socket of its own host.
     #[must_use]
-    pub fn credentials(&self) -> Option<&Credentials> {
-        self.credentials.as_deref()
+    pub fn credentials(&self) -> Option<Arc<Credentials>> {
+        self.known.lock().credentials.clone()
+    }
+
+    /// Makes new connections with these credentials.
+    pub fn identify(&self, credentials: Credentials) {
+        self.known.lock().credentials = Some(Arc::new(credentials));
+    }
+
+    /// Asks this server first from now on, beside those that were known.
+    pub fn prefer(&self, server: Endpoint) {
+        let mut known = self.known.lock();
+        known.endpoints.retain(|other| *other != server);
+        known.endpoints.truncate(MOST_SERVERS - 1);
+        known.endpoints.insert(0, server.clone());
+        known.preferred = server;
+    }
+
+    /// Returns the servers that ask for a certificate, the one that answered last first.
+    pub(crate) fn remote_endpoints(&self) -> Vec<Endpoint> {
+        let known = self.known.lock();
+        let mut endpoints = known.endpoints.clone();
+        endpoints.retain(|endpoint| endpoint.host().is_some());
+        endpoints.sort_by_key(|endpoint| *endpoint != known.preferred);
+        endpoints
     }
 
     /// Connects to the server that answered last, or else to the first of the others that accepts.
@@ -90,9 +113,9 @@ impl ControlPlane {
             (known.preferred.clone(), known.endpoints.clone())
         };
         others.retain(|endpoint| *endpoint != preferred);
-        let mut failure = None;
+        let (credentials, mut failure) = (self.credentials(), None);
         for endpoint in std::iter::once(&preferred).chain(&others) {
-            match endpoint.connect(self.credentials.as_deref()).await {
+            match endpoint.connect(credentials.as_deref()).await {
                 Ok(channel) => {
                     self.known.lock().preferred = endpoint.clone();
                     return Ok(channel);

@@ -26,7 +26,7 @@ pub struct CredentialsError {
     pub cause: io::Error,
 }
 
-/// A certificate with its key, and the certificate of the authority; all PEM.
+/// A certificate with its key, and the certificates of the authorities that are trusted; all PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     pub authority: String,
@@ -85,18 +85,25 @@ impl Credentials {
     /// Returns what it takes to reach a server, and to be known there.
     #[must_use]
     pub fn client_config(&self) -> ClientTlsConfig {
+        self.trust_config().identity(self.identity())
+    }
+
+    /// Returns what it takes to reach a server without being known there.
+    pub(crate) fn trust_config(&self) -> ClientTlsConfig {
         ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
             .ca_certificate(Certificate::from_pem(&self.authority))
-            .identity(self.identity())
     }
 
     /// Returns the certificate with its key.
     #[must_use]
     pub fn identity(&self) -> Identity {
-        // The authority's own certificate goes along: who joins knows it by its digest alone.
-        let chain = format!("{}{}", self.certificate, self.authority);
-        Identity::from_pem(chain, &self.key)
+        Identity::from_pem(self.chain(), &self.key)
+    }
+
+    /// The authority's own certificate goes along: who joins knows it by its digest alone.
+    pub(crate) fn chain(&self) -> String {
+        format!("{}{}", self.certificate, self.authority)
     }
 }
 

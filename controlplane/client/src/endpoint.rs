@@ -94,6 +94,15 @@ impl Endpoint {
         }
     }
 
+    /// Connects to a server that `credentials` trust, and shows no certificate.
+    pub(crate) async fn connect_as_nobody(
+        &self,
+        credentials: &Credentials,
+    ) -> Result<Channel, ReachError> {
+        let settings = settings(&self.to_string())?.tls_config(credentials.trust_config())?;
+        Ok(Box::pin(settings.connect()).await?)
+    }
+
     fn secured(
         &self,
         credentials: Option<&Credentials>,

@@ -3,15 +3,18 @@
 //! Who joins has no certificate yet and knows nobody's. The token says by which digest the control plane's authority is
 //! known, so the secret in it is told to nobody else; and the key never leaves this host, only a signing request does.
 
+mod login;
 mod pinned;
 mod token;
 
-use roadstead_proto::join::JoinRequest;
 use roadstead_proto::join::join_client::JoinClient;
+use roadstead_proto::join::{JoinRequest, JoinResponse};
 use tonic::Status;
+use tonic::transport::Channel;
 
 use crate::{Credentials, Endpoint, EndpointError};
-pub use token::{Token, TokenError};
+pub use login::{authority_digest, login};
+pub use token::{Token, TokenError, read_digest, written_digest};
 
 /// Why a host, or a person, could not join.
 #[derive(Debug, thiserror::Error)]
@@ -60,6 +63,7 @@ impl Applicant {
             name,
             endpoint,
             role: role.to_owned(),
+            renews: true,
         }
     }
 }
@@ -83,17 +87,9 @@ pub async fn join(
     token: &Token,
     applicant: Applicant,
 ) -> Result<Joined, JoinError> {
-    let Endpoint::Tls { host, port } = endpoint else {
-        return Err(JoinError::Local(endpoint.clone()));
-    };
     let key = rcgen::KeyPair::generate()?;
     let request = rcgen::CertificateParams::default().serialize_request(&key)?;
-    let channel = pinned::connect(host, *port, token.authority_digest)
-        .await
-        .map_err(|cause| JoinError::Reach {
-            endpoint: endpoint.clone(),
-            cause,
-        })?;
+    let channel = connect(endpoint, token.authority_digest).await?;
     let answer = JoinClient::new(channel)
         .join(applicant.request(token, request.der().to_vec()))
         .await
@@ -102,6 +98,21 @@ pub async fn join(
             cause,
         })?
         .into_inner();
+    joined(answer, &key)
+}
+
+async fn connect(endpoint: &Endpoint, authority_digest: [u8; 32]) -> Result<Channel, JoinError> {
+    let Endpoint::Tls { host, port } = endpoint else {
+        return Err(JoinError::Local(endpoint.clone()));
+    };
+    let connected = Box::pin(pinned::connect(host, *port, authority_digest)).await;
+    connected.map_err(|cause| JoinError::Reach {
+        endpoint: endpoint.clone(),
+        cause,
+    })
+}
+
+fn joined(answer: JoinResponse, key: &rcgen::KeyPair) -> Result<Joined, JoinError> {
     let servers: Result<Vec<Endpoint>, _> = answer.servers.iter().map(|one| one.parse()).collect();
     Ok(Joined {
         credentials: Credentials {

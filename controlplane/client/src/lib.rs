@@ -2,8 +2,10 @@
 //!
 //! `Endpoint` says where a server listens, `Credentials` who a process is, `ControlPlane` keeps a channel to a server
 //! that answers and follows the leader when a server names another, and `Backoff` spaces retries. `join` turns a
-//! token into credentials, and `durable` keeps what must outlast a crash. `with_causes` says all of an error.
+//! token into credentials, `renewal` keeps them young, `accept` takes connections with them, and `durable` keeps what must outlast a crash. `with_causes` says all of an error.
 
+pub mod accept;
+pub mod announcement;
 mod backoff;
 mod causes;
 mod control_plane;
@@ -12,6 +14,7 @@ pub mod durable;
 mod endpoint;
 pub mod join;
 mod network_namespace;
+pub mod renewal;
 
 pub use backoff::Backoff;
 pub use causes::with_causes;

@@ -3,6 +3,8 @@
 //! The encoding names variants and fields: fields are added with a default, and nothing is renamed. The order is free, so
 //! variants stand with their resource. Time and ids are made by whoever proposes the command.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
@@ -36,6 +38,7 @@ use crate::state::tagged::Tagged;
 use crate::state::target_group::TargetGroupSpec;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
 use crate::state::task_definition::NewTaskDefinition;
+use crate::state::trust::TrustChange;
 use crate::state::volume::VolumeFiles;
 
 pub use crate::state::task::TaskStateChange;
@@ -69,6 +72,17 @@ pub enum Command {
     DismissServer {
         id: u64,
     },
+    ChangeTrust {
+        change: TrustChange,
+        at: Timestamp,
+    },
+    /// Makes the state one that goes on from an earlier time, without these servers. It is applied while no server runs.
+    BeginRestore {
+        lost_servers: Vec<u64>,
+        grace: Duration,
+        at: Timestamp,
+    },
+    FinishRestore,
     /// Drops what ended long ago: stopped tasks, deleted services and task definitions, deregistered instances.
     Forget {
         tasks: Vec<TaskId>,

@@ -14,6 +14,7 @@ pub mod command;
 pub mod cost;
 pub mod deployment;
 pub mod event;
+pub mod format;
 pub mod id;
 pub mod network;
 pub mod plan;

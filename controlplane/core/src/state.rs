@@ -18,6 +18,7 @@ pub mod network;
 pub mod node;
 pub mod parameter;
 pub mod registry;
+pub mod restore;
 pub mod role;
 pub mod schedule;
 pub mod sealed;
@@ -28,6 +29,7 @@ pub mod target_group;
 pub mod task;
 pub mod task_definition;
 mod token;
+pub mod trust;
 pub mod volume;
 
 use std::sync::Arc;
@@ -56,6 +58,7 @@ use network::Network;
 use node::LoadBalancerNode;
 use parameter::Parameter;
 use registry::Registry;
+use restore::Restore;
 use role::Role;
 use schedule::{Schedule, ScheduleId};
 use secret::Secret;
@@ -64,6 +67,7 @@ use service::scaling::ScalingActivities;
 use target_group::TargetGroup;
 use task::Task;
 use task_definition::TaskDefinition;
+use trust::Trust;
 use volume::{Volume, VolumeFiles};
 
 /// The replicated state. Its encoding is the disk format of a snapshot: fields are added with a
@@ -128,6 +132,10 @@ pub struct ClusterState {
     pub network: Network,
     #[serde(default)]
     pub registry: Registry,
+    #[serde(default)]
+    pub trust: Arc<Trust>,
+    #[serde(default)]
+    pub restore: Option<Restore>,
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
     #[serde(skip)]
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
@@ -146,7 +154,7 @@ pub struct Identity {
     pub control_plane_id: String,
     pub region: String,
     pub account: String,
-    /// The certificate authority of all links.
+    /// The first certificate authority; [`ClusterState::authority`] is the one that signs now.
     #[serde(default)]
     pub authority: Option<Authority>,
 }
@@ -177,6 +185,13 @@ impl ClusterState {
             Command::DeleteJoinToken { id } => self.delete_join_token(&id),
             Command::AdmitServer { server, above } => self.admit_server(server, above),
             Command::DismissServer { id } => Ok(self.dismiss_server(id)),
+            Command::ChangeTrust { change, at } => self.change_trust(change, at),
+            Command::BeginRestore {
+                lost_servers,
+                grace,
+                at,
+            } => Ok(self.begin_restore(&lost_servers, grace, at)),
+            Command::FinishRestore => Ok(self.finish_restore()),
             Command::Forget {
                 tasks,
                 services,

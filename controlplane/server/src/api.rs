@@ -7,6 +7,8 @@
 mod acm;
 mod actions;
 pub(crate) mod application_autoscaling;
+mod authority;
+mod backup;
 pub(crate) mod cloud_map;
 pub(crate) mod cloudwatch;
 mod console;
@@ -14,6 +16,7 @@ pub(crate) mod convert;
 mod daemon;
 mod dns;
 pub(crate) mod document;
+mod drill;
 mod ec2;
 pub(crate) mod ecr;
 mod ecs;
@@ -21,12 +24,13 @@ mod elb;
 mod environment_file;
 mod iam;
 mod join;
-mod leader;
+pub(crate) mod leader;
 mod logs;
 mod membership;
 mod metric_data;
 mod metrics;
 mod network;
+mod operator;
 mod page;
 mod placement;
 mod principal;
@@ -38,6 +42,7 @@ mod ssm;
 pub(crate) mod status;
 mod sts;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -51,6 +56,8 @@ use roadstead_wire::{Fault, request};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::Config;
+use crate::audit::Audit;
 use crate::container_logs::ContainerLogs;
 use crate::issuer::Issuers;
 use crate::leader::Reigns;
@@ -62,6 +69,8 @@ pub(crate) use acm::certificate::tag::CertificateTags;
 pub(crate) use acm::{Acm, Acme};
 pub(crate) use actions::Actions;
 pub(crate) use application_autoscaling::ApplicationAutoScaling;
+pub(crate) use authority::Authority;
+pub(crate) use backup::Backups;
 pub(crate) use cloud_map::CloudMap;
 pub(crate) use cloudwatch::CloudWatch;
 pub(crate) use console::Console;
@@ -70,6 +79,7 @@ pub(crate) use daemon::Daemons;
 pub(crate) use daemon::definition::{DaemonDefinitions, content as daemon_definition};
 pub(crate) use daemon::deployment::DaemonDeployments;
 pub(crate) use dns::Dns;
+pub(crate) use drill::Drills;
 pub(crate) use ec2::Ec2;
 pub(crate) use ec2::security_group::in_force as security_groups;
 pub(crate) use ecr::Ecr;
@@ -93,13 +103,14 @@ pub(crate) use iam::identity_provider::IdentityProviders;
 pub(crate) use iam::managed_policy::ManagedPolicies;
 pub(crate) use iam::role::Roles;
 pub(crate) use iam::user::credential::Credentials;
-pub(crate) use iam::user::{Users, arn as user_arn};
+pub(crate) use iam::user::{Users, arn as user_arn, unique_id as unique_user_id};
 pub(crate) use join::Join;
 pub(crate) use logs::Logs;
 pub(crate) use membership::Membership;
 pub(crate) use metric_data::MetricData;
 pub(crate) use metrics::{MetricsConsole, query as query_metrics};
 pub(crate) use network::Network;
+pub(crate) use operator::Operators;
 pub(crate) use placement::{Placement, foresee};
 pub(crate) use principal::{Principal, Session, of_role as policies_of_role};
 pub(crate) use registry::ImageRegistry;
@@ -163,7 +174,8 @@ macro_rules! operations {
                 &self,
                 request: tonic::Request<wire::$request>,
             ) -> Result<tonic::Response<wire::$response>, tonic::Status> {
-                Ok(tonic::Response::new($handler(&self.0, request.into_inner()).await?))
+                let api = self.0.asked_by(request.extensions().get());
+                Ok(tonic::Response::new($handler(&api, request.into_inner()).await?))
             })+
         }
     };
@@ -233,8 +245,10 @@ pub(crate) const MOST_DECISIONS: usize = 100;
 #[derive(Debug, Clone)]
 pub(crate) struct Api {
     pub(crate) node: Arc<Node>,
-    sealing: Arc<Sealing>,
-    reigns: Reigns,
+    pub(crate) config: Arc<Config>,
+    pub(crate) sealing: Arc<Sealing>,
+    pub(crate) reigns: Reigns,
+    pub(crate) audit: Arc<Audit>,
     pub(crate) logs: Arc<ContainerLogs>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) registry: Arc<Registry>,
@@ -253,13 +267,14 @@ const OPERATOR: &str = "operator";
 impl Api {
     pub(crate) fn new(
         node: &Arc<Node>,
+        config: &Arc<Config>,
         sealing: &Arc<Sealing>,
         reigns: &Reigns,
-        logs: &Arc<ContainerLogs>,
-        metrics: &Arc<Metrics>,
-        registry: &Arc<Registry>,
+        (logs, metrics, registry): (&Arc<ContainerLogs>, &Arc<Metrics>, &Arc<Registry>),
     ) -> Self {
         Self {
+            config: Arc::clone(config),
+            audit: Arc::new(Audit::new(node, config)),
             reigns: reigns.clone(),
             logs: Arc::clone(logs),
             metrics: Arc::clone(metrics),
@@ -285,6 +300,17 @@ impl Api {
             address: address.into(),
             seen: Arc::new(Mutex::new(Some(seen))),
             ..self.clone()
+        }
+    }
+
+    /// Returns the same for a call by gRPC, of which `gate` has named the user unless it is an operator's.
+    fn asked_by(&self, user: Option<&Principal>) -> Cow<'_, Self> {
+        match user {
+            Some(user) => Cow::Owned(Self {
+                caller: Arc::new(user.clone()),
+                ..self.clone()
+            }),
+            None => Cow::Borrowed(self),
         }
     }
 

@@ -1,8 +1,11 @@
 //! A server that takes no part for a while: it answers every call with the reason, so that others turn elsewhere at once
 //! and an operator reads why.
 
+use std::sync::Arc;
+
 use roadstead_client::Credentials;
 use tokio::net::UnixListener;
+use tokio::sync::watch;
 use tokio_stream::wrappers::UnixListenerStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -23,7 +26,7 @@ pub(crate) async fn until_there_is_room(config: &Config, full: DiskFull, stop: &
     );
     let back = stop.child_token();
     let answering = async {
-        if let Err(error) = answer(config, full, &back).await {
+        if let Err(error) = Box::pin(answer(config, full, &back)).await {
             error!(
                 error = &error as &dyn std::error::Error,
                 "cannot even say so to those who ask"
@@ -59,7 +62,15 @@ async fn answer(
         let credentials = Credentials::load(&Credentials::directory(&config.data_dir))?;
         match (&config.remote, credentials) {
             (Some(remote), Some(credentials)) => {
-                tls::listen(remote, &credentials, routes, stop).await
+                let (credentials, trust) = (Arc::new(credentials), watch::Sender::default());
+                tls::listen(
+                    remote,
+                    move || Arc::clone(&credentials),
+                    trust.subscribe(),
+                    routes,
+                    stop,
+                )
+                .await
             }
             _ => Ok(()),
         }

@@ -1,96 +1,94 @@
-//! Who may call what.
+//! Who calls by gRPC.
 //!
-//! On the Unix socket the operating system has decided: whoever may open it is the host's operator. Over TLS the role in
-//! the certificate decides. There is no third way in.
+//! On the Unix socket the operating system has decided: whoever may open it is the host's operator. Over TLS the certificate
+//! decides. There is no third way in. `gate` stands before every service with it.
 
-use std::sync::Arc;
-
+use roadstead_core::ClusterState;
 use roadstead_core::state::join::Role;
-use rustls::pki_types::CertificateDer;
-use tonic::transport::server::UdsConnectInfo;
-use tonic::{Request, Status};
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
+use tonic::{Extensions, Request, Status};
 
-use crate::pki;
+use crate::api::{Principal, unique_user_id};
+use crate::pki::Holder;
+use crate::pki::renewal::Refused;
 
 /// Who calls.
 #[derive(Debug, Clone)]
 pub(crate) enum Caller {
-    /// A process on this host that may open the socket.
-    Local,
+    /// A process on this host that may open the socket, with its user's id.
+    Local(Option<u32>),
     /// The holder of a certificate that the authority has signed.
-    Holder(Arc<Vec<CertificateDer<'static>>>),
+    Holder(Holder),
     /// Over TLS, without a certificate.
     Nobody,
 }
 
 impl Caller {
-    fn of<T>(request: &Request<T>) -> Self {
-        if request.extensions().get::<UdsConnectInfo>().is_some() {
-            return Self::Local;
+    pub(crate) fn of(connection: &Extensions) -> Self {
+        if let Some(local) = connection.get::<UdsConnectInfo>() {
+            return Self::Local(local.peer_cred.map(|user| user.uid()));
         }
-        match request.peer_certs() {
-            Some(certificates) if !certificates.is_empty() => Self::Holder(certificates),
-            Some(_) | None => Self::Nobody,
-        }
+        let remote = connection.get::<TlsConnectInfo<TcpConnectInfo>>();
+        let holder = remote.and_then(|remote| Holder::of(remote.peer_certs()?.first()?));
+        holder.map_or(Self::Nobody, Self::Holder)
     }
 
-    fn is(&self, role: Role, id: Option<&str>) -> bool {
+    pub(crate) fn is_server(&self) -> bool {
+        matches!(self, Self::Holder(holder) if holder.role == Role::Server)
+    }
+
+    /// Names it for logs: by the certificate, or by the user on this host.
+    pub(crate) fn name(&self) -> String {
         match self {
-            Self::Local => true,
-            Self::Holder(certificates) => certificates
-                .first()
-                .is_some_and(|certificate| pki::is_for(certificate, role, id)),
-            Self::Nobody => false,
+            Self::Holder(holder) => holder.user.clone().unwrap_or_else(|| holder.name()),
+            Self::Local(Some(user)) => format!("user {user} of this host"),
+            Self::Local(None) => "a user of this host".to_owned(),
+            Self::Nobody => "nobody".to_owned(),
         }
     }
-}
 
-/// Tells whether a process on this host calls, by the socket.
-pub(crate) fn is_local<T>(request: &Request<T>) -> bool {
-    matches!(Caller::of(request), Caller::Local)
-}
-
-/// Tells whether a server of the control plane calls.
-pub(crate) fn is_server<T>(request: &Request<T>) -> bool {
-    match Caller::of(request) {
-        caller @ Caller::Holder(_) => caller.is(Role::Server, None),
-        Caller::Local | Caller::Nobody => false,
-    }
-}
-
-/// Names the caller for the log: by the certificate, or by the user on this host.
-pub(crate) fn name<T>(request: &Request<T>) -> String {
-    if let Caller::Holder(certificates) = Caller::of(request) {
-        let named = certificates.first().and_then(pki::holder);
-        return named.unwrap_or_else(|| "a certificate without a name".to_owned());
-    }
-    let local = request.extensions().get::<UdsConnectInfo>();
-    let user = local.and_then(|local| local.peer_cred);
-    user.map_or_else(
-        || "a user of this host".to_owned(),
-        |user| format!("user {} of this host", user.uid()),
-    )
-}
-
-/// Lets only this host's operator and holders of these roles pass.
-///
-/// # Errors
-/// `UNAUTHENTICATED` without a certificate, `PERMISSION_DENIED` with one of another role.
-pub(crate) fn only<T>(request: Request<T>, roles: &[Role]) -> Result<Request<T>, Status> {
-    let caller = Caller::of(&request);
-    if roles.iter().any(|role| caller.is(*role, None)) {
-        return Ok(request);
-    }
-    let names: Vec<&str> = roles.iter().map(|role| role.name()).collect();
-    let wanted = names.join(" or ");
-    Err(match caller {
-        Caller::Nobody => Status::unauthenticated(format!(
-            "this needs a certificate as {wanted}: join first, with a token from `ctl token create`"
-        )),
-        Caller::Local | Caller::Holder(_) => {
-            Status::permission_denied(format!("this needs a certificate as {wanted}"))
+    /// Lets only this host's operator and holders of these roles pass. A user passes where operators do, and is returned: policies
+    /// decide the rest.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` without a certificate, `PERMISSION_DENIED` with one of another role or a revoked one.
+    pub(crate) fn admit(
+        &self,
+        state: &ClusterState,
+        roles: &[Role],
+    ) -> Result<Option<Principal>, Status> {
+        let wanted = || Vec::from_iter(roles.iter().map(|role| role.name())).join(" or ");
+        let holder = match self {
+            Self::Local(_) => return Ok(None),
+            Self::Holder(holder) => holder,
+            Self::Nobody => {
+                return Err(Status::unauthenticated(format!(
+                    "this needs a certificate as {}: join first, with a token from `ctl token create`",
+                    wanted()
+                )));
+            }
+        };
+        let is_gone = |name: &String| {
+            unique_user_id(state, name).is_none_or(|id| !id.eq_ignore_ascii_case(&holder.id))
+        };
+        if holder.is_revoked(&state.trust) || holder.user.as_ref().is_some_and(is_gone) {
+            return Err(Status::permission_denied(
+                Refused::Revoked(self.name()).to_string(),
+            ));
         }
-    })
+        let role = if holder.user.is_some() {
+            Role::Operator
+        } else {
+            holder.role
+        };
+        if !roles.contains(&role) {
+            return Err(Status::permission_denied(format!(
+                "this needs a certificate as {}",
+                wanted()
+            )));
+        }
+        Ok(holder.user.clone().map(Principal::User))
+    }
 }
 
 /// Lets a caller speak only for itself.
@@ -101,14 +99,15 @@ pub(crate) fn itself<T>(
     request: &Request<T>,
     role: Role,
 ) -> impl Fn(&str) -> Result<(), Status> + use<T> {
-    let caller = Caller::of(request);
-    move |id| {
-        if caller.is(role, Some(id)) {
-            return Ok(());
+    let caller = Caller::of(request.extensions());
+    move |id| match &caller {
+        Caller::Local(_) => Ok(()),
+        Caller::Holder(holder) if holder.role == role && holder.id.eq_ignore_ascii_case(id) => {
+            Ok(())
         }
-        let role = role.name();
-        Err(Status::permission_denied(format!(
-            "this certificate is not the one of {role} {id}; join again on that host"
-        )))
+        Caller::Holder(_) | Caller::Nobody => Err(Status::permission_denied(format!(
+            "this certificate is not the one of {} {id}; join again on that host",
+            role.name()
+        ))),
     }
 }

@@ -11,7 +11,7 @@ mod compression;
 mod console;
 mod dispatch;
 mod distribution;
-mod permission;
+pub(crate) mod permission;
 mod prometheus;
 mod resource;
 mod task;

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use roadstead_client::Endpoint;
 
+use crate::AuditDestination;
+
 /// The configuration of one server, validated by whoever builds it.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -41,6 +43,15 @@ pub struct Config {
     pub snapshot_after: u64,
     /// So many bytes of containers' logs are kept here; the oldest make room for new ones.
     pub log_storage: u64,
+    /// The most percent of the disk that these take; the oldest logs and metrics make room, and images are refused.
+    pub log_share: u8,
+    pub metric_share: u8,
+    pub registry_share: u8,
+    /// How long the certificate of a host lasts.
+    pub certificate_lifetime: Duration,
+    pub authority_lifetime: Duration,
+    /// Where this server sends its audit log.
+    pub audit_destination: Option<AuditDestination>,
 }
 
 /// How other hosts reach a server.
@@ -72,6 +83,12 @@ impl Config {
             retention: Duration::from_secs(60 * 60),
             snapshot_after: 5_000,
             log_storage: 1 << 30,
+            log_share: 10,
+            metric_share: 10,
+            registry_share: 70,
+            certificate_lifetime: Duration::from_hours(90 * 24),
+            authority_lifetime: Duration::from_hours(10 * 365 * 24),
+            audit_destination: None,
         }
     }
 }

@@ -34,10 +34,12 @@ use crate::raft::Node;
 use crate::{Config, clock, disk};
 
 pub(crate) use read::{Lines, Wanted};
-pub(crate) use stream::to_proto_dated;
-use stream::{from_proto, from_proto_dated, is_named, logs_to, stream, stream_of, to_proto};
+pub(crate) use stream::{from_proto, to_proto_dated};
+use stream::{from_proto_dated, is_named, logs_to, stream, stream_of, to_proto};
 
-const FOLDER: &str = "logs";
+/// No service, group, family or task has this name.
+pub(crate) const EVERY_NAME: &str = "*";
+pub(crate) const FOLDER: &str = "logs";
 /// One agent brings at most so much at once.
 const MOST_BYTES: usize = 4 << 20;
 /// So many agents are served at once; the others try again.
@@ -69,9 +71,10 @@ pub(crate) struct ContainerLogs {
 impl ContainerLogs {
     pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
         let folder = config.data_dir.join(FOLDER);
+        let share = disk::share(&config.data_dir, config.log_share);
         Self {
             node: Arc::clone(node),
-            store: Arc::new(LogStore::new(folder, config.log_storage)),
+            store: Arc::new(LogStore::new(folder, config.log_storage.min(share))),
             directory: config.data_dir.clone(),
             turns: Semaphore::new(AT_ONCE),
             threads: Arc::new(Semaphore::new(THREADS)),
@@ -254,6 +257,20 @@ impl ContainerLogs {
         let streams = self.list(state, cluster, task.as_str()).await?;
         let mut names = streams.into_iter().map(|stream| stream.container);
         Ok(names.next().filter(|_| names.next().is_none()))
+    }
+
+    /// Returns the first lines at or after a byte of a log, with whose they are.
+    pub(crate) async fn copy_of(
+        &self,
+        stream: &LogStream,
+        from: u64,
+    ) -> Result<Option<raft::LogCopy>, Status> {
+        let part = self.read(&stream.task, &stream.container, from).await?;
+        Ok(part.map(|Part { begin, lines }| raft::LogCopy {
+            stream: Some(to_proto(stream.clone())),
+            begin,
+            lines,
+        }))
     }
 
     /// Returns the first lines at or after a byte of a log, from this server or another one.

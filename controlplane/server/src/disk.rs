@@ -40,6 +40,13 @@ pub(crate) fn has_room_for_images(directory: &Path, bytes: u64) -> bool {
     check_for(directory, ENOUGH_FOR_IMAGES.saturating_add(bytes)).is_ok()
 }
 
+/// Returns so many percent of the disk in bytes; of one that cannot be seen, no limit.
+pub(crate) fn share(directory: &Path, percent: u8) -> u64 {
+    statvfs(directory).map_or(u64::MAX, |disk| {
+        disk.blocks() * disk.fragment_size() / 100 * u64::from(percent)
+    })
+}
+
 /// Waits until the disk is full.
 pub(crate) async fn until_full(directory: &Path) -> DiskFull {
     loop {

@@ -52,6 +52,13 @@ impl Claims {
         }
     }
 
+    /// Returns whether a claim is there and says no. Some issuers write that as a text.
+    pub(crate) fn is_false(&self, name: &str) -> bool {
+        self.0
+            .get(name)
+            .is_some_and(|value| *value == false || value == "false")
+    }
+
     fn time(&self, name: &str) -> Option<u64> {
         self.0.get(name)?.as_u64()
     }
@@ -172,24 +179,55 @@ impl Issuers {
 type Failure = Box<dyn Error + Send + Sync>;
 
 async fn fetch(issuer: &str) -> Result<KeySet, Failure> {
+    let configuration: Configuration = configuration(issuer).await?;
+    read(
+        client()?
+            .get(configuration.jwks_uri)
+            .send()
+            .await?
+            .error_for_status()?,
+    )
+    .await
+}
+
+/// Returns what an issuer says of itself.
+pub(crate) async fn configuration<T: DeserializeOwned>(issuer: &str) -> Result<T, String> {
+    let url = format!("https://{issuer}/.well-known/openid-configuration");
+    let asked = async { read(client()?.get(url).send().await?.error_for_status()?).await };
+    asked.await.map_err(|error: Failure| with_causes(&*error))
+}
+
+/// Posts a form to an issuer. A refusal is JSON too.
+pub(crate) async fn post<T: DeserializeOwned>(url: &str, form: String) -> Result<T, String> {
+    let asked = async {
+        let request = client()?.post(url).header(
+            http::header::CONTENT_TYPE,
+            "application/x-www-form-urlencoded",
+        );
+        read(request.body(form).send().await?).await
+    };
+    asked.await.map_err(|error: Failure| with_causes(&*error))
+}
+
+fn client() -> reqwest::Result<reqwest::Client> {
     // It may be there already: one provider serves the whole process.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = reqwest::Client::builder()
         .https_only(true)
-        .redirect(reqwest::redirect::Policy::none())
-        .build()?;
-    let well_known = format!("https://{issuer}/.well-known/openid-configuration");
-    let configuration: Configuration = get(&client, &well_known).await?;
-    get(&client, &configuration.jwks_uri).await
+        .timeout(DEADLINE);
+    client.redirect(reqwest::redirect::Policy::none()).build()
 }
 
-async fn get<T: DeserializeOwned>(client: &reqwest::Client, url: &str) -> Result<T, Failure> {
-    let mut response = client.get(url).send().await?.error_for_status()?;
+async fn read<T: DeserializeOwned>(mut response: reqwest::Response) -> Result<T, Failure> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         body.extend_from_slice(&chunk);
         if body.len() > LARGEST_ANSWER {
-            return Err(format!("{url} answers with more than {LARGEST_ANSWER} bytes").into());
+            return Err(format!(
+                "{} answers with more than {LARGEST_ANSWER} bytes",
+                response.url()
+            )
+            .into());
         }
     }
     Ok(serde_json::from_slice(&body)?)

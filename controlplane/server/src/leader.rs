@@ -62,6 +62,11 @@ impl<L: Log> Reigns<L> {
     pub(crate) fn not_leader(&self) -> Status {
         match self.log.leadership() {
             Leadership::Elsewhere(leader) => roadstead_client::not_leader(leader.as_ref()),
+            Leadership::Here { .. } if self.log.newest().is_being_restored() => {
+                Status::unavailable(
+                    "a restore is not finished yet; `ctl status` says what it waits for",
+                )
+            }
             Leadership::Here { .. } => {
                 Status::unavailable("this server has just become the leader; try again")
             }
@@ -125,11 +130,15 @@ async fn reign<L: Log>(
     current: &watch::Sender<Option<Arc<Reign>>>,
     stop: &CancellationToken,
 ) -> Option<Leadership> {
-    // Sessions hand out the control plane's name: there are none before it has one.
+    // Sessions hand out the control plane's name: there are none before it has one, nor before a restore is finished.
     tokio::select! {
         biased;
         next = moved(&**log, leadership, stop) => return next,
-        () = name_control_plane(&**log, config) => {}
+        () = async {
+            name_control_plane(&**log, config).await;
+            // It fails only when raft has stopped, which `moved` sees too.
+            drop(log.watch().wait_for(|state| !state.is_being_restored()).await);
+        } => {}
     }
     let reign = Arc::new(Reign {
         presence: Presence::new(),
@@ -167,7 +176,10 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
             }
             let control_plane_id = id::hex32();
             let identity = Identity {
-                authority: Some(pki::create_authority(&control_plane_id)?),
+                authority: Some(pki::create_authority(
+                    &control_plane_id,
+                    config.authority_lifetime,
+                )?),
                 control_plane_id,
                 region: config.region.clone(),
                 account: config.account.clone(),

@@ -3,19 +3,24 @@
 //!     api, session ──► raft::Node (a Log) ──► ClusterState::apply ──► newest snapshot ──► reconcile
 //!
 //! `aws` reaches the same handlers by AWS's own protocols. Everything that is decided is decided in `roadstead-core`; here it is
-//! carried out.
+//! carried out. `gate` stands before every call by gRPC, and `audit` notes who changed what. `pki` and `renewal` keep certificates,
+//! `backup` the state, and `hosts` a way to the process of every role.
 
 mod acme;
 mod actions;
 mod api;
 mod aside;
+mod audit;
 mod authorize;
 mod aws;
+pub mod backup;
 mod certificate;
 mod clock;
 mod config;
 mod container_logs;
 mod disk;
+mod gate;
+mod hosts;
 mod id;
 mod issuer;
 mod leader;
@@ -31,6 +36,7 @@ mod presence;
 mod raft;
 mod reconcile;
 mod registry;
+mod renewal;
 mod sealing;
 mod serve;
 mod session;
@@ -39,7 +45,9 @@ pub mod simulation;
 mod tls;
 mod webhook;
 
+pub use audit::AuditDestination;
 pub use config::{Config, Remote};
 pub use disk::DiskFull;
 pub use raft::RaftError;
+pub use roadstead_core::format::FORMAT;
 pub use serve::{ServerError, run};

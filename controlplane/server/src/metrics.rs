@@ -51,7 +51,8 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
-        let store = MetricStore::new(config.data_dir.clone(), MOST_BYTES, |directory| {
+        let most_bytes = MOST_BYTES.min(disk::share(&config.data_dir, config.metric_share));
+        let store = MetricStore::new(config.data_dir.clone(), most_bytes, |directory| {
             disk::has_room_for_logs(directory, 0)
         });
         Self {

@@ -1,47 +1,79 @@
 //! The certificate authority inside the control plane.
 //!
-//! A certificate says two things of its holder, as DNS names: the role (`agent.roadstead`), and which one it is
-//! (`ID.agent.roadstead`). Whoever asks checks the one, the other, or both.
+//! `holder` is what a certificate says of whom it was given to, and `renewal` decides on one that is shown again.
 
-use std::time::{Duration, SystemTime};
+mod holder;
+pub(crate) mod renewal;
+
+use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName,
     DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKey,
     PublicKeyData,
 };
-use roadstead_client::{Credentials, SERVER_NAME};
+use roadstead_client::Credentials;
 use roadstead_core::state::join::{Authority, Role};
+use roadstead_core::state::trust::TrustChange;
+use roadstead_core::{ClusterState, Timestamp};
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, CertificateSigningRequestDer, ServerName};
+use rustls::pki_types::{CertificateDer, CertificateSigningRequestDer};
 use sha2::{Digest as _, Sha256};
 
-/// Clocks of hosts differ.
-const CLOCK_SKEW: Duration = Duration::from_secs(60 * 60);
-const AUTHORITY_LIFETIME: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
-/// Until certificates are renewed while they are in use, one has to outlast its host's next visit.
-const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+use crate::clock;
+pub(crate) use holder::Holder;
+
+/// Clocks of hosts differ, and some jump.
+const CLOCK_SKEW: Duration = Duration::from_hours(24);
+/// For who does not renew, and for the port of AWS's tools.
+pub(crate) const YEAR: Duration = Duration::from_hours(365 * 24);
 
 /// A certificate cannot be made.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     #[error("the certificate cannot be made")]
     Make(#[from] rcgen::Error),
-    #[error("the authority's certificate cannot be read")]
-    Authority(#[from] rustls::pki_types::pem::Error),
+    #[error("a certificate is no PEM")]
+    Pem(#[from] rustls::pki_types::pem::Error),
+    #[error("a certificate cannot be read")]
+    Unreadable,
+    #[error("this control plane has no authority")]
+    NoAuthority,
 }
 
-/// Makes the authority of a control plane.
-pub(crate) fn create_authority(control_plane_id: &str) -> Result<Authority, PkiError> {
+/// Makes the first authority of a control plane.
+pub(crate) fn create_authority(
+    control_plane_id: &str,
+    lifetime: Duration,
+) -> Result<Authority, PkiError> {
     let key = KeyPair::generate()?;
-    let mut params = valid_for(AUTHORITY_LIFETIME);
-    params.distinguished_name = named(&format!("Roadstead {control_plane_id}"));
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(Authority {
-        certificate: params.self_signed(&key)?.pem(),
+        certificate: of_authority(control_plane_id, lifetime)
+            .self_signed(&key)?
+            .pem(),
         key: key.serialize_pem(),
     })
+}
+
+/// Makes the successor of the authority that signs.
+pub(crate) fn rotation(state: &ClusterState, lifetime: Duration) -> Result<TrustChange, PkiError> {
+    let (key, number) = (KeyPair::generate()?, state.trust.number() + 1);
+    let params = of_authority(
+        &format!("{} {number}", state.identity.control_plane_id),
+        lifetime,
+    );
+    Ok(TrustChange::Rotate {
+        cross_certificate: params.signed_by(&key, &issuer(authority(state)?)?)?.pem(),
+        authority: Authority {
+            certificate: params.self_signed(&key)?.pem(),
+            key: key.serialize_pem(),
+        },
+        number,
+    })
+}
+
+pub(crate) fn authority(state: &ClusterState) -> Result<&Authority, PkiError> {
+    state.authority().ok_or(PkiError::NoAuthority)
 }
 
 /// Returns the key for which a request asks (PKCS #10, DER); what else it says does not count.
@@ -50,24 +82,37 @@ pub(crate) fn key_of(request: &[u8]) -> Result<PublicKey, PkiError> {
     Ok(CertificateSigningRequestParams::from_der(&request)?.public_key)
 }
 
-/// Signs for a key. Returns PEM.
+/// Signs for a key. Returns PEM, with what those need who know only the authority before.
 pub(crate) fn sign(
-    authority: &Authority,
+    state: &ClusterState,
     key: &impl PublicKeyData,
-    role: Role,
-    id: &str,
+    holder: &Holder,
+    lifetime: Duration,
 ) -> Result<String, PkiError> {
-    let issuer =
-        Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
-    Ok(params(role, id)?.signed_by(key, &issuer)?.pem())
+    let mut params = for_names(
+        holder.names(),
+        holder.user.as_ref().unwrap_or(&holder.id),
+        lifetime,
+    )?;
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    if holder.role == Role::Server {
+        params.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
+    }
+    let own = params.signed_by(key, &issuer(authority(state)?)?)?.pem();
+    let predecessor = state.trust.predecessor();
+    Ok(own + predecessor.map_or("", |one| &one.cross_certificate))
 }
 
-/// Makes the credentials of the first server, which has nobody to ask.
-pub(crate) fn issue(authority: &Authority, role: Role, id: &str) -> Result<Credentials, PkiError> {
+/// Makes the credentials of a server that has nobody to ask: the first one, or a restored one.
+pub(crate) fn issue(
+    state: &ClusterState,
+    holder: &Holder,
+    lifetime: Duration,
+) -> Result<Credentials, PkiError> {
     let key = KeyPair::generate()?;
     Ok(Credentials {
-        authority: authority.certificate.clone(),
-        certificate: sign(authority, &key, role, id)?,
+        certificate: sign(state, &key, holder, lifetime)?,
+        authority: state.trusted_authorities().unwrap_or_default(),
         key: key.serialize_pem(),
     })
 }
@@ -79,15 +124,12 @@ pub(crate) fn issue_for_names(
     names: &[String],
 ) -> Result<(String, String), PkiError> {
     let key = KeyPair::generate()?;
-    let mut params = valid_for(CERTIFICATE_LIFETIME);
-    params.subject_alt_names = CertificateParams::new(names.to_vec())?.subject_alt_names;
-    params.distinguished_name = named("Roadstead for AWS's tools");
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    let mut params = for_names(names.to_vec(), "Roadstead for AWS's tools", YEAR)?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    params.use_authority_key_identifier_extension = true;
-    let issuer =
-        Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
-    Ok((params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()))
+    Ok((
+        params.signed_by(&key, &issuer(authority)?)?.pem(),
+        key.serialize_pem(),
+    ))
 }
 
 /// Returns by which digest those who join know the authority.
@@ -96,26 +138,36 @@ pub(crate) fn digest(authority: &Authority) -> Result<[u8; 32], PkiError> {
     Ok(Sha256::digest(&der).into())
 }
 
-/// Returns whether a certificate that the authority has signed is one of this role, and of `id` if that is said.
-pub(crate) fn is_for(certificate: &CertificateDer<'_>, role: Role, id: Option<&str>) -> bool {
-    let name = match id {
-        None => role_name(role),
-        Some(id) => member_name(role, id),
-    };
-    let (Ok(certificate), Ok(name)) = (
-        webpki::EndEntityCert::try_from(certificate),
-        ServerName::try_from(name),
-    ) else {
-        return false;
-    };
-    certificate.verify_is_valid_for_subject_name(&name).is_ok()
+/// What is asked of a certificate beside its holder.
+#[derive(Debug)]
+pub(crate) struct Details {
+    pub(crate) ends: Timestamp,
+    /// The number of the authority that says it has signed.
+    pub(crate) authority: u32,
+    /// SubjectPublicKeyInfo, DER.
+    key: Vec<u8>,
 }
 
-/// Returns whose a certificate is, as `ID.ROLE.roadstead`.
-pub(crate) fn holder(certificate: &CertificateDer<'static>) -> Option<String> {
-    let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
-    let longest = certificate.valid_dns_names().max_by_key(|name| name.len());
-    longest.map(str::to_owned)
+impl Details {
+    /// Reads the first certificate of some PEM.
+    pub(crate) fn of(pem: &str) -> Result<Self, PkiError> {
+        let der = CertificateDer::from_pem_slice(pem.as_bytes())?;
+        let (_, certificate) =
+            x509_parser::parse_x509_certificate(&der).map_err(|_| PkiError::Unreadable)?;
+        let issuer = certificate.issuer().iter_common_name().next();
+        let number = issuer.and_then(|name| name.as_str().ok()?.split(' ').nth(2)?.parse().ok());
+        Ok(Self {
+            ends: Timestamp(
+                certificate
+                    .validity()
+                    .not_after
+                    .timestamp()
+                    .saturating_mul(1000),
+            ),
+            authority: number.unwrap_or(1),
+            key: certificate.public_key().raw.to_vec(),
+        })
+    }
 }
 
 /// Returns whether an id can stand in a certificate: one label of a DNS name (RFC 1123 2.1).
@@ -127,43 +179,39 @@ pub(crate) fn is_label(id: &str) -> bool {
         && !id.ends_with('-')
 }
 
-fn params(role: Role, id: &str) -> Result<CertificateParams, PkiError> {
-    let mut params = valid_for(CERTIFICATE_LIFETIME);
-    let names = CertificateParams::new(vec![role_name(role), member_name(role, id)])?;
-    params.subject_alt_names = names.subject_alt_names;
-    params.distinguished_name = named(id);
+fn issuer(authority: &Authority) -> Result<Issuer<'static, KeyPair>, PkiError> {
+    Ok(Issuer::from_ca_cert_pem(
+        &authority.certificate,
+        KeyPair::from_pem(&authority.key)?,
+    )?)
+}
+
+fn of_authority(name: &str, lifetime: Duration) -> CertificateParams {
+    let mut params = named(&format!("Roadstead {name}"), lifetime);
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params
+}
+
+fn for_names(
+    names: Vec<String>,
+    subject: &str,
+    lifetime: Duration,
+) -> Result<CertificateParams, PkiError> {
+    let mut params = named(subject, lifetime);
+    params.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    if role == Role::Server {
-        params.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
-    }
     params.use_authority_key_identifier_extension = true;
     Ok(params)
 }
 
-fn role_name(role: Role) -> String {
-    match role {
-        // What clients expect.
-        Role::Server => SERVER_NAME.to_owned(),
-        Role::Agent | Role::LoadBalancer | Role::Operator => format!("{}.roadstead", role.name()),
-    }
-}
-
-fn member_name(role: Role, id: &str) -> String {
-    format!("{id}.{}.roadstead", role.name())
-}
-
-fn named(name: &str) -> DistinguishedName {
-    let mut distinguished_name = DistinguishedName::new();
-    distinguished_name.push(DnType::CommonName, name);
-    distinguished_name
-}
-
-fn valid_for(lifetime: Duration) -> CertificateParams {
-    let now = SystemTime::now();
+fn named(subject: &str, lifetime: Duration) -> CertificateParams {
+    let now = clock::system_time();
     let mut params = CertificateParams::default();
     params.not_before = (now - CLOCK_SKEW).into();
     params.not_after = (now + lifetime).into();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, subject);
     params
 }
 
@@ -171,35 +219,44 @@ fn valid_for(lifetime: Duration) -> CertificateParams {
 mod tests {
     use super::*;
 
-    fn certificate(pem: &str) -> CertificateDer<'static> {
-        CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()
+    pub(super) fn state() -> ClusterState {
+        let mut state = ClusterState::default();
+        state.identity.control_plane_id = "c1".to_owned();
+        state.identity.authority = Some(create_authority("c1", YEAR).unwrap());
+        state
+    }
+
+    fn holder_of(pem: &str) -> Holder {
+        Holder::of(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap()
     }
 
     #[test]
-    fn a_certificate_is_for_one_role_and_one_holder() {
-        let authority = create_authority("c1").unwrap();
-        let issued = issue(&authority, Role::Agent, "a1").unwrap();
-        let certificate = certificate(&issued.certificate);
-        assert!(is_for(&certificate, Role::Agent, None));
-        assert!(is_for(&certificate, Role::Agent, Some("a1")));
-        assert!(!is_for(&certificate, Role::Agent, Some("a2")));
-        for other in [Role::Server, Role::LoadBalancer, Role::Operator] {
-            assert!(!is_for(&certificate, other, None));
-            assert!(!is_for(&certificate, other, Some("a1")));
+    fn a_certificate_says_its_holder() {
+        let state = state();
+        let person = Holder {
+            generation: 3,
+            user: Some("alice@example.com".to_owned()),
+            has_logged_in: true,
+            ..Holder::joining(&state, Role::User, "aida1")
+        };
+        // An id may be any label, also one that the other names have.
+        let others = Role::ALL.map(|role| Holder::joining(&state, role, "generation"));
+        for holder in others.into_iter().chain([person]) {
+            assert_eq!(
+                holder_of(&issue(&state, &holder, YEAR).unwrap().certificate),
+                holder
+            );
         }
     }
 
     #[test]
     fn a_request_cannot_choose_what_it_is_for() {
-        let authority = create_authority("c1").unwrap();
-        let key = KeyPair::generate().unwrap();
+        let (state, key) = (state(), KeyPair::generate().unwrap());
         let wish = CertificateParams::new(vec!["server.roadstead".to_owned()]).unwrap();
         let request = wish.serialize_request(&key).unwrap();
-        let key = key_of(request.der()).unwrap();
-        let signed = sign(&authority, &key, Role::LoadBalancer, "l1").unwrap();
-        let certificate = certificate(&signed);
-        assert!(is_for(&certificate, Role::LoadBalancer, Some("l1")));
-        assert!(!is_for(&certificate, Role::Server, None));
+        let holder = Holder::joining(&state, Role::LoadBalancer, "l1");
+        let signed = sign(&state, &key_of(request.der()).unwrap(), &holder, YEAR).unwrap();
+        assert_eq!(holder_of(&signed), holder);
         assert!(key_of(b"nonsense").is_err());
     }
 

@@ -4,11 +4,13 @@
 
 mod election;
 mod error;
+mod formats;
 mod hearing;
 mod log_store;
 mod membership;
 mod network;
 mod node;
+pub(crate) mod offline;
 mod proposer;
 mod read;
 mod service;

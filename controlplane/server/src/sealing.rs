@@ -46,7 +46,7 @@ pub(crate) enum SealingError {
     #[error("no server that answers has the sealing key {0}; start the others")]
     Unreachable(String),
     #[error(
-        "no server has the sealing key {0} any more: restore the folder `sealing` of a backup, or bring certificates and secrets anew"
+        "no server has the sealing key {0} any more: restore a backup, or bring certificates and secrets anew"
     )]
     Lost(String),
     #[error(transparent)]
@@ -104,6 +104,11 @@ impl Sealing {
     ) -> Result<Vec<u8>, SealingError> {
         let key = self.named(with).await?;
         Ok(key.open(name, sealed)?)
+    }
+
+    /// Returns a key itself, for a backup.
+    pub(crate) async fn export(&self, fingerprint: &str) -> Result<Vec<u8>, SealingError> {
+        Ok(self.named(fingerprint).await?.bytes().to_vec())
     }
 
     /// Fetches the key that the state names as soon as it does, until `stop`.
@@ -238,6 +243,11 @@ impl Sealing {
 async fn in_time<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     let answered = timeout(DEADLINE, call).await;
     answered.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")))
+}
+
+/// Returns the fingerprint of a key that was exported.
+pub(crate) fn fingerprint(key: &[u8]) -> Result<String, CipherError> {
+    Ok(Key::from_bytes(key)?.fingerprint().to_owned())
 }
 
 /// Returns the name under which the private key of a certificate is sealed.

@@ -50,7 +50,24 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
         file,
         instance,
     } = restore;
-    let source = open(&file)?;
+    send(
+        connection,
+        name,
+        instance,
+        open(&file)?,
+        terminal::plain(&file),
+    )
+    .await
+}
+
+/// Gives a volume the files of an archive, which people know as `shown`.
+pub(in crate::command) async fn send(
+    connection: &Connection,
+    name: String,
+    instance: Option<String>,
+    source: Box<dyn Read + Send>,
+    shown: String,
+) -> Result<(), Error> {
     free::wait(connection, &name).await?;
     let instance = short_id::instances(connection, instance.into_iter().collect()).await?;
     let purpose = Purpose::WriteVolume(WriteVolume {
@@ -59,7 +76,6 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
         generation: 0,
     });
     let opened = stream::open_volume(connection, purpose).await?;
-    let shown = terminal::plain(&file);
     let about = {
         let file = shown.clone();
         move |error: io::Error| Error::Unfit(format!("cannot read {file}: {error}"))

@@ -103,6 +103,12 @@ pub(crate) struct Settings {
     /// How long an image stays that no container has; imported ones stay [default: 1d].
     #[arg(long, env = "ROADSTEAD_IMAGE_RETENTION", value_name = "DURATION")]
     pub(crate) image_retention: Option<String>,
+    /// Unused images go early when all images have more of the disk, by their size in `ctl image list` [default: 25%].
+    #[arg(long, env = "ROADSTEAD_IMAGE_SHARE", value_name = "PERCENT")]
+    pub(crate) image_share: Option<String>,
+    /// The most of the disk that the logs of stopped tasks can take [default: 20%].
+    #[arg(long, env = "ROADSTEAD_STOPPED_TASK_SHARE", value_name = "PERCENT")]
+    pub(crate) stopped_task_share: Option<String>,
     /// Drains this host when the file exists; its first line says why.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_FILE", value_name = "FILE")]
     pub(crate) end_notice_file: Option<PathBuf>,
@@ -172,6 +178,12 @@ impl Settings {
         }
         if let Some(text) = &self.stopped_task_retention {
             config.stopped_task_retention = config::duration("stopped_task_retention", text)?;
+        }
+        if let Some(text) = &self.image_share {
+            config.image_share = config::percent("image_share", text)?;
+        }
+        if let Some(text) = &self.stopped_task_share {
+            config.stopped_task_share = config::percent("stopped_task_share", text)?;
         }
         if !self.reserved_ports.is_empty() {
             config.reserved_ports.clone_from(&self.reserved_ports);

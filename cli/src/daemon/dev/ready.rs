@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use roadstead_client::Backoff;
 use roadstead_client::proto::console::{DescribeControlPlaneRequest, DescribeControlPlaneResponse};
-use roadstead_client::proto::ecs::{
-    CreateClusterRequest, DescribeContainerInstancesRequest, ListContainerInstancesRequest,
-};
+use roadstead_client::proto::ecs::{CreateClusterRequest, DescribeContainerInstancesRequest};
 
 use super::PATIENCE;
 use crate::connection::Connection;
@@ -53,8 +51,11 @@ pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), E
 ///
 /// # Errors
 /// Fails when that takes too long.
-pub(super) async fn instance(connection: &Connection) -> Result<Instance, Error> {
-    until("the agent", async || connected_instance(connection).await).await
+pub(super) async fn instance(connection: &Connection, id: &str) -> Result<Instance, Error> {
+    until("the agent", async || {
+        connected_instance(connection, id).await
+    })
+    .await
 }
 
 /// Waits until the load balancer is connected.
@@ -64,7 +65,7 @@ pub(super) async fn instance(connection: &Connection) -> Result<Instance, Error>
 pub(super) async fn load_balancer(connection: &Connection) -> Result<(), Error> {
     until("the load balancer", async || {
         let status = status(connection).await?;
-        Ok((!status.load_balancer_nodes.is_empty()).then_some(()))
+        Ok((!status.load_balancers.is_empty()).then_some(()))
     })
     .await
 }
@@ -79,21 +80,10 @@ async fn status(connection: &Connection) -> Result<DescribeControlPlaneResponse,
         .await
 }
 
-async fn connected_instance(connection: &Connection) -> Result<Option<Instance>, Error> {
-    let cluster = connection.cluster.clone();
-    let request = ListContainerInstancesRequest {
-        cluster,
-        ..Default::default()
-    };
-    let listed = connection
-        .ecs(async |mut ecs| ecs.list_container_instances(request.clone()).await)
-        .await?;
-    if listed.container_instance_arns.is_empty() {
-        return Ok(None);
-    }
+async fn connected_instance(connection: &Connection, id: &str) -> Result<Option<Instance>, Error> {
     let request = DescribeContainerInstancesRequest {
         cluster: connection.cluster.clone(),
-        container_instances: listed.container_instance_arns,
+        container_instances: vec![id.to_owned()],
         ..Default::default()
     };
     let described = connection

@@ -279,5 +279,6 @@ pub(super) fn control_plane() -> DescribeControlPlaneResponse {
             ),
         ],
         aws: None,
+        ..DescribeControlPlaneResponse::default()
     }
 }

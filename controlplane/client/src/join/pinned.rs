@@ -98,7 +98,7 @@ impl ServerCertVerifier for Pinned {
     ) -> Result<ServerCertVerified, rustls::Error> {
         self.verifier(intermediates)?.verify_server_cert(
             end_entity,
-            &[],
+            intermediates,
             server_name,
             ocsp_response,
             now,

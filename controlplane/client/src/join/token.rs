@@ -25,7 +25,7 @@ pub struct TokenError;
 impl fmt::Display for Token {
     /// Writes the token itself, with its secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digest = BASE64.encode(self.authority_digest);
+        let digest = written_digest(self.authority_digest);
         write!(formatter, "{PREFIX}.{}.{}.{digest}", self.id, self.secret)
     }
 }
@@ -49,16 +49,28 @@ impl FromStr for Token {
         else {
             return Err(TokenError);
         };
-        let digest = BASE64.decode(digest).map_err(|_| TokenError)?;
+        let digest = read_digest(digest).ok_or(TokenError)?;
         if parts.next().is_some() {
             return Err(TokenError);
         }
         Ok(Self {
             id: id.to_owned(),
             secret: secret.to_owned(),
-            authority_digest: digest.try_into().map_err(|_| TokenError)?,
+            authority_digest: digest,
         })
     }
+}
+
+/// Returns the digest of an authority as people pass it on.
+#[must_use]
+pub fn written_digest(digest: [u8; 32]) -> String {
+    BASE64.encode(digest)
+}
+
+/// Reads what [`written_digest`] returns.
+#[must_use]
+pub fn read_digest(text: &str) -> Option<[u8; 32]> {
+    BASE64.decode(text).ok()?.try_into().ok()
 }
 
 #[cfg(test)]

@@ -33,6 +33,9 @@ pub enum DocumentKind {
     CertificateOrder,
     HostedZone,
     ConsoleSession,
+    LoginProvider,
+    BackupSchedule,
+    DrillReceipt,
 }
 
 /// A document, by its kind and its name.

@@ -20,12 +20,14 @@ pub enum Role {
     Server,
     Agent,
     LoadBalancer,
-    /// A person, or a program, that uses the public API.
+    /// A person, or a program, that uses the public API with all rights.
     Operator,
+    /// A person who may do what the policies of one user allow.
+    User,
 }
 
 impl Role {
-    /// Every role.
+    /// The roles that a token is made for by their name.
     pub const ALL: [Self; 4] = [
         Self::Server,
         Self::Agent,
@@ -41,7 +43,14 @@ impl Role {
             Self::Agent => "agent",
             Self::LoadBalancer => "load-balancer",
             Self::Operator => "operator",
+            Self::User => "user",
         }
+    }
+
+    /// Returns the name by which a certificate of this role says whose it is.
+    #[must_use]
+    pub fn holder(self, id: &str) -> String {
+        format!("{id}.{}.roadstead", self.name())
     }
 
     /// Returns the role of this name.
@@ -60,6 +69,9 @@ pub struct JoinToken {
     pub secret_hash: Vec<u8>,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
+    /// For [`Role::User`]: the user's name, and the id that tells it from a later one of that name.
+    #[serde(default)]
+    pub user: Option<(String, String)>,
 }
 
 /// A server that was admitted.
@@ -177,6 +189,7 @@ mod tests {
             secret_hash: vec![7; 32],
             created_at: NOW,
             expires_at: NOW.after(Duration::from_secs(60)),
+            user: None,
         }
     }
 

@@ -13,7 +13,7 @@ use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 11;
+const NEWEST: u32 = 12;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -61,6 +61,7 @@ fn eventful() -> World {
     world.keep_what_terraform_makes();
     world.keep_images().expect("no rule refuses them");
     world.keep_a_console_session();
+    world.rotate_revoke_and_restore();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -113,6 +114,8 @@ fn every_stored_state_and_log_still_loads() {
                     .is_none(),
                 version < 11
             );
+            assert_eq!(state.trust.predecessor().is_none(), version < 12);
+            assert_eq!(state.restore.is_none(), version < 12);
             let mut tasks = state.tasks.values();
             assert_eq!(
                 tasks.all(|task| task.assigned_address.is_none()),

@@ -38,10 +38,13 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::api::convert::{self, name, service::view};
 use crate::api::status::Refusal;
 use crate::api::{
+    Api, drill,
     ecs::{service, service_deployment, task_definition},
     elb::report,
     leader,
 };
+use crate::backup::resume::Resumption;
+use crate::backup::schedule;
 use crate::container_logs::ContainerLogs;
 use crate::leader::{Reign, Reigns};
 use crate::raft::{Member, Node};
@@ -72,26 +75,27 @@ pub(crate) struct Console {
     /// Where AWS's tools reach this server.
     aws: aws::Address,
     registry: Arc<Registry>,
+    resumption: Resumption,
     stop: CancellationToken,
 }
 
 impl Console {
     pub(crate) fn new(
-        node: &Arc<Node>,
-        reigns: &Reigns,
-        (relay, streams, usage): (&LogRelay, &StreamRelay, &UsageRelay),
-        (logs, registry): (&Arc<ContainerLogs>, &Arc<Registry>),
+        api: &Api,
+        (relay, streams): (&LogRelay, &StreamRelay),
+        resumption: &Resumption,
         stop: CancellationToken,
     ) -> Self {
         Self {
-            node: Arc::clone(node),
-            reigns: reigns.clone(),
+            node: Arc::clone(&api.node),
+            reigns: api.reigns.clone(),
             relay: relay.clone(),
             streams: streams.clone(),
-            usage: usage.clone(),
-            logs: Arc::clone(logs),
-            aws: Arc::clone(&registry.listening),
-            registry: Arc::clone(registry),
+            usage: api.metrics.usage.clone(),
+            logs: Arc::clone(&api.logs),
+            aws: Arc::clone(&api.registry.listening),
+            registry: Arc::clone(&api.registry),
+            resumption: resumption.clone(),
             stop,
         }
     }
@@ -361,6 +365,9 @@ impl Wire for Console {
                 .map(ToString::to_string)
                 .collect(),
             load_balancers,
+            drills: drill::newest(&state),
+            backup_schedule: schedule::described(&state),
+            restore: self.resumption.status(&state),
             aws: Some(AwsEndpoint {
                 url: self.aws.get().map(|address| {
                     let host = match address.ip() {
@@ -373,8 +380,7 @@ impl Wire for Console {
                     let port = i32::from(address.port());
                     (!address.ip().is_loopback()).then_some(port)
                 }),
-                authority: (state.identity.authority.as_ref())
-                    .map(|authority| authority.certificate.clone()),
+                authority: state.trusted_authorities(),
                 region: Some(state.identity.region.clone()),
                 control_plane_id: Some(state.identity.control_plane_id.clone()),
             }),

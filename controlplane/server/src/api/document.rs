@@ -75,6 +75,17 @@ pub(crate) fn replacement<T: Document>(
     Ok(Command::ChangeDocument { id, before, after })
 }
 
+/// Returns the command that deletes the document that this state has.
+pub(crate) fn removal<T: Document>(state: &ClusterState, name: &str) -> Command {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    Command::ChangeDocument {
+        id,
+        before,
+        after: None,
+    }
+}
+
 fn id<T: Document>(name: &str) -> DocumentId {
     DocumentId {
         kind: T::KIND,

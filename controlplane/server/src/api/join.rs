@@ -1,92 +1,220 @@
-//! Joining: whoever holds a token turns it into a certificate.
+//! What needs no certificate, because it hands them out: for a token, for a login, or for one that is shown again.
 
-use std::sync::Arc;
+use std::time::Duration;
 
+use rcgen::PublicKey;
 use roadstead_client::Endpoint;
 use roadstead_core::id::{ContainerInstanceId, JoinTokenId, NodeId};
-use roadstead_core::state::join::{Role, Server};
+use roadstead_core::state::join::{JoinToken, Role, Server};
 use roadstead_core::{ClusterState, Command};
-use roadstead_proto::join::{JoinRequest, JoinResponse, join_server};
+use roadstead_proto::join::{
+    BeginLoginRequest, BeginLoginResponse, FinishLoginRequest, FinishLoginResponse, JoinRequest,
+    JoinResponse, RenewRequest, RenewResponse, join_server,
+};
 use sha2::{Digest as _, Sha256};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::{Request, Response, Status};
 use tracing::info;
 
-use crate::api::membership::authority;
+use crate::api::Api;
+use crate::api::operator::login::{self, Login};
 use crate::api::status::Refusal;
+use crate::pki::renewal::{self, Refused, Shown};
+use crate::pki::{Details, Holder};
 use crate::raft::Node;
-use crate::{clock, id, pki};
+use crate::{audit, clock, id, pki};
 
 /// A signing request for an elliptic key has some 300 bytes, one for a large RSA key some 2,000.
 const MOST_REQUEST_BYTES: usize = 16 * 1024;
 const MOST_AT_ONCE: usize = 16;
 
-/// Turns tokens into certificates.
+/// Hands out certificates.
 #[derive(Debug)]
 pub(crate) struct Join {
-    node: Arc<Node>,
-    /// Anybody may ask, and each question costs a majority's confirmation.
+    api: Api,
+    /// Anybody may ask, and each question costs a majority's confirmation, or a call of the identity provider.
     places: Semaphore,
 }
 
 impl Join {
-    pub(crate) fn new(node: &Arc<Node>) -> Self {
+    pub(crate) fn new(api: &Api) -> Self {
         Self {
-            node: Arc::clone(node),
+            api: api.clone(),
             places: Semaphore::new(MOST_AT_ONCE),
         }
+    }
+
+    fn place(&self) -> Result<SemaphorePermit<'_>, Status> {
+        let place = self.places.try_acquire();
+        place.map_err(|_| Status::resource_exhausted("too many join at once; try again"))
     }
 }
 
 #[tonic::async_trait]
 impl join_server::Join for Join {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
-        let Ok(_place) = self.places.try_acquire() else {
-            return Err(Status::resource_exhausted(
-                "too many join at once; try again",
-            ));
-        };
-        let answer = join(&self.node, request.into_inner()).await?;
+        let (_place, from) = (self.place()?, request.remote_addr());
+        let (holder, answer) = join(&self.api, request.get_ref()).await?;
+        let token = vec![format!("token/{}", request.get_ref().token_id)];
+        let who = holder.user.clone().unwrap_or_else(|| holder.name());
+        self.api
+            .audit
+            .begin(who, from, "roadstead:Join".to_owned(), token)
+            .end(audit::DONE);
         Ok(Response::new(answer))
+    }
+
+    async fn renew(
+        &self,
+        request: Request<RenewRequest>,
+    ) -> Result<Response<RenewResponse>, Status> {
+        let RenewRequest {
+            certificate,
+            certificate_signing_request,
+        } = request.into_inner();
+        let key = key_of(&certificate_signing_request)?;
+        if certificate.len() > MOST_REQUEST_BYTES {
+            return Err(Status::invalid_argument("the certificate is too long"));
+        }
+        // Without a quorum too, unless this server may just be behind.
+        let mut state = self.api.newest();
+        if state.authority().is_none()
+            || Details::of(&certificate).is_ok_and(|one| one.authority > state.trust.number())
+        {
+            let _place = self.place()?;
+            state = self.api.read().await?;
+        }
+        let (lifetime, now) = (self.api.config.certificate_lifetime, clock::now());
+        let renewed = || {
+            let shown =
+                Some(Shown::check(&state, &certificate)?).filter(|shown| shown.is_for(&key));
+            let shown = shown.ok_or(Refused::Foreign)?;
+            shown.check_time(&state, now)?;
+            Ok::<_, Refused>(shown.renewed(&state, lifetime, now)?)
+        };
+        Ok(Response::new(RenewResponse {
+            certificate: renewed()
+                .map_err(|refused| Status::permission_denied(refused.to_string()))?,
+            authority: state.trusted_authorities().unwrap_or_default(),
+            ask_again_seconds: renewal::pause(lifetime).as_secs(),
+        }))
+    }
+
+    async fn begin_login(
+        &self,
+        _: Request<BeginLoginRequest>,
+    ) -> Result<Response<BeginLoginResponse>, Status> {
+        let _place = self.place()?;
+        Ok(Response::new(login::begin(&self.api).await?))
+    }
+
+    async fn finish_login(
+        &self,
+        request: Request<FinishLoginRequest>,
+    ) -> Result<Response<FinishLoginResponse>, Status> {
+        let (_place, from) = (self.place()?, request.remote_addr());
+        let key = key_of(&request.get_ref().certificate_signing_request)?;
+        let entry = |name: &str| {
+            self.api.audit.begin(
+                name.to_owned(),
+                from,
+                "roadstead:Login".to_owned(),
+                Vec::new(),
+            )
+        };
+        match login::finish(
+            &self.api,
+            &format!("{:.4096}", request.get_ref().device_code),
+        )
+        .await?
+        {
+            Login::Pending(slower_by_seconds) => Ok(Response::new(FinishLoginResponse {
+                slower_by_seconds,
+                ..Default::default()
+            })),
+            Login::Stranger(name) => {
+                entry(&name).end(audit::DENIED);
+                Err(Status::permission_denied(format!(
+                    "{name:.100} has no role here; an admin gives one with `ctl operator grant`"
+                )))
+            }
+            Login::Known(holder) => {
+                let joined = certified(&self.api, &key, &holder, login::LIFETIME)?;
+                let name = holder.user.unwrap_or_default();
+                entry(&name).end(audit::DONE);
+                Ok(Response::new(FinishLoginResponse {
+                    joined: Some(joined),
+                    name,
+                    slower_by_seconds: 0,
+                }))
+            }
+        }
     }
 }
 
-async fn join(node: &Node, request: JoinRequest) -> Result<JoinResponse, Status> {
-    if request.certificate_signing_request.len() > MOST_REQUEST_BYTES {
+fn key_of(request: &[u8]) -> Result<PublicKey, Status> {
+    if request.len() > MOST_REQUEST_BYTES {
         return Err(Status::invalid_argument("the signing request is too long"));
     }
-    let state = node.read().await?;
-    let role = role_of(&state, &request)?;
-    let authority = authority(&state).map_err(Refusal::from)?;
-    let unusable =
-        |error| Status::invalid_argument(format!("the signing request cannot be used: {error}"));
-    // Before a number is given away for it.
-    let key = pki::key_of(&request.certificate_signing_request).map_err(unusable)?;
-    let (name, member_id) = match role {
-        Role::Server => {
-            let member_id = admit(node, &request.endpoint).await?;
-            (member_id.to_string(), member_id)
-        }
-        Role::Agent | Role::LoadBalancer | Role::Operator => (request.name.clone(), 0),
-    };
-    check_name(&state, role, &name)?;
-    let certificate = pki::sign(authority, &key, role, &name)
-        .map_err(|error| Status::internal(error.to_string()))?;
-    info!(role = role.name(), name, token = request.token_id, "joined");
-    let members = node.members().into_iter();
-    Ok(JoinResponse {
-        certificate,
-        authority: authority.certificate.clone(),
-        servers: members.map(|member| member.endpoint).collect(),
-        member_id,
+    pki::key_of(request).map_err(|error| {
+        Status::invalid_argument(format!("the signing request cannot be used: {error}"))
     })
 }
 
-/// Returns what the token is for. Who has no valid one learns nothing else.
-fn role_of(state: &ClusterState, request: &JoinRequest) -> Result<Role, Status> {
+fn certified(
+    api: &Api,
+    key: &PublicKey,
+    holder: &Holder,
+    lifetime: Duration,
+) -> Result<JoinResponse, Refusal> {
+    let (state, members) = (api.newest(), api.node.members().into_iter());
+    Ok(JoinResponse {
+        certificate: pki::sign(&state, key, holder, lifetime)?,
+        authority: state.trusted_authorities().unwrap_or_default(),
+        servers: members.map(|member| member.endpoint).collect(),
+        member_id: 0,
+    })
+}
+
+async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse), Status> {
+    let state = api.read().await?;
+    let token = token_of(&state, request)?;
+    // Before a number is given away for it.
+    let key = key_of(&request.certificate_signing_request)?;
+    let member_id = if token.role == Role::Server {
+        admit(&api.node, &request.endpoint).await?
+    } else {
+        0
+    };
+    let holder = match (&token.user, token.role) {
+        (Some((name, id)), _) => Holder::of_user(&state, name, id),
+        (None, Role::Server) => Holder::joining(&state, Role::Server, &member_id.to_string()),
+        (None, role) => Holder::joining(&state, role, &request.name),
+    };
+    check_name(&state, holder.role, &holder.id)?;
+    let lifetime = if request.renews {
+        renewal::lifetime(holder.role, api.config.certificate_lifetime)
+    } else {
+        pki::YEAR
+    };
+    let answer = JoinResponse {
+        member_id,
+        ..certified(api, &key, &holder, lifetime)?
+    };
+    info!(
+        role = holder.role.name(),
+        name = holder.id,
+        token = request.token_id,
+        "joined"
+    );
+    Ok((holder, answer))
+}
+
+/// Who has no valid token learns nothing else.
+fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a JoinToken, Status> {
     let now = clock::now();
     let hash = Sha256::digest(&request.secret);
-    let role = state
+    let token = state
         .join_tokens
         .get(&JoinTokenId::new(&request.token_id))
         // Hashes, so that how far they agree tells nothing of the secret.
@@ -95,10 +223,14 @@ fn role_of(state: &ClusterState, request: &JoinRequest) -> Result<Role, Status> 
             Status::permission_denied(
                 "the join token is not valid, or no longer; `ctl token create` makes a new one",
             )
-        })?
-        .role;
+        })?;
+    let role = if token.role == Role::User {
+        Role::Operator
+    } else {
+        token.role
+    };
     if role.name() == request.role {
-        return Ok(role);
+        return Ok(token);
     }
     Err(Status::permission_denied(format!(
         "the join token is for role {}, not for {}",

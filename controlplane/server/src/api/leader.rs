@@ -6,7 +6,7 @@ use tonic::Request;
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 
-use crate::authorize;
+use crate::authorize::Caller;
 use crate::log::Leadership;
 use crate::raft::Node;
 
@@ -17,11 +17,13 @@ const PASSED_ON: &str = "roadstead-passed-on";
 const CALLER: &str = "roadstead-caller";
 
 /// Returns the way to the leader and the request for it, when a caller on this host asks a server that does not lead.
-pub(super) async fn elsewhere<T>(
+pub(crate) async fn elsewhere<T>(
     node: &Node,
     request: Request<T>,
 ) -> Result<(Channel, Request<T>), Request<T>> {
-    if !authorize::is_local(&request) || request.metadata().contains_key(PASSED_ON) {
+    if !matches!(Caller::of(request.extensions()), Caller::Local(_))
+        || request.metadata().contains_key(PASSED_ON)
+    {
         return Err(request);
     }
     match channel(node).await {
@@ -41,11 +43,12 @@ pub(super) async fn channel(node: &Node) -> Option<Channel> {
 
 /// Returns who asks, also by way of another server, for the log.
 pub(super) fn caller<T>(request: &Request<T>) -> String {
+    let caller = Caller::of(request.extensions());
     let by_way_of = request.metadata().get(CALLER);
-    let passed_on = by_way_of.filter(|_| authorize::is_server(request));
+    let passed_on = by_way_of.filter(|_| caller.is_server());
     match passed_on.and_then(|caller| caller.to_str().ok()) {
         Some(caller) => caller.to_owned(),
-        None => authorize::name(request),
+        None => caller.name(),
     }
 }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use roadstead_client::join::Token;
 use roadstead_core::id::JoinTokenId;
-use roadstead_core::state::join::{Authority, JoinToken, Role};
-use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_core::state::join::{JoinToken, Role};
+use roadstead_core::state::trust::TrustChange;
+use roadstead_core::{Command, Rejection};
 use roadstead_proto::console::membership_client::MembershipClient;
 use roadstead_proto::console::{
     self as wire, CreateJoinTokenRequest, CreateJoinTokenResponse, DeleteJoinTokenRequest,
@@ -75,14 +76,24 @@ impl membership_server::Membership for Membership {
         // First, so that it does not come back by itself in between.
         let dismissed = self.node.write(Command::DismissServer { id }).await?;
         dismissed.map_err(|rejection| super::status::rejected(&rejection))?;
-        match self.node.remove_member(id).await? {
-            Ok(()) => Ok(Response::new(RemoveMemberResponse {})),
-            Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
+        let was_member = self.node.members().iter().any(|member| member.id == id);
+        if let Err(leader) = self.node.remove_member(id).await? {
+            return Err(roadstead_client::not_leader(leader.endpoint().as_ref()));
         }
+        // Last, because the change of the membership may need its answer.
+        let holder = Role::Server.holder(&id.to_string());
+        if was_member
+            && let Err(rejection) = self
+                .node
+                .write(super::authority::command(TrustChange::Revoke { holder }))
+                .await?
+        {
+            tracing::warn!(id, %rejection, "the server's certificate is not revoked; `ctl authority revoke` does it later");
+        }
+        Ok(Response::new(RemoveMemberResponse {}))
     }
 }
 
-/// Makes a token; the answer is the only place where its secret stands.
 async fn create_token(
     node: &Node,
     request: CreateJoinTokenRequest,
@@ -92,16 +103,29 @@ async fn create_token(
         let names: Vec<&str> = Role::ALL.iter().map(|role| role.name()).collect();
         Rejection::invalid(format!("role must be one of {}.", names.join(", ")))
     })?;
-    let valid = match request.valid_seconds {
-        None => VALID,
-        Some(seconds) => u64::try_from(seconds)
-            .ok()
-            .map(Duration::from_secs)
-            .filter(|valid| (Duration::from_secs(1)..=LONGEST_VALID).contains(valid))
-            .ok_or_else(|| Rejection::invalid("validSeconds must be 1 to 86400."))?,
+    make_token(node, role, None, validity(request.valid_seconds)?).await
+}
+
+pub(super) fn validity(seconds: Option<i32>) -> Result<Duration, Rejection> {
+    let Some(seconds) = seconds else {
+        return Ok(VALID);
     };
+    u64::try_from(seconds)
+        .ok()
+        .map(Duration::from_secs)
+        .filter(|valid| (Duration::from_secs(1)..=LONGEST_VALID).contains(valid))
+        .ok_or_else(|| Rejection::invalid("validSeconds must be 1 to 86400."))
+}
+
+/// Makes a token; the answer is the only place where its secret stands.
+pub(super) async fn make_token(
+    node: &Node,
+    role: Role,
+    user: Option<(String, String)>,
+    valid: Duration,
+) -> Result<CreateJoinTokenResponse, Refusal> {
     let state = node.read().await?;
-    let authority_digest = pki::digest(authority(&state)?)?;
+    let authority_digest = pki::digest(pki::authority(&state)?)?;
     let (token_id, secret) = (id::join_token(), id::secret());
     let at = clock::now();
     let token = JoinToken {
@@ -110,6 +134,7 @@ async fn create_token(
         secret_hash: Sha256::digest(&secret).to_vec(),
         created_at: at,
         expires_at: at.after(valid),
+        user,
     };
     node.write(Command::CreateJoinToken {
         token: token.clone(),
@@ -154,10 +179,4 @@ fn to_proto(token: &JoinToken) -> wire::JoinToken {
         created_at: Some(seconds(token.created_at)),
         expires_at: Some(seconds(token.expires_at)),
     }
-}
-
-pub(super) fn authority(state: &ClusterState) -> Result<&Authority, Rejection> {
-    state.identity.authority.as_ref().ok_or_else(|| {
-        Rejection::client("This control plane was made by a version without an authority.")
-    })
 }

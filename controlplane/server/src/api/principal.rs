@@ -12,7 +12,7 @@ use crate::api::{
     iam::{managed_policy, user},
 };
 
-/// Who asks. An operator may do everything: whoever has the socket, a certificate, or an access key whose user nobody has created.
+/// Who asks. An operator may do everything: whoever has the socket, a certificate as operator, or an access key whose user nobody has created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Principal {
     Operator(String),

@@ -213,11 +213,7 @@ async fn login(
         username: Some(token::USER.to_owned()),
         password: Some(token::issue(api, token::EVERYTHING).await?),
         expires_at: Some(seconds(clock::now().after(token::VALID))),
-        authority: state
-            .identity
-            .authority
-            .as_ref()
-            .map(|authority| authority.certificate.clone()),
+        authority: state.trusted_authorities(),
     })
 }
 

@@ -13,7 +13,7 @@ use tracing::{debug, info};
 use super::permission::{self, Origin};
 use super::{caller, compression};
 use crate::api::{self, Api, Called, Operations as _, Principal};
-use crate::id;
+use crate::{audit, id};
 
 /// How much of an access key a log repeats: AWS's have 20 characters.
 const LONGEST_KEY: usize = 32;
@@ -53,7 +53,14 @@ pub(super) async fn respond_to(
                 None => api.read().await?,
             };
             let address = address(&head.headers, from);
-            let done = permitted(api, seen, principal, (from, address), protocol, asked);
+            let done = permitted(
+                api,
+                seen,
+                (principal, &who),
+                (from, address),
+                protocol,
+                asked,
+            );
             crate::actions::by(who.clone(), done).await
         };
         let outcome = outcome.await;
@@ -77,18 +84,36 @@ pub(super) async fn respond_to(
     answer.write()
 }
 
-/// Carries out a call if the policies of its caller allow it in the state that was `seen`.
+/// Carries out a call if the policies of its caller allow it in the state that was `seen`, and audits it as that of `who`.
 pub(super) async fn permitted(
     api: &Api,
     seen: Arc<ClusterState>,
-    principal: Principal,
+    (principal, who): (Principal, &str),
     (from, address): (Origin, String),
     protocol: Protocol,
     call: &Call,
 ) -> Called {
-    permission::check(&seen, &principal, protocol, call, from)?;
+    let entry = || {
+        let resources = permission::resources(&seen, &principal, call);
+        api.audit.begin(
+            who.to_owned(),
+            Some(from.address),
+            permission::action(call),
+            resources,
+        )
+    };
+    permission::check(&seen, &principal, protocol, call, from)
+        .inspect_err(|_| entry().end(audit::DENIED))?;
+    let entry = (!audit::only_reads(&call.operation)).then(entry);
     let done = carry_out(&api.of_caller(principal, address, seen), protocol, call).await;
-    done.map_err(|fault| in_words_of(call.service, fault))
+    let done = done.map_err(|fault| in_words_of(call.service, fault));
+    if let Some(entry) = entry {
+        entry.end(
+            done.as_ref()
+                .map_or_else(|fault| fault.code.as_str(), |_| audit::DONE),
+        );
+    }
+    done
 }
 
 /// Returns where the client finds this server again, for a WebSocket.

@@ -76,6 +76,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
         Err(fault) => (error::response(&head, &fault), Some(fault.message)),
     };
     log(
+        api,
         &head,
         from,
         user.as_deref(),
@@ -102,7 +103,14 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
 }
 
 /// Says who has changed images, who was refused, and what has failed here.
-fn log(head: &Parts, from: Origin, user: Option<&str>, status: StatusCode, reason: Option<&str>) {
+fn log(
+    api: &Api,
+    head: &Parts,
+    from: Origin,
+    user: Option<&str>,
+    status: StatusCode,
+    reason: Option<&str>,
+) {
     let (from, method, path) = (
         from.address,
         &head.method,
@@ -112,6 +120,28 @@ fn log(head: &Parts, from: Origin, user: Option<&str>, status: StatusCode, reaso
     let is_refused = status == StatusCode::FORBIDDEN
         || (status == StatusCode::UNAUTHORIZED && caller::basic(head).is_some());
     let is_change = user.is_some() && !method.is_safe() && !path.contains("/blobs/uploads/");
+    if let Some(user) = user.filter(|_| is_refused || is_change) {
+        let action = if method.is_safe() {
+            "ecr:BatchGetImage"
+        } else if method == Method::DELETE {
+            "ecr:BatchDeleteImage"
+        } else {
+            "ecr:PutImage"
+        };
+        let outcome = if status.is_success() {
+            crate::audit::DONE
+        } else {
+            status.canonical_reason().unwrap_or_default()
+        };
+        api.audit
+            .begin(
+                user.to_owned(),
+                Some(from),
+                action.to_owned(),
+                vec![path.clone()],
+            )
+            .end(outcome);
+    }
     if is_refused || is_change || status.is_server_error() {
         info!(user, %from, %method, path, %status, reason, "asked of the registry");
     } else {

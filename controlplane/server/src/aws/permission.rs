@@ -30,7 +30,7 @@ impl Origin {
 }
 
 /// Refuses what the policies of the caller do not allow, in AWS's words.
-pub(super) fn check(
+pub(crate) fn check(
     state: &ClusterState,
     caller: &Principal,
     protocol: Protocol,
@@ -46,7 +46,7 @@ pub(super) fn check(
     };
     let members = Members::of(call);
     let mut context = context(state, caller, &members, origin);
-    let action = format!("{}:{}", prefix(call.service), call.operation);
+    let action = action(call);
     let own = resource::named(state, caller, call, &members);
     let own = own.into_iter().map(|resource| (action.clone(), resource));
     let of_tasks = task::needed(state, call, &members).into_iter();
@@ -91,6 +91,49 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Does the same for an action that AWS does not have.
+pub(crate) fn check_own(
+    state: &ClusterState,
+    caller: &Principal,
+    (action, resource): (&str, &str),
+    origin: Origin,
+) -> Result<(), Fault> {
+    let Some(policies) = caller.policies(state) else {
+        return Ok(());
+    };
+    let context = &context(state, caller, &Members::default(), origin);
+    match policy::evaluate(
+        &policies,
+        &Request {
+            action,
+            resource,
+            context,
+        },
+    ) {
+        Decision::Allowed => Ok(()),
+        decision => Err(refusal(
+            state,
+            caller,
+            Protocol::Json,
+            (action, resource),
+            decision,
+            false,
+        )),
+    }
+}
+
+/// Returns what policies call an operation.
+pub(crate) fn action(call: &Call) -> String {
+    format!("{}:{}", prefix(call.service), call.operation)
+}
+
+/// Returns the ARNs of what a call is about.
+pub(crate) fn resources(state: &ClusterState, caller: &Principal, call: &Call) -> Vec<String> {
+    let mut named = resource::named(state, caller, call, &Members::of(call));
+    named.retain(|name| name != "*");
+    named
 }
 
 /// Returns what the policy of a repository says. It allows only to whom it names, and denies also to the account as a whole.

@@ -20,6 +20,7 @@ use crate::api::{Principal, user_arn};
 const EVERYTHING: &str = "*";
 
 /// The members of a request as its reader takes them: whatever the case of their names, and out of what `describe` has printed.
+#[derive(Default)]
 pub(super) struct Members<'a>(Vec<(&'a str, &'a Value)>);
 
 impl<'a> Members<'a> {

@@ -4,9 +4,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use roadstead_core::ClusterState;
 use roadstead_core::state::certificate::Certificate;
 use roadstead_core::state::join::Authority;
+use roadstead_core::state::trust::is_due;
+use roadstead_core::{ClusterState, Timestamp};
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject as _;
@@ -17,14 +18,14 @@ use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use crate::api::Api;
-use crate::{pki, sealing};
+use crate::{clock, pki, sealing};
 
 /// Makes the encrypted side of connections.
 pub(super) struct Tls {
     /// The names and addresses by which others know this host.
     names: Vec<String>,
-    /// The certificate of this server, and the authority that has signed it.
-    own: Mutex<Option<(Authority, Arc<ServerConfig>)>>,
+    /// The certificate of this server, with the authority that has signed it and its end.
+    own: Mutex<Option<(Authority, Timestamp, Arc<ServerConfig>)>>,
 }
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -56,17 +57,25 @@ impl Tls {
     }
 
     async fn own(&self, state: &ClusterState) -> Result<Arc<ServerConfig>, Failure> {
-        let authority = state.identity.authority.clone();
-        let authority = authority.ok_or("the control plane has no authority yet")?;
+        // Tools have a file with the authorities of the day on which they got it, so the older one signs for as long as it is trusted.
+        let predecessor = state.trust.predecessor().map(|one| &one.authority);
+        let authority = predecessor
+            .map_or_else(|| pki::authority(state), Ok)?
+            .clone();
         let mut own = self.own.lock().await;
-        if let Some((known, config)) = &*own
+        if let Some((known, ends, config)) = &*own
             && *known == authority
+            && !is_due(*ends, pki::YEAR, clock::now())
         {
             return Ok(Arc::clone(config));
         }
         let (certificate, key) = pki::issue_for_names(&authority, &self.names)?;
         let config = config(&certificate, key.as_bytes())?;
-        *own = Some((authority, Arc::clone(&config)));
+        *own = Some((
+            authority,
+            clock::now().after(pki::YEAR),
+            Arc::clone(&config),
+        ));
         Ok(config)
     }
 }

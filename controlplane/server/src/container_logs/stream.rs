@@ -13,7 +13,9 @@ use roadstead_store::LogStream;
 /// A service, a group, a family or a task names its logs.
 pub(super) fn is_named(stream: &LogStream, name: &str) -> bool {
     let names = [&stream.group, &stream.family, &stream.task];
-    stream.service.as_deref() == Some(name) || names.into_iter().any(|one| one == name)
+    name == super::EVERY_NAME
+        || stream.service.as_deref() == Some(name)
+        || names.into_iter().any(|one| one == name)
 }
 
 /// Tells the same of a container, before its names are put together.
@@ -92,7 +94,7 @@ pub(super) fn to_proto(stream: LogStream) -> raft::LogStream {
     }
 }
 
-pub(super) fn from_proto(stream: raft::LogStream) -> LogStream {
+pub(crate) fn from_proto(stream: raft::LogStream) -> LogStream {
     let raft::LogStream {
         cluster,
         group,

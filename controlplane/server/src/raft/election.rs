@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Request;
 use tracing::{debug, warn};
 
+use super::formats::Formats;
 use super::log_store::LogEnd;
 use super::network::{PeerError, Peers};
 use super::{MemberId, TypeConfig, decode, encode};
@@ -41,6 +42,7 @@ pub(super) struct Elections {
     raft: Raft<TypeConfig>,
     log: LogEnd,
     peers: Peers,
+    formats: Formats,
     patience: Duration,
     /// When a leader was last heard, or this server last promised to wait for another candidate.
     heard: Arc<Mutex<Instant>>,
@@ -53,6 +55,7 @@ impl Elections {
         raft: Raft<TypeConfig>,
         log: LogEnd,
         peers: Peers,
+        formats: Formats,
         patience: Duration,
     ) -> Self {
         let elections = Self {
@@ -60,6 +63,7 @@ impl Elections {
             raft,
             log,
             peers,
+            formats,
             patience,
             heard: Arc::new(Mutex::new(Instant::now())),
         };
@@ -126,9 +130,10 @@ impl Elections {
         }
     }
 
-    /// Who draws the shortest stands alone.
+    /// Who draws the shortest stands alone. An older member goes first: what it decides as the leader, every member can read.
     fn draw(&self) -> Duration {
-        self.patience + rand::random_range(Duration::ZERO..=self.patience / 2)
+        let turns = if self.formats.has_older() { 3 } else { 1 };
+        self.patience * turns + rand::random_range(Duration::ZERO..=self.patience / 2)
     }
 
     async fn majority_would_vote(&self, metrics: &Metrics, voters: &[BTreeSet<MemberId>]) -> bool {

@@ -35,8 +35,20 @@ impl LogStore {
         Ok(Self(Arc::new(LogFile::open(directory)?)))
     }
 
-    fn entries(&self, range: impl RangeBounds<u64>) -> Result<Vec<Entry<TypeConfig>>, LogError> {
+    pub(super) fn entries(
+        &self,
+        range: impl RangeBounds<u64>,
+    ) -> Result<Vec<Entry<TypeConfig>>, LogError> {
         decoded(&self.0.entries(range)?)
+    }
+
+    /// Votes for a server in a term after `above` and after every term that this log has seen, and returns that term.
+    pub(super) fn begin_term(&self, above: u64, id: MemberId) -> Result<u64, LogError> {
+        let vote: Option<Vote<MemberId>> = self.0.cell(VOTE)?;
+        let term = vote.map_or(0, |vote| vote.leader_id.term).max(above) + 1;
+        let value = encode(&Vote::new(term, id))?;
+        self.0.commit(&[Change::Set { cell: VOTE, value }])?;
+        Ok(term)
     }
 
     /// Returns a view of where the log ends, that does not hold the file open when raft has stopped.

@@ -1,7 +1,7 @@
 //! The way to the other members: one gRPC channel to each, which connects again by itself.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use openraft::BasicNode;
 use openraft::error::{
@@ -21,9 +21,10 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
+use tracing::warn;
 
 use super::hearing::Hearing;
-use super::{MemberId, TypeConfig, decode, encode};
+use super::{MemberId, Node, TypeConfig, decode, encode};
 
 /// The largest message between members: a chunk of a snapshot or a batch of entries.
 pub(crate) const MAX_MESSAGE: usize = 64 << 20;
@@ -32,22 +33,17 @@ pub(crate) const MAX_MESSAGE: usize = 64 << 20;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Peers {
     channels: Arc<Mutex<BTreeMap<Endpoint, Channel>>>,
-    /// Set once: before raft starts where the server has joined, and after it on the first server of all.
-    credentials: Arc<OnceLock<Credentials>>,
+    /// The first server of all has none until raft runs.
+    credentials: Arc<Mutex<Option<Arc<Credentials>>>>,
 }
 
 impl Peers {
-    /// Connects to a member anew.
-    pub(super) async fn connect(&self, endpoint: &Endpoint) -> Result<Channel, ReachError> {
-        endpoint.connect(self.credentials.get()).await
-    }
-
     fn channel(&self, endpoint: &Endpoint) -> Result<Channel, ReachError> {
         let mut channels = self.channels.lock();
         if let Some(channel) = channels.get(endpoint) {
             return Ok(channel.clone());
         }
-        let channel = endpoint.connect_when_needed(self.credentials.get())?;
+        let channel = endpoint.connect_when_needed(self.credentials.lock().as_deref())?;
         channels.insert(endpoint.clone(), channel.clone());
         Ok(channel)
     }
@@ -58,10 +54,45 @@ impl Peers {
             .max_decoding_message_size(MAX_MESSAGE)
             .max_encoding_message_size(MAX_MESSAGE))
     }
+}
 
-    /// Gives what members on other hosts ask for; the first time counts.
-    pub(super) fn identify(&self, credentials: Credentials) {
-        drop(self.credentials.set(credentials));
+impl Node {
+    /// Returns a client of another server.
+    pub(crate) fn client(
+        &self,
+        endpoint: &Endpoint,
+    ) -> Result<RaftClient<Channel>, super::RaftError> {
+        self.peers.client(endpoint).map_err(unreachable(endpoint))
+    }
+
+    /// Returns raft's own channel to another server, for small calls.
+    pub(crate) fn channel(&self, endpoint: &Endpoint) -> Result<Channel, super::RaftError> {
+        self.peers.channel(endpoint).map_err(unreachable(endpoint))
+    }
+
+    /// Connects to another server, beside the channel for raft.
+    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Channel, super::RaftError> {
+        let connected = endpoint.connect(self.credentials().as_deref()).await;
+        connected.map_err(unreachable(endpoint))
+    }
+
+    /// Gives the credentials with which other servers know this one.
+    pub(crate) fn identify(&self, credentials: Credentials) {
+        *self.peers.credentials.lock() = Some(Arc::new(credentials));
+        // A channel would connect again with the credentials that it was made with.
+        self.peers.channels.lock().clear();
+    }
+
+    pub(crate) fn credentials(&self) -> Option<Arc<Credentials>> {
+        self.peers.credentials.lock().clone()
+    }
+}
+
+/// Without credentials nobody was asked anything.
+fn unreachable(endpoint: &Endpoint) -> impl FnOnce(ReachError) -> super::RaftError {
+    move |error| {
+        warn!(%endpoint, error = &error as &dyn std::error::Error, "cannot reach a server");
+        super::RaftError::NoLeader
     }
 }
 

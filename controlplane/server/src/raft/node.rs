@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use openraft::error::{ForwardToLeader, InitializeError};
 use openraft::{BasicNode, LogId, Raft, SnapshotPolicy};
-use roadstead_client::{Backoff, Credentials, Endpoint, ReachError};
+use roadstead_client::{Backoff, Endpoint};
+use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
@@ -16,9 +17,9 @@ use tokio::time::{sleep, timeout};
 use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
-use tracing::warn;
 
 use super::election::{Elections, quorum_silence};
+use super::formats::Formats;
 use super::log_store::{LogError, LogStore};
 use super::membership;
 use super::network::Peers;
@@ -55,7 +56,9 @@ pub(crate) struct Node {
     proposer: Proposer,
     pub(crate) actions: ActionLog,
     pub(super) elections: Elections,
-    peers: Peers,
+    pub(super) peers: Peers,
+    formats: Formats,
+    trust: watch::Receiver<Arc<Trust>>,
     newest: watch::Receiver<Arc<ClusterState>>,
     servers: watch::Receiver<Endpoints>,
     /// Where the log ended when this process started.
@@ -81,6 +84,7 @@ impl Node {
         let actions = ActionLog::open(directory);
         let (machine, newest) = StateMachine::open(directory.clone(), actions.clone())
             .map_err(|error: SnapshotError| log_error(directory, error))?;
+        let trust = machine.trust();
         let election = u64::try_from(config.election_timeout.as_millis()).unwrap_or(u64::MAX / 4);
         let settings = openraft::Config {
             cluster_name: "roadstead".to_owned(),
@@ -108,7 +112,15 @@ impl Node {
         let servers = membership::follow(raft.metrics());
         tokio::spawn(membership::finish_changes(raft.clone()));
         let patience = config.election_timeout;
-        let elections = Elections::start(config.id, raft.clone(), end, peers.clone(), patience);
+        let formats = Formats::start(&raft, peers.clone(), servers.clone());
+        let elections = Elections::start(
+            config.id,
+            raft.clone(),
+            end,
+            peers.clone(),
+            formats.clone(),
+            patience,
+        );
         let node = Self {
             id: config.id,
             raft,
@@ -116,6 +128,8 @@ impl Node {
             actions,
             elections,
             peers,
+            formats,
+            trust,
             newest,
             servers,
             end_at_start,
@@ -149,6 +163,11 @@ impl Node {
         self.newest.clone()
     }
 
+    /// Returns a receiver that wakes only when the trust changes.
+    pub(crate) fn trust(&self) -> watch::Receiver<Arc<Trust>> {
+        self.trust.clone()
+    }
+
     /// Returns the newest state that this server has applied; it may be behind the leader's.
     pub(crate) fn newest(&self) -> Arc<ClusterState> {
         Arc::clone(&self.newest.borrow())
@@ -167,6 +186,12 @@ impl Node {
         &self,
         commands: Vec<Command>,
     ) -> Result<Vec<Result<(), Rejection>>, RaftError> {
+        // The loops of a leader cannot wait for an upgrade; an older member leads whenever it can.
+        if author().is_some()
+            && let Err(rejection) = self.formats.check(&commands)
+        {
+            return Ok(vec![Err(rejection); commands.len()]);
+        }
         let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         let mut proposed = true;
         let written = timeout(DEADLINE, async {
@@ -247,22 +272,6 @@ impl Node {
         self.client(&leader.endpoint().ok_or(RaftError::NoLeader)?)
     }
 
-    /// Returns a client of another server.
-    pub(crate) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient<Channel>, RaftError> {
-        self.peers.client(endpoint).map_err(unreachable(endpoint))
-    }
-
-    /// Connects to another server, beside the channel for raft.
-    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Channel, RaftError> {
-        let connected = self.peers.connect(endpoint).await;
-        connected.map_err(unreachable(endpoint))
-    }
-
-    /// Gives the credentials with which other servers know this one.
-    pub(crate) fn identify(&self, credentials: Credentials) {
-        self.peers.identify(credentials);
-    }
-
     /// Returns a receiver of every server's endpoint.
     pub(crate) fn servers(&self) -> watch::Receiver<Endpoints> {
         self.servers.clone()
@@ -286,6 +295,12 @@ impl Node {
             .await
             .ok()?;
         Some(self.led(&changed))
+    }
+
+    /// Does the same without waking for each entry of the log, for the many that wait at once.
+    pub(crate) async fn until_led_otherwise(&self, known: &Leadership) {
+        let mut metrics = self.raft.server_metrics();
+        while self.leadership() == *known && metrics.changed().await.is_ok() {}
     }
 
     fn led(&self, metrics: &openraft::RaftMetrics<MemberId, BasicNode>) -> Leadership {
@@ -379,17 +394,12 @@ fn leader_error(error: impl std::error::Error + Send + Sync + 'static) -> RaftEr
     RaftError::Leader(error.into())
 }
 
-fn log_error(directory: &Path, cause: impl std::error::Error + Send + Sync + 'static) -> RaftError {
+pub(super) fn log_error(
+    directory: &Path,
+    cause: impl std::error::Error + Send + Sync + 'static,
+) -> RaftError {
     RaftError::Log {
         directory: directory.display().to_string(),
         cause: cause.into(),
-    }
-}
-
-/// Without credentials nobody was asked anything.
-fn unreachable(endpoint: &Endpoint) -> impl FnOnce(ReachError) -> RaftError {
-    move |error| {
-        warn!(%endpoint, error = &error as &dyn std::error::Error, "cannot reach a server");
-        RaftError::NoLeader
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use openraft::raft::AppendEntriesResponse;
 use roadstead_client::{Endpoint, EndpointError};
+use roadstead_core::format::FORMAT;
 use roadstead_core::state::join::Role;
 use roadstead_proto::raft::raft_server::Raft;
 use roadstead_proto::raft::{
@@ -77,7 +78,10 @@ impl Raft for RaftService {
         _request: Request<ProgressRequest>,
     ) -> Result<Response<ProgressResponse>, Status> {
         let (_, applied_index) = self.node.progress();
-        Ok(Response::new(ProgressResponse { applied_index }))
+        Ok(Response::new(ProgressResponse {
+            applied_index,
+            format: FORMAT,
+        }))
     }
 
     async fn add_member(

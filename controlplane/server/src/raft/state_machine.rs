@@ -12,6 +12,7 @@ use openraft::{
 use parking_lot::Mutex;
 use roadstead_core::ClusterState;
 use roadstead_core::action::{self, Action};
+use roadstead_core::state::trust::Trust;
 use tokio::sync::watch;
 use tracing::{debug, info};
 
@@ -27,6 +28,7 @@ pub(crate) struct StateMachine {
     membership: StoredMembership<MemberId, BasicNode>,
     state: ClusterState,
     published: watch::Sender<Arc<ClusterState>>,
+    trust: watch::Sender<Arc<Trust>>,
     actions: ActionLog,
     /// Held while a snapshot is stored: the log index of the newest one on disk.
     stored: Arc<Mutex<Option<LogId<MemberId>>>>,
@@ -44,6 +46,7 @@ impl StateMachine {
             membership: StoredMembership::default(),
             state: ClusterState::default(),
             published,
+            trust: watch::Sender::default(),
             actions,
             stored: Arc::default(),
             directory,
@@ -65,8 +68,15 @@ impl StateMachine {
         Ok(())
     }
 
+    pub(crate) fn trust(&self) -> watch::Receiver<Arc<Trust>> {
+        self.trust.subscribe()
+    }
+
     fn publish(&self) {
         self.published.send_replace(Arc::new(self.state.clone()));
+        if !Arc::ptr_eq(&self.trust.borrow(), &self.state.trust) {
+            self.trust.send_replace(Arc::clone(&self.state.trust));
+        }
     }
 
     fn apply_proposal(&mut self, index: u64, proposal: Proposal) -> Outcome {

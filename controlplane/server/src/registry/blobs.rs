@@ -106,12 +106,31 @@ impl Registry {
     }
 
     pub(super) fn check_room(&self, bytes: u64) -> Result<(), Rejection> {
-        if disk::has_room_for_images(&self.config.data_dir, bytes) {
+        let (id, directory, percent) = (
+            self.node.id(),
+            &self.config.data_dir,
+            self.config.registry_share,
+        );
+        let state = self.node.newest();
+        let here = state
+            .registry
+            .blobs
+            .values()
+            .filter(|blob| blob.copies.contains(&Location::Server(id)));
+        let rule = if !disk::has_room_for_images(directory, bytes) {
+            format!("{} MiB must stay free", disk::ENOUGH_FOR_IMAGES >> 20)
+        } else if here
+            .map(|blob| blob.size)
+            .sum::<u64>()
+            .saturating_add(bytes)
+            > disk::share(directory, percent)
+        {
+            format!("they may take {percent} % of it (registry_share)")
+        } else {
             return Ok(());
-        }
-        let (id, free) = (self.node.id(), disk::ENOUGH_FOR_IMAGES >> 20);
+        };
         let message = format!(
-            "The disk of server {id} has no room for images: {free} MiB must stay free. Make room there, or delete images."
+            "The disk of server {id} has no room for images: {rule}. Make room there, or delete images."
         );
         Err(Rejection::new(Exception::LimitExceeded, message))
     }

@@ -75,6 +75,12 @@ impl fmt::Display for BlobId {
 }
 
 impl Blob {
+    /// Returns whether it outlives all servers.
+    #[must_use]
+    pub fn is_in_bucket(&self) -> bool {
+        self.copies.contains(&Location::Bucket)
+    }
+
     /// Returns the name of its files.
     #[must_use]
     pub fn id(&self, digest: &Digest) -> BlobId {

@@ -127,7 +127,7 @@ pub struct AdvancedParameters {
 }
 
 impl AdvancedParameters {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 

@@ -14,6 +14,7 @@ use roadstead_core::resources::{Protocol, Resources};
 use roadstead_core::scheduler::default_strategy;
 use roadstead_core::state::Identity;
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::join::{Authority, JoinToken, Role, Server};
 use roadstead_core::state::load_balancer::{Action, Condition, ListenerProtocol, Redirect, Rule};
 use roadstead_core::state::parameter::{self, NewParameter, ParameterKind};
@@ -32,6 +33,7 @@ use roadstead_core::state::task_definition::{
     AdvancedParameters, ContainerDefinition, CpuArchitecture, DockerVolume, NetworkMode,
     NewTaskDefinition, PortMapping, RuntimePlatform, Volume, VolumeSource,
 };
+use roadstead_core::state::trust::TrustChange;
 use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::{SERVICES, Step, World, cluster, group, revision, service_id};
@@ -244,6 +246,7 @@ impl World {
                 secret_hash: vec![7; 32],
                 created_at: at,
                 expires_at: at.after(Duration::from_secs(3600)),
+                user: None,
             },
             at,
         });
@@ -259,6 +262,49 @@ impl World {
             });
         }
         self.must(&Command::DismissServer { id: 2 });
+    }
+
+    pub(crate) fn rotate_revoke_and_restore(&mut self) {
+        let at = roadstead_core::Timestamp(1_800_000_000_000);
+        let authority = Authority {
+            certificate: "second".into(),
+            key: "key".into(),
+        };
+        for change in [
+            TrustChange::Retire { number: 1 },
+            TrustChange::Rotate {
+                authority,
+                number: 2,
+                cross_certificate: "cross".into(),
+            },
+            TrustChange::Revoke {
+                holder: Role::Agent.holder("a1"),
+            },
+            TrustChange::Readmit { until: at },
+        ] {
+            self.must(&Command::ChangeTrust { change, at });
+        }
+        for kind in [
+            DocumentKind::LoginProvider,
+            DocumentKind::BackupSchedule,
+            DocumentKind::DrillReceipt,
+        ] {
+            let id = DocumentId {
+                kind,
+                name: "one".into(),
+            };
+            self.must(&Command::ChangeDocument {
+                id,
+                before: None,
+                after: Some("{}".into()),
+            });
+        }
+        self.must(&Command::BeginRestore {
+            lost_servers: vec![3],
+            grace: Duration::from_secs(300),
+            at,
+        });
+        self.must(&Command::FinishRestore);
     }
 
     pub(crate) fn keep_logs_for_a_week(&mut self) {

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::{ClusterState, Rejection, Timestamp};
+use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use roadstead_proto::console as wire;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -125,6 +125,19 @@ impl ConsoleSession {
         document::change::<Self>(api, &self.id, |_, _| Ok(None))
             .await
             .map(drop)
+    }
+
+    /// Returns the commands that end the sessions which `ctl` has begun for the holder of this name.
+    pub(in crate::api) fn removals(
+        state: &ClusterState,
+        name: &str,
+    ) -> Result<Vec<Command>, Rejection> {
+        let own = document::all::<Self>(state)?
+            .into_iter()
+            .filter(|one| one.name == name);
+        Ok(own
+            .map(|one| document::removal::<Self>(state, &one.id))
+            .collect())
     }
 
     fn find(state: &ClusterState, token: &str) -> Option<Self> {

@@ -15,6 +15,7 @@ use super::managed_policy;
 use crate::api::convert::tag::{self, Tag, pairs};
 use crate::api::document::{self, Document};
 use crate::api::given;
+use crate::api::operator::grant::Grant;
 use crate::api::status::Refusal;
 use crate::api::{Api, calls};
 use crate::{clock, id};
@@ -46,14 +47,47 @@ const MOST_ATTACHED: usize = 20;
 
 /// A user as it is kept.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct User {
-    name: String,
-    id: String,
+pub(in crate::api) struct User {
+    pub(in crate::api) name: String,
+    pub(in crate::api) id: String,
     path: String,
     created_at: Timestamp,
     tags: Vec<(String, String)>,
     inline_policies: BTreeMap<String, String>,
     attached_policies: BTreeSet<String>,
+    /// The roles that `ctl operator` has given.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(in crate::api) grants: Vec<Grant>,
+}
+
+impl User {
+    /// Returns one without any right.
+    pub(in crate::api) fn new(state: &ClusterState, name: &str) -> Result<Self, Rejection> {
+        let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+        if name.len() > 64 || !name.bytes().all(letter) {
+            return Err(Rejection::validation(
+                "UserName must have 1 to 64 letters, digits and _+=,.@-.",
+            ));
+        }
+        let mut keys = state.access_keys.iter();
+        // They may do everything, which the user's policies must not take away, nor seem to.
+        if let Some((id, _)) = keys.find(|(_, key)| key.user == name && !key.of_user) {
+            let text = format!(
+                "An operator has access key {id} with the name {name}. Delete it first, or choose another name."
+            );
+            return Err(Rejection::new(Exception::EntityAlreadyExists, text));
+        }
+        Ok(Self {
+            name: name.to_owned(),
+            id: id::user(),
+            path: "/".to_owned(),
+            created_at: clock::now(),
+            tags: Vec::new(),
+            inline_policies: BTreeMap::new(),
+            attached_policies: BTreeSet::new(),
+            grants: Vec::new(),
+        })
+    }
 }
 
 impl Document for User {
@@ -66,7 +100,7 @@ pub(in crate::api) fn exists(state: &ClusterState, name: &str) -> bool {
 }
 
 /// Returns what tells a user from an earlier one of the same name.
-pub(in crate::api) fn unique_id(state: &ClusterState, name: &str) -> Option<String> {
+pub(crate) fn unique_id(state: &ClusterState, name: &str) -> Option<String> {
     Some(document::find::<User>(state, name).ok()??.id)
 }
 
@@ -84,7 +118,12 @@ pub(in crate::api) fn policies(state: &ClusterState, name: &str) -> Vec<String> 
     };
     let attached = user.attached_policies.iter();
     let attached = attached.filter_map(|arn| managed_policy::text(state, arn));
-    user.inline_policies.into_values().chain(attached).collect()
+    let granted = user.grants.iter().map(|grant| grant.policy(state));
+    user.inline_policies
+        .into_values()
+        .chain(attached)
+        .chain(granted)
+        .collect()
 }
 
 /// Returns who has a policy.
@@ -131,7 +170,7 @@ fn unknown(name: &str) -> Refusal {
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
 
-fn found(state: &ClusterState, name: &str) -> Result<User, Refusal> {
+pub(in crate::api) fn found(state: &ClusterState, name: &str) -> Result<User, Refusal> {
     document::find(state, name)?.ok_or_else(|| unknown(name))
 }
 
@@ -167,38 +206,21 @@ struct CreateUserRequest {
 
 async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, Refusal> {
     let name = given(request.user_name.as_deref(), "UserName")?;
-    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
-    if name.len() > 64 || !name.bytes().all(letter) {
-        let text = "UserName must have 1 to 64 letters, digits and _+=,.@-.";
-        return Err(Rejection::validation(text).into());
-    }
-    let user = User {
-        name: name.to_owned(),
-        id: id::user(),
-        path: request.path.unwrap_or_else(|| "/".to_owned()),
-        created_at: clock::now(),
-        tags: pairs(request.tags),
-        inline_policies: BTreeMap::new(),
-        attached_policies: BTreeSet::new(),
-    };
+    let tags = pairs(request.tags);
     let state = document::change(api, name, |state, known: Option<User>| {
-        let refuse = |text: String| {
-            let exception = Exception::EntityAlreadyExists;
-            Err(Rejection::new(exception, text).into())
-        };
         if known.is_some() {
-            return refuse(format!("User with name {name} already exists."));
+            let text = format!("User with name {name} already exists.");
+            return Err(Rejection::new(Exception::EntityAlreadyExists, text).into());
         }
-        let mut keys = state.access_keys.iter();
-        // They may do everything, which the user's policies must not take away, nor seem to.
-        if let Some((id, _)) = keys.find(|(_, key)| key.user == name && !key.of_user) {
-            return refuse(format!(
-                "An operator has access key {id} with the name {name}. Delete it first, or choose another name."
-            ));
-        }
-        Ok(Some(user.clone()))
+        let user = User::new(state, name)?;
+        Ok(Some(User {
+            path: request.path.clone().unwrap_or(user.path),
+            tags: tags.clone(),
+            ..user
+        }))
     });
-    let user = told(&*state.await?, user);
+    let state = state.await?;
+    let user = told(&state, found(&state, name)?);
     Ok(OneUser { user })
 }
 

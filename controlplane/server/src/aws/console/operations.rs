@@ -11,6 +11,7 @@ use roadstead_proto::console::{
     ExplainRequest, ListActionsRequest, ListActionsResponse, PauseDeploymentRequest,
 };
 use roadstead_proto::ecs::{ListServiceDeploymentsRequest, PlanRequest};
+use roadstead_wire::Fault;
 use roadstead_wire::protocol::Protocol;
 use serde::Deserialize;
 use serde_json::json;
@@ -24,6 +25,7 @@ use super::monitor::elsewhere;
 use super::{logs, overview, shell, views};
 use crate::api::status::Refusal;
 use crate::api::{self, Actions, ConsoleSession};
+use crate::audit;
 use crate::aws::dispatch;
 
 /// The action log is written a moment after the state changes.
@@ -122,11 +124,20 @@ async fn answer_once(asked: &Asked, operation: &str) -> Outcome {
             let request: PauseDeploymentRequest = asked.read()?;
             let state = api.read().await?;
             tab.require("ecs:StopServiceDeployment", &json!(request))?;
-            api.command(api::pause_deployment(
-                &state,
-                request.service_deployment_arn(),
-            )?)
-            .await
+            let arn = request.service_deployment_arn();
+            let entry = api.audit.begin(
+                tab.author(),
+                Some(tab.from.address),
+                "roadstead:PauseDeployment".to_owned(),
+                vec![arn.to_owned()],
+            );
+            let done = async { api.command(api::pause_deployment(&state, arn)?).await }.await;
+            let done = done.map_err(Fault::from);
+            entry.end(
+                done.as_ref()
+                    .map_or_else(|fault| fault.code.as_str(), |()| audit::DONE),
+            );
+            Ok(done?)
         }
         "LogOut" => tab.session.end(api).await,
         action => Box::pin(call_aws(asked, action)).await,
@@ -148,7 +159,7 @@ async fn call_aws(asked: &Asked, action: &str) -> Outcome {
     let called = dispatch::permitted(
         asked.api(),
         seen,
-        principal,
+        (principal, &tab.author()),
         (tab.from, tab.address.clone()),
         Protocol::Json,
         &call,

@@ -1,0 +1,65 @@
+//! `ctl audit`
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use roadstead_client::proto::console::ReadAuditRequest;
+use roadstead_client::proto::console::audit_client::AuditClient;
+
+use crate::connection::{Connection, MOST_BYTES};
+use crate::error::Error;
+use crate::output;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Audit {
+    /// Only since then: a duration such as 10m, or a time such as 2026-01-31T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = super::logs::since)]
+    since: Option<SystemTime>,
+    /// Only before then, written in the same way.
+    #[arg(long, value_name = "TIME", value_parser = super::logs::since)]
+    until: Option<SystemTime>,
+    /// Only of those whose name has this text.
+    #[arg(long, value_name = "TEXT")]
+    who: Option<String>,
+    /// Only actions whose name has this text, such as UpdateService.
+    #[arg(long, value_name = "TEXT")]
+    action: Option<String>,
+    /// Only about what has this text in its name.
+    #[arg(long, value_name = "TEXT")]
+    resource: Option<String>,
+    /// How many of the newest events to show, at most 10000 [default: 50, or all with --since].
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST)))]
+    tail: Option<u32>,
+}
+
+const MOST: u32 = 10_000;
+
+pub(super) async fn run(connection: &Connection, audit: Audit) -> Result<(), Error> {
+    let seconds = |time: SystemTime| {
+        time.duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_secs_f64()
+    };
+    let request = ReadAuditRequest {
+        max_results: audit.tail.or(audit.since.map(|_| MOST)),
+        since: audit.since.map(seconds),
+        until: audit.until.map(seconds),
+        who: audit.who,
+        action: audit.action,
+        resource: audit.resource,
+    };
+    let read = connection
+        .call(async |to| {
+            AuditClient::new(to)
+                .max_decoding_message_size(MOST_BYTES)
+                .read_audit(request.clone())
+                .await
+        })
+        .await?;
+    for server in &read.unreachable_servers {
+        eprintln!("warning: {server} does not answer; what only that server has is missing");
+    }
+    if read.events.len() == MOST as usize {
+        eprintln!("warning: these are the newest {MOST}; --until shows earlier ones");
+    }
+    connection.show(&read, |read| output::people::audit(&read.events))
+}

@@ -1,0 +1,321 @@
+//! `ctl backup`
+
+pub(crate) mod restore;
+mod schedule;
+
+use std::fs::File;
+use std::io::{self, Read, Seek as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::Subcommand;
+use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
+use roadstead_client::proto::console::{CreateBackupRequest, ListVolumesRequest};
+use roadstead_client::proto::ecs::ListClustersRequest;
+use roadstead_client::proto::stream::ReadVolume;
+use roadstead_client::proto::stream::purpose::Purpose;
+use roadstead_store::backup::{Key, PART, Writer};
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+use crate::connection::{Connection, every_page};
+use crate::error::Error;
+use crate::input;
+use crate::output::progress::Progress;
+use crate::output::{self, Format, arn::last_part};
+use crate::stream::{self, archive};
+
+const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
+
+#[derive(Debug, clap::Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true,
+    after_help = "\
+A backup has the state, the key to its secrets, and the certificate authority: who opens it can do everything. Its passphrase comes from
+ROADSTEAD_BACKUP_PASSPHRASE unless a flag names a file or a key.
+
+Example:
+    ctl backup --passphrase-file /root/passphrase --registry monday.backup"
+)]
+pub(crate) struct Backup {
+    #[command(subcommand)]
+    pub(crate) command: Option<Command>,
+    /// Where to. It gets this name when it is whole.
+    #[arg(required = true)]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    key: KeyArgs,
+    #[command(flatten)]
+    content: Content,
+    /// Also the volumes that outlive their tasks, as they are while tasks write to them.
+    #[arg(long)]
+    volumes: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Read a whole backup as a restore would, and say what it holds; no control plane is needed.
+    Verify {
+        /// The backup.
+        file: PathBuf,
+        #[command(flatten)]
+        key: KeyArgs,
+    },
+    /// Have the leader write backups by itself, to a folder or to S3.
+    Schedule(schedule::Args),
+    /// Make a key in a new file, and print the recipient with which others encrypt for it.
+    Key {
+        /// Where to; keep it away from the servers.
+        file: PathBuf,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Content {
+    /// Also what containers have written.
+    #[arg(long)]
+    logs: bool,
+    /// Also the images of the registry, unless they are in a bucket.
+    #[arg(long)]
+    registry: bool,
+}
+
+impl Content {
+    fn request(&self) -> CreateBackupRequest {
+        CreateBackupRequest {
+            logs: Some(self.logs),
+            registry: Some(self.registry),
+        }
+    }
+}
+
+#[derive(Debug, clap::Args)]
+#[group(multiple = false)]
+pub(crate) struct KeyArgs {
+    /// File whose first line is the passphrase; `-` is standard input [default: ROADSTEAD_BACKUP_PASSPHRASE].
+    #[arg(long, value_name = "FILE")]
+    passphrase_file: Option<String>,
+    /// File of `ctl backup key` or of age-keygen.
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<String>,
+    /// The public part of such a key, age1…; it encrypts, and opens nothing.
+    #[arg(long, value_name = "KEY")]
+    recipient: Option<String>,
+}
+
+impl KeyArgs {
+    fn read(&self) -> Result<Key, Error> {
+        let (key, problem) = match (&self.passphrase_file, &self.key_file, &self.recipient) {
+            (Some(file), ..) => (
+                passphrase(input::read_text(file)?.lines().next()),
+                format!("the first line of {file} is empty"),
+            ),
+            (_, Some(file), _) => (
+                Key::identity(&input::read_text(file)?),
+                format!("{file} has no line AGE-SECRET-KEY-1…"),
+            ),
+            (.., Some(text)) => (
+                Key::recipient(text),
+                "--recipient is no public key: one begins with age1".to_owned(),
+            ),
+            (None, None, None) => (
+                passphrase(std::env::var(PASSPHRASE).ok().as_deref()),
+                format!(
+                    "a backup is encrypted: set {PASSPHRASE}, or give --passphrase-file, --key-file or --recipient"
+                ),
+            ),
+        };
+        key.ok_or(Error::Unfit(problem))
+    }
+}
+
+/// A line end is never a part of it, wherever it has come from.
+fn passphrase(text: Option<&str>) -> Option<Key> {
+    text.map(|text| text.trim_end_matches(['\r', '\n']))
+        .filter(|text| !text.is_empty())
+        .map(Key::passphrase)
+}
+
+/// The file of a backup with its key.
+#[derive(Debug)]
+pub(crate) struct Opened {
+    path: PathBuf,
+    file: File,
+    key: Key,
+}
+
+impl Opened {
+    fn new(path: &Path, key: &KeyArgs) -> Result<Self, Error> {
+        let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            key: key.read()?,
+        })
+    }
+
+    /// Reads it from its beginning.
+    ///
+    /// # Errors
+    /// Fails as `read` does.
+    pub(crate) fn read<T>(
+        &self,
+        read: impl FnOnce(Box<dyn Read>, &Key) -> io::Result<T>,
+    ) -> Result<T, Error> {
+        let opened = self
+            .file
+            .try_clone()
+            .and_then(|mut file| file.rewind().map(|()| file));
+        let outcome = opened
+            .and_then(|file| read(Box::new(Progress::new("read").into_count(file)), &self.key));
+        Ok(outcome.with_context(|| format!("cannot use {}", self.path.display()))?)
+    }
+}
+
+/// Carries out what needs no control plane; `None` for the rest.
+pub(super) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Error>> {
+    match backup.command.as_ref()? {
+        Command::Verify { file, key } => Some(verify(file, key, format)),
+        Command::Key { file } => Some(make_key(file)),
+        Command::Schedule(_) => None,
+    }
+}
+
+fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
+    let contents = Opened::new(file, key)?.read(roadstead_server::backup::verify)?;
+    output::write_line(&match format {
+        Format::Json => output::json(&contents)?,
+        Format::Table => format!(
+            "{} is whole.\n\n{}",
+            file.display(),
+            output::backup::contents(&contents)
+        ),
+    })
+}
+
+fn make_key(path: &Path) -> Result<(), Error> {
+    let (text, recipient) = Key::generate();
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path);
+    let written = file.and_then(|mut file| {
+        file.write_all(text.as_bytes())
+            .and_then(|()| file.sync_all())
+    });
+    written.with_context(|| format!("cannot make {}", path.display()))?;
+    output::write_line(&recipient)
+}
+
+pub(super) async fn run(connection: &Connection, backup: Backup) -> Result<(), Error> {
+    if let Some(Command::Schedule(args)) = &backup.command {
+        return schedule::run(connection, args).await;
+    }
+    // The draft is removed with its owner, which the other branch drops.
+    let stop = crate::daemon::stop::on_signal()?;
+    let written = stop
+        .run_until_cancelled(Box::pin(write(connection, &backup)))
+        .await;
+    written.unwrap_or_else(|| {
+        Err(Error::Interrupted(
+            "interrupted; no backup was written".to_owned(),
+        ))
+    })
+}
+
+async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
+    let (path, key) = (backup.file.clone().unwrap_or_default(), backup.key.read()?);
+    let cannot = || format!("cannot write {}", path.display());
+    if path.metadata().is_ok_and(|found| !found.is_file()) {
+        return Err(Error::Unfit(format!(
+            "{}: it is there, and is no regular file",
+            cannot()
+        )));
+    }
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty());
+    let draft = NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot)?;
+    let mut writer = Writer::new(draft, &key).with_context(cannot)?;
+    let request = backup.content.request();
+    let mut parts = connection
+        .call(async |to| BackupFilesClient::new(to).create_backup(request).await)
+        .await?;
+    let mut progress = Progress::new("written");
+    while let Some(part) = parts.message().await? {
+        writer.add(part.name(), part.data()).with_context(cannot)?;
+        progress.add(part.data().len());
+    }
+    drop(progress);
+    if backup.volumes {
+        writer = Box::pin(add_volumes(connection, writer)).await?;
+    }
+    let draft = writer.finish().with_context(cannot)?;
+    let bytes = draft
+        .as_file()
+        .sync_all()
+        .and_then(|()| draft.persist(&path)?.metadata())
+        .with_context(cannot)?
+        .len();
+    connection.show(&json!({"file": path, "bytes": bytes}), |_| {
+        format!(
+            "{} has the backup, {}",
+            path.display(),
+            output::registry::size(bytes)
+        )
+    })
+}
+
+async fn add_volumes(
+    connection: &Connection,
+    mut writer: Writer<NamedTempFile>,
+) -> Result<Writer<NamedTempFile>, Error> {
+    let clusters = every_page(async |next_token| {
+        let request = ListClustersRequest {
+            next_token,
+            ..ListClustersRequest::default()
+        };
+        let page = connection
+            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
+            .await?;
+        Ok((page.cluster_arns, page.next_token))
+    });
+    for arn in clusters.await? {
+        let connection = connection.to_cluster(Some(last_part(&arn).to_owned()));
+        let request = ListVolumesRequest {
+            cluster: connection.cluster.clone(),
+        };
+        for volume in connection
+            .console(async |mut console| console.list_volumes(request.clone()).await)
+            .await?
+            .volumes
+        {
+            let name = format!("volumes/{}/{}", last_part(&arn), volume.name());
+            if !volume.task_arns.is_empty() {
+                eprintln!(
+                    "warning: a task has volume {}; a database may not open a copy that was made while it wrote",
+                    volume.name()
+                );
+            }
+            let read = ReadVolume {
+                name: volume.name().to_owned(),
+                in_use: true,
+                generation: 0,
+            };
+            let opened = stream::open_volume(&connection, Purpose::ReadVolume(read)).await?;
+            writer = archive::take(opened, move |archive| {
+                let (mut archive, mut part) =
+                    (Progress::new("read").into_count(archive), Vec::new());
+                while archive.by_ref().take(PART as u64).read_to_end(&mut part)? > 0 {
+                    writer.add(&name, &std::mem::take(&mut part))?;
+                }
+                Ok(writer)
+            })
+            .await?;
+        }
+    }
+    Ok(writer)
+}

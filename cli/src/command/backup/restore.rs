@@ -1,0 +1,98 @@
+//! `ctl restore`: its first step needs no control plane (`daemon::restore`), and the two others need the restored one.
+
+use std::io::Write as _;
+use std::path::PathBuf;
+
+use roadstead_client::proto::console::FinishRestoreRequest;
+use roadstead_client::proto::console::backups_client::BackupsClient;
+use tempfile::NamedTempFile;
+
+use super::{KeyArgs, Opened};
+use crate::command::volume;
+use crate::connection::Connection;
+use crate::daemon::restore;
+use crate::error::Error;
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Switch the former servers off first. The passphrase comes from ROADSTEAD_BACKUP_PASSPHRASE unless a flag names a file.
+
+Examples:
+    ctl restore monday.backup --address 10.0.1.11
+    ctl restore monday.backup --data-dir /var/lib/roadstead-dev --replace")]
+pub(crate) struct Restore {
+    /// The backup.
+    #[arg(required_unless_present = "finish")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    key: KeyArgs,
+    #[command(flatten)]
+    target: restore::Target,
+    /// On the restored control plane: go on now, and stop the tasks that `ctl status` lists as unknown.
+    #[arg(long, conflicts_with_all = ["file", "address", "data_dir"])]
+    finish: bool,
+    /// On the restored control plane: give the volumes the files that they have in the backup.
+    #[arg(long, conflicts_with_all = ["finish", "address", "data_dir"])]
+    volumes: bool,
+    /// With --volumes: the host of all of them from now on, by its container instance.
+    #[arg(long, requires = "volumes")]
+    instance: Option<String>,
+}
+
+impl Restore {
+    fn open(&self) -> Result<Opened, Error> {
+        Opened::new(&self.file.clone().unwrap_or_default(), &self.key)
+    }
+}
+
+/// Carries out what needs no control plane; `None` for the rest.
+pub(in crate::command) fn run_alone(args: &Restore) -> Option<Result<(), Error>> {
+    (!args.finish && !args.volumes).then(|| restore::run(&args.open()?, &args.target))
+}
+
+pub(in crate::command) async fn run(connection: &Connection, args: Restore) -> Result<(), Error> {
+    if args.finish {
+        let finished = connection
+            .call(async |to| {
+                BackupsClient::new(to)
+                    .finish_restore(FinishRestoreRequest {})
+                    .await
+            })
+            .await?;
+        return connection.show(&finished, |_| "the restore is finished".to_owned());
+    }
+    // All of them first: only the end of the file says that it is whole.
+    let mut archives: Vec<(String, NamedTempFile)> = Vec::new();
+    args.open()?.read(|file, key| {
+        roadstead_store::backup::read(file, key, |name, data| {
+            let Some(volume) = name.strip_prefix("volumes/") else {
+                return Ok(());
+            };
+            if archives.last().is_none_or(|(last, _)| last != volume) {
+                archives.push((volume.to_owned(), NamedTempFile::new()?));
+            }
+            archives
+                .last_mut()
+                .map_or(Ok(()), |(_, archive)| archive.write_all(data))
+        })
+    })?;
+    if archives.is_empty() {
+        return Err(Error::Unfit(
+            "the backup has no volumes; `ctl backup --volumes` adds them".to_owned(),
+        ));
+    }
+    for (volume, archive) in archives {
+        let (cluster, name) = volume.split_once('/').unwrap_or_default();
+        let connection = connection.to_cluster(Some(cluster.to_owned()));
+        let source = Box::new(archive.reopen().map_err(anyhow::Error::from)?);
+        Box::pin(volume::restore::send(
+            &connection,
+            name.to_owned(),
+            args.instance.clone(),
+            source,
+            "the backup".to_owned(),
+        ))
+        .await?;
+    }
+    Ok(())
+}

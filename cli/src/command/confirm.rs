@@ -1,0 +1,23 @@
+//! Asks before what cannot be undone.
+
+use std::io::{self, IsTerminal as _};
+
+use crate::error::Error;
+
+/// Returns when the operator has agreed, by `--yes` or at a terminal.
+///
+/// # Errors
+/// Fails otherwise.
+pub(crate) fn ask(question: &str, yes: bool) -> Result<(), Error> {
+    let mut answer = String::new();
+    if !yes && io::stdin().is_terminal() {
+        eprint!("{question}? Type yes: ");
+        io::stdin()
+            .read_line(&mut answer)
+            .map_err(anyhow::Error::from)?;
+    }
+    if yes || answer.trim().eq_ignore_ascii_case("yes") {
+        return Ok(());
+    }
+    Err(Error::Unfit("nothing was done; --yes does it".to_owned()))
+}

@@ -1,0 +1,269 @@
+//! `ctl drill`: causes one fault after the other, waits each time until everything is well again, and keeps a receipt.
+//!
+//! Every fault ends by itself, so a drill that is interrupted leaves nothing broken.
+
+mod plan;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use roadstead_client::proto::console::drills_client::DrillsClient;
+use roadstead_client::proto::console::{
+    DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
+};
+use roadstead_client::proto::ecs::{
+    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service,
+};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::{confirm, hosts};
+use crate::config;
+use crate::connection::{Connection, every_page};
+use crate::error::Error;
+use crate::output::{self, arn::last_part};
+use plan::{Fault, Step, Victim};
+
+/// So long everything must stay well; the load balancers report their counts meanwhile.
+const SETTLE: Duration = Duration::from_secs(3);
+/// What DescribeServices takes at once.
+const SERVICES_AT_ONCE: usize = 10;
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+The drill prints its plan and asks first. It leaves out a fault that this cluster is not built to survive, begins each only when everything
+is well, and stops at the first that is not survived. A host that is cut off costs the requests that are under way there.")]
+pub(crate) struct Drill {
+    /// The faults, in this order [default: all four].
+    #[arg(value_enum, value_name = "FAULT")]
+    faults: Vec<Fault>,
+    /// The service whose task is killed [default: the first with two tasks or more].
+    #[arg(long)]
+    service: Option<String>,
+    /// A fault is survived when everything is well again within so long.
+    #[arg(long, default_value = "2m", value_name = "DURATION")]
+    limit: String,
+    /// And when no more requests have failed at the load balancers than this [default: any number].
+    #[arg(long, value_name = "COUNT")]
+    max_failed_requests: Option<u64>,
+    /// Print the plan, and change nothing.
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+    /// Do it without asking.
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Error> {
+    let limit = config::duration("limit", &drill.limit)?;
+    let faults = if drill.faults.is_empty() {
+        Fault::ALL.to_vec()
+    } else {
+        drill.faults.clone()
+    };
+    let (roles, victim) = look(connection, drill.service.as_deref()).await?;
+    let steps = Vec::from_iter(
+        faults
+            .iter()
+            .map(|fault| (*fault, plan::step(*fault, &roles, victim.as_ref()))),
+    );
+    let lines = Vec::from_iter(steps.iter().map(|(fault, step)| match step {
+        Ok(step) => format!("{}: {}", fault.name(), step.description),
+        Err(why) => format!("{}: left out, because {why}", fault.name()),
+    }));
+    if drill.dry_run {
+        return connection.show(&json!({"plan": lines}), |_| lines.join("\n"));
+    }
+    eprintln!("{}", lines.join("\n"));
+    let faults = Vec::from_iter(
+        steps
+            .iter()
+            .filter(|(_, step)| step.is_ok())
+            .map(|(fault, _)| *fault),
+    );
+    if faults.is_empty() {
+        return Err(Error::Unfit("no fault is left to try".to_owned()));
+    }
+    confirm::ask("Cause these faults", drill.yes)?;
+    let mut receipts: Vec<DrillReceipt> = Vec::new();
+    for fault in faults {
+        // Anew: an earlier fault may have moved the leader or the task.
+        let (roles, victim) = look(connection, drill.service.as_deref()).await?;
+        let step = plan::step(fault, &roles, victim.as_ref()).map_err(Error::Unfit)?;
+        eprintln!("now: {}", step.description);
+        let receipt = Box::pin(carry_out(
+            connection,
+            fault,
+            &step,
+            limit,
+            drill.max_failed_requests,
+        ))
+        .await?;
+        let request = RecordDrillRequest {
+            receipt: Some(receipt.clone()),
+        };
+        let kept = connection
+            .call(async |to| DrillsClient::new(to).record_drill(request.clone()).await)
+            .await;
+        receipts.push(
+            kept.inspect_err(|error| eprintln!("warning: the receipt is not kept: {error}"))
+                .unwrap_or(receipt),
+        );
+        if receipts.iter().any(|receipt| !receipt.survived()) {
+            break;
+        }
+    }
+    connection.show(&json!({"receipts": receipts}), |_| {
+        output::control_plane::drills(&receipts)
+    })?;
+    match receipts.iter().find(|receipt| !receipt.survived()) {
+        Some(failed) => Err(Error::Unfit(format!(
+            "the fault `{}` was not survived: {}",
+            failed.fault(),
+            failed.trouble()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the roles and a task that may be killed, unless something is not well.
+async fn look(
+    connection: &Connection,
+    wanted: Option<&str>,
+) -> Result<(Vec<RoleReport>, Option<Victim>), Error> {
+    let (roles, services) = (
+        hosts::inspect(connection, InspectHostsRequest::default()).await?,
+        services(connection).await?,
+    );
+    if let Some(trouble) = plan::trouble(&roles, &services) {
+        return Err(Error::Unfit(format!(
+            "a drill begins only when everything is well; {trouble}"
+        )));
+    }
+    let service = services
+        .iter()
+        .find(|one| wanted.map_or(one.desired_count() >= 2, |name| one.service_name() == name));
+    let Some(service) = service else {
+        return wanted.map_or(Ok((roles, None)), |name| {
+            Err(Error::Unfit(format!("there is no service {name}")))
+        });
+    };
+    let request = ListTasksRequest {
+        cluster: connection.cluster.clone(),
+        service_name: service.service_name.clone(),
+        ..Default::default()
+    };
+    let tasks = connection
+        .ecs(async |mut ecs| ecs.list_tasks(request.clone()).await)
+        .await?
+        .task_arns;
+    let victim = tasks.first().map(|arn| Victim {
+        service: service.service_name().to_owned(),
+        task: last_part(arn).to_owned(),
+    });
+    Ok((roles, victim))
+}
+
+async fn services(connection: &Connection) -> Result<Vec<Service>, Error> {
+    let cluster = &connection.cluster;
+    let arns = every_page(async |next_token| {
+        let request = ListServicesRequest {
+            cluster: cluster.clone(),
+            next_token,
+            ..Default::default()
+        };
+        let page = connection
+            .ecs(async |mut ecs| ecs.list_services(request.clone()).await)
+            .await?;
+        Ok((page.service_arns, page.next_token))
+    });
+    let mut services = Vec::new();
+    for some in arns.await?.chunks(SERVICES_AT_ONCE) {
+        let request = DescribeServicesRequest {
+            cluster: cluster.clone(),
+            services: some.to_vec(),
+            ..Default::default()
+        };
+        services.extend(
+            connection
+                .ecs(async |mut ecs| ecs.describe_services(request.clone()).await)
+                .await?
+                .services,
+        );
+    }
+    Ok(services)
+}
+
+async fn carry_out(
+    connection: &Connection,
+    fault: Fault,
+    step: &Step,
+    limit: Duration,
+    most_failed: Option<u64>,
+) -> Result<DrillReceipt, Error> {
+    let before = counts(connection).await?;
+    hosts::order(connection, &step.role, step.order.clone()).await?;
+    let began = Instant::now();
+    sleep(step.lasts).await;
+    let trouble = async || {
+        let roles = hosts::inspect(connection, InspectHostsRequest::default()).await?;
+        Ok(plan::trouble(&roles, &services(connection).await?)
+            .or_else(|| step.is_still_to_come(&roles)))
+    };
+    let well = hosts::until_well(limit.saturating_sub(step.lasts), SETTLE, trouble).await;
+    let seconds = well
+        .as_ref()
+        .map_or(began.elapsed(), |since| *since - began);
+    // Without a leader nobody has counts, and the receipt says so.
+    let counted = counts(connection).await.ok().map(|after| {
+        let since = after
+            .iter()
+            .map(|(process, after)| (after, before.get(process).copied().unwrap_or_default()));
+        since.fold((0, 0), |sum, (after, before)| {
+            (
+                sum.0 + after.0.saturating_sub(before.0),
+                sum.1 + after.1.saturating_sub(before.1),
+            )
+        })
+    });
+    let too_many = counted
+        .zip(most_failed)
+        .filter(|((_, failed), most)| failed > most);
+    let too_late = (seconds > limit).then(|| format!("it took more than {} s", limit.as_secs()));
+    let trouble = well.err().or(too_late).or_else(|| {
+        too_many.map(|((_, failed), most)| format!("{failed} requests failed, and {most} may"))
+    });
+    Ok(DrillReceipt {
+        fault: Some(fault.name().to_owned()),
+        target: Some(step.target.clone()),
+        at: None,
+        survived: Some(trouble.is_none()),
+        seconds: Some(seconds.as_secs_f64()),
+        requests: counted.map(|(requests, _)| requests),
+        failed_requests: counted.map(|(_, failed)| failed),
+        trouble,
+    })
+}
+
+/// Returns the requests of each load balancer's process so far, and those of them that no target has answered.
+async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>, Error> {
+    let traffic = connection
+        .console(async |mut console| console.describe_traffic(DescribeTrafficRequest {}).await)
+        .await?;
+    let nodes = traffic.load_balancer_nodes.into_iter().map(|node| {
+        let requests = node
+            .listeners
+            .iter()
+            .flat_map(|one| one.by_target.iter().chain(&one.by_load_balancer))
+            .sum();
+        let by_targets: u64 = node.target_groups.iter().map(|one| one.failed).sum();
+        let own_errors = node
+            .listeners
+            .iter()
+            .filter_map(|one| one.by_load_balancer.get(4));
+        // A request that a target has failed is mostly one of the load balancer's own 5xx too.
+        let failed = by_targets.max(own_errors.sum());
+        (node.node_id + &node.incarnation, (requests, failed))
+    });
+    Ok(nodes.collect())
+}

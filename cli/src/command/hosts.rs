@@ -1,0 +1,104 @@
+//! The roles on all hosts, as `ctl doctor`, `ctl upgrade` and `ctl drill` see them and give them orders.
+
+use std::time::Duration;
+
+use roadstead_client::proto::console::hosts_client::HostsClient;
+use roadstead_client::proto::console::{InspectHostsRequest, RoleReport};
+use roadstead_client::proto::maintenance::Order;
+use roadstead_client::proto::maintenance::order::Kind;
+use roadstead_client::proto::maintenance::orders_client::OrdersClient;
+use tokio::time::{Instant, sleep};
+
+use crate::connection::{Connection, MOST_BYTES};
+use crate::error::Error;
+use crate::output::terminal;
+
+const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
+
+pub(super) async fn inspect(
+    connection: &Connection,
+    request: InspectHostsRequest,
+) -> Result<Vec<RoleReport>, Error> {
+    let call = async |to| {
+        HostsClient::new(to)
+            .max_decoding_message_size(MOST_BYTES)
+            .inspect_hosts(request.clone())
+            .await
+    };
+    match connection.call(call).await {
+        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => Err(Error::Unfit(
+            "a server runs an older version, which cannot look at hosts; upgrade the servers by their packages first".to_owned(),
+        )),
+        answer => Ok(answer?.roles),
+    }
+}
+
+pub(super) async fn order(
+    connection: &Connection,
+    role: &RoleReport,
+    kind: Kind,
+) -> Result<(), Error> {
+    let order = Order {
+        role: role.role().to_owned(),
+        id: role.id().to_owned(),
+        kind: Some(kind),
+        ..Order::default()
+    };
+    connection
+        .call(async |to| OrdersClient::new(to).give_order(order.clone()).await)
+        .await
+        .map(drop)
+}
+
+/// Returns `agent 0af1c2d3 on web-1`.
+pub(super) fn name(role: &RoleReport) -> String {
+    let host = role
+        .facts
+        .as_ref()
+        .map_or(role.address(), |facts| facts.host_name());
+    terminal::plain(&format!(
+        "{} {:.8} on {host}",
+        role.role().replace('-', " "),
+        role.id()
+    ))
+}
+
+/// Says why a role is not well.
+pub(super) fn trouble(role: &RoleReport) -> Option<String> {
+    let silent = role
+        .facts
+        .is_none()
+        .then_some("it takes no orders: it is starting, or of an older version");
+    role.trouble
+        .as_deref()
+        .or(silent)
+        .map(|why| format!("{}: {}", name(role), terminal::plain(why)))
+}
+
+/// Waits until `trouble` has found nothing for `settle`, and returns when that began. A look that fails is trouble too.
+///
+/// # Errors
+/// Returns the last trouble when there is still one after `limit`.
+pub(super) async fn until_well(
+    limit: Duration,
+    settle: Duration,
+    trouble: impl AsyncFn() -> Result<Option<String>, Error>,
+) -> Result<Instant, String> {
+    let (deadline, mut well_since) = (Instant::now() + limit, None);
+    loop {
+        match Box::pin(trouble())
+            .await
+            .unwrap_or_else(|error| Some(error.to_string()))
+        {
+            Some(trouble) if Instant::now() >= deadline => return Err(trouble),
+            Some(_) => well_since = None,
+            None => {
+                let since = *well_since.get_or_insert_with(Instant::now);
+                if since.elapsed() >= settle {
+                    return Ok(since);
+                }
+            }
+        }
+        sleep(BETWEEN_LOOKS).await;
+    }
+}

@@ -1,0 +1,345 @@
+//! `ctl upgrade`: one role after the other runs a new program on trial, and keeps it when it is well.
+//!
+//! Nothing depends on this command staying alive: a role whose trial nobody keeps goes back by itself, and a second run leaves out those
+//! that have the program already.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use roadstead_client::proto::console::{InspectHostsRequest, RoleFacts, RoleReport};
+use roadstead_client::proto::maintenance::order::Kind;
+use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
+use serde_json::json;
+
+use super::hosts::{self, name};
+use crate::config;
+use crate::connection::Connection;
+use crate::daemon::program::digest_of;
+use crate::error::Error;
+use crate::output::progress::Progress;
+
+const PART: u64 = 1 << 20;
+/// A role goes back by itself so long after this command would have given it up.
+const MARGIN: Duration = Duration::from_secs(15);
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Servers come first, the leader last of them, then load balancers, then agents. Each keeps the program in its data directory; the installed
+file stays as it is, and takes over again when a package replaces it. Take a backup first.")]
+pub(crate) struct Upgrade {
+    /// The new `ctl`, built for the hosts.
+    #[arg(long, value_name = "FILE")]
+    binary: PathBuf,
+    /// How long a role may take until it is well, at most 30m.
+    #[arg(long, default_value = "2m", value_name = "DURATION")]
+    patience: String,
+    /// How long it must then stay well before the next one is touched, at most 25m.
+    #[arg(long, default_value = "5s", value_name = "DURATION")]
+    settle: String,
+    /// Say in which order it would go, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+struct Run<'a> {
+    connection: &'a Connection,
+    binary: &'a Path,
+    digest: String,
+    patience: Duration,
+    settle: Duration,
+}
+
+pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(), Error> {
+    let run = Run {
+        connection,
+        binary: &upgrade.binary,
+        digest: digest_of(&upgrade.binary)
+            .with_context(|| format!("cannot read {}", upgrade.binary.display()))?,
+        patience: config::duration("patience", &upgrade.patience)?,
+        settle: config::duration("settle", &upgrade.settle)?,
+    };
+    if run.patience > Duration::from_mins(30) || run.settle > Duration::from_mins(25) {
+        return Err(Error::Unfit(
+            "--patience is 30m at most, and --settle 25m".to_owned(),
+        ));
+    }
+    let roles = hosts::inspect(
+        connection,
+        InspectHostsRequest {
+            program: Some(true),
+            ..Default::default()
+        },
+    )
+    .await?;
+    let planned = plan(&roles, &run.digest)
+        .map_err(|why| Error::Unfit(format!("nothing was upgraded: {why}")))?;
+    let names = Vec::from_iter(planned.iter().copied().map(name));
+    if upgrade.dry_run {
+        return connection.show(&json!({"planned": names}), |_| {
+            format!("would upgrade, in this order:\n  {}", names.join("\n  "))
+        });
+    }
+    for (number, role) in planned.iter().enumerate() {
+        eprintln!("[{}/{}] {}", number + 1, planned.len(), name(role));
+        if let Err(why) = Box::pin(run.upgrade(role)).await {
+            eprintln!("{} has failed: {why}", name(role));
+            let left = Box::pin(run.go_back(&planned[..=number])).await;
+            return Err(Error::Unfit(format!(
+                "the upgrade has stopped at {}: {why}. {left}",
+                name(role)
+            )));
+        }
+    }
+    let shown = json!({"programDigest": run.digest, "upgraded": names});
+    connection.show(&shown, |_| {
+        format!(
+            "all {} roles run program {:.12}; upgraded now: {}",
+            roles.len(),
+            run.digest,
+            names.len()
+        )
+    })
+}
+
+/// Returns the roles that lack the program, in the order in which they get it.
+fn plan<'a>(roles: &'a [RoleReport], digest: &str) -> Result<Vec<&'a RoleReport>, String> {
+    if let Some(trouble) = roles.iter().find_map(hosts::trouble) {
+        return Err(format!(
+            "every role must be well first; {trouble}. `ctl doctor` says more"
+        ));
+    }
+    if let Some(role) = roles.iter().find(|role| has(role, RoleFacts::on_trial)) {
+        return Err(format!(
+            "{} is on trial for another upgrade; wait until that has ended",
+            name(role)
+        ));
+    }
+    if !roles.iter().all(|role| has(role, RoleFacts::restarts)) {
+        return Err("`ctl dev` is upgraded by stopping it and starting the new program".to_owned());
+    }
+    let mut planned = Vec::from_iter(
+        roles
+            .iter()
+            .filter(|role| !has(role, |facts| facts.program_digest() == digest)),
+    );
+    planned.sort_by_key(|role| {
+        (
+            role.role() != "server",
+            role.role() == "agent",
+            role.leader(),
+        )
+    });
+    Ok(planned)
+}
+
+fn has(role: &RoleReport, fact: impl Fn(&RoleFacts) -> bool) -> bool {
+    role.facts.as_ref().is_some_and(fact)
+}
+
+impl Run<'_> {
+    async fn upgrade(&self, role: &RoleReport) -> Result<(), String> {
+        let order = async |kind| {
+            hosts::order(self.connection, role, kind)
+                .await
+                .map_err(|error| error.to_string())
+        };
+        self.send(role)
+            .await
+            .map_err(|error| roadstead_client::with_causes(&error))?;
+        // The last role may have been well only by itself, and a second server must not go while one is away.
+        let all = async || {
+            Ok(
+                hosts::inspect(self.connection, InspectHostsRequest::default())
+                    .await?
+                    .iter()
+                    .find_map(hosts::trouble),
+            )
+        };
+        hosts::until_well(self.patience, Duration::ZERO, all).await?;
+        let seconds = (self.patience + self.settle + MARGIN).as_secs();
+        order(Kind::TryProgram(TryProgram {
+            digest: self.digest.clone(),
+            seconds,
+        }))
+        .await?;
+        let tried = self
+            .until(
+                role,
+                self.settle,
+                "it does not run the new program",
+                |facts| facts.program_digest() == self.digest,
+            )
+            .await?;
+        order(Kind::KeepProgram(KeepProgram {
+            digest: self.digest.clone(),
+        }))
+        .await?;
+        // A server or an agent starts once more, in the place of the process that has watched its trial.
+        let is_final = |facts: &RoleFacts| {
+            role.role() == "load-balancer" || facts.started_at != tried.started_at
+        };
+        self.until(
+            role,
+            Duration::ZERO,
+            "it has not kept the new program",
+            |facts| facts.program_digest() == self.digest && is_final(facts),
+        )
+        .await
+        .map(drop)
+    }
+
+    async fn send(&self, role: &RoleReport) -> Result<(), Error> {
+        let cannot = || format!("cannot read {}", self.binary.display());
+        let mut file =
+            Progress::new("sent").into_count(File::open(self.binary).with_context(cannot)?);
+        let mut offset = 0;
+        loop {
+            let mut data = Vec::new();
+            let read = file
+                .by_ref()
+                .take(PART)
+                .read_to_end(&mut data)
+                .with_context(cannot)?;
+            if read == 0 {
+                return Ok(());
+            }
+            hosts::order(
+                self.connection,
+                role,
+                Kind::SendProgram(SendProgram { offset, data }),
+            )
+            .await?;
+            offset += read as u64;
+        }
+    }
+
+    async fn look(&self, role: &RoleReport) -> Result<Option<RoleReport>, Error> {
+        let request = InspectHostsRequest {
+            id: role.id.clone(),
+            program: Some(true),
+            network: None,
+        };
+        Ok(hosts::inspect(self.connection, request).await?.pop())
+    }
+
+    /// Waits until a role is well and as wanted, and returns what it says then.
+    async fn until(
+        &self,
+        role: &RoleReport,
+        settle: Duration,
+        otherwise: &str,
+        wanted: impl Fn(&RoleFacts) -> bool,
+    ) -> Result<RoleFacts, String> {
+        let said = std::cell::RefCell::new(None);
+        let trouble = async || {
+            let now = self.look(role).await?.unwrap_or_else(|| RoleReport {
+                facts: None,
+                ..role.clone()
+            });
+            let trouble = hosts::trouble(&now)
+                .or_else(|| (!has(&now, &wanted)).then(|| otherwise.to_owned()));
+            said.replace(now.facts);
+            Ok(trouble)
+        };
+        hosts::until_well(self.patience, settle, trouble).await?;
+        Ok(said.into_inner().unwrap_or_default())
+    }
+
+    /// Takes roles back to the programs that they had, the last first, and says where that has left them.
+    async fn go_back(&self, touched: &[&RoleReport]) -> String {
+        let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
+        let now = hosts::inspect(self.connection, InspectHostsRequest::default())
+            .await
+            .unwrap_or_default();
+        let newest = now
+            .iter()
+            .filter(|role| role.role() == "server")
+            .map(format)
+            .min()
+            .flatten();
+        let mut left = Vec::new();
+        for role in touched.iter().rev() {
+            // Once all servers have a newer format, they may have written it.
+            let outcome = if role.role() == "server" && newest > format(role) {
+                Err("all servers have the newer format".to_owned())
+            } else {
+                eprintln!("going back: {}", name(role));
+                Box::pin(self.undo(role)).await
+            };
+            left.extend(outcome.err().map(|why| format!("{} ({why})", name(role))));
+        }
+        if left.is_empty() {
+            return "Every role runs the program that it had before".to_owned();
+        }
+        format!("These are not back: {}", left.join(", "))
+    }
+
+    async fn undo(&self, role: &RoleReport) -> Result<(), String> {
+        let trouble = async || {
+            let Some(now) = self.look(role).await? else {
+                return Ok(Some("it is gone".to_owned()));
+            };
+            if has(&now, |facts| facts.program_digest() == self.digest) {
+                hosts::order(
+                    self.connection,
+                    role,
+                    Kind::UndoProgram(UndoProgram {
+                        digest: self.digest.clone(),
+                    }),
+                )
+                .await?;
+                return Ok(Some("it still runs the new program".to_owned()));
+            }
+            Ok(hosts::trouble(&now))
+        };
+        // One that takes no orders goes back when its trial is over.
+        hosts::until_well(
+            self.patience + self.settle + 3 * MARGIN,
+            Duration::ZERO,
+            trouble,
+        )
+        .await
+        .map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn role(role: &str, id: &str, digest: &str) -> RoleReport {
+        let facts = RoleFacts {
+            program_digest: Some(digest.to_owned()),
+            restarts: Some(true),
+            ..RoleFacts::default()
+        };
+        RoleReport {
+            role: Some(role.to_owned()),
+            id: Some(id.to_owned()),
+            leader: Some(id == "1"),
+            facts: Some(facts),
+            ..RoleReport::default()
+        }
+    }
+
+    #[test]
+    fn followers_go_first_and_agents_last_and_nobody_while_one_is_unwell() {
+        let all = [
+            ("agent", "a", "old"),
+            ("server", "1", "old"),
+            ("load-balancer", "l", "old"),
+            ("server", "2", "new"),
+            ("server", "3", "old"),
+        ];
+        let mut roles = all.map(|(kind, id, digest)| role(kind, id, digest));
+        assert_eq!(
+            Vec::from_iter(plan(&roles, "new").unwrap().into_iter().map(RoleReport::id)),
+            ["3", "1", "l", "a"]
+        );
+        roles[3].trouble = Some("it is behind the leader".to_owned());
+        assert!(plan(&roles, "new").unwrap_err().contains("server 2"));
+    }
+}

@@ -1,0 +1,221 @@
+//! What every role does beside its work: it renews its certificate, takes the leader's orders, and finds a restored control plane.
+
+mod facts;
+mod orders;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use roadstead_client::proto::maintenance::Answer;
+use roadstead_client::proto::maintenance::maintenance_client::MaintenanceClient;
+use roadstead_client::{Backoff, ControlPlane, Credentials, announcement, renewal};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{sleep, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+use tracing::{debug, info, warn};
+
+use super::program::Programs;
+use crate::error::Error;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+const DEADLINE: Duration = Duration::from_secs(5);
+/// Answers on their way to the leader.
+const QUEUE: usize = 4;
+
+/// A role, with what orders need of it.
+#[derive(Debug)]
+pub(super) enum Role {
+    Server,
+    Agent(Box<roadstead_agent::Config>),
+    LoadBalancer,
+}
+
+impl Role {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Server => "server",
+            Self::Agent(_) => "agent",
+            Self::LoadBalancer => "load-balancer",
+        }
+    }
+}
+
+/// One role's part in maintenance.
+#[derive(Debug)]
+pub(super) struct Maintenance {
+    role: Role,
+    id: String,
+    data_dir: PathBuf,
+    control_plane: ControlPlane,
+    /// `None` in `ctl dev`, where roles share a process.
+    programs: Option<Programs>,
+    started_at: SystemTime,
+    renew_now: Notify,
+    /// Cancelled to end the role for a restart.
+    restart: CancellationToken,
+    is_restarting: AtomicBool,
+}
+
+impl Maintenance {
+    pub(super) fn new(
+        role: Role,
+        id: String,
+        data_dir: PathBuf,
+        control_plane: ControlPlane,
+        programs: Option<Programs>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            role,
+            id,
+            data_dir,
+            control_plane,
+            programs,
+            started_at: SystemTime::now(),
+            renew_now: Notify::new(),
+            restart: CancellationToken::new(),
+            is_restarting: AtomicBool::new(false),
+        })
+    }
+
+    /// Begins on a task of its own, which ends with `stop`, and cancels that when the role is to restart.
+    pub(super) fn begin(self: &Arc<Self>, stop: &CancellationToken) {
+        let (this, stop) = (Arc::clone(self), stop.clone());
+        tokio::spawn(async move {
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = this.restart.cancelled() => {
+                    this.is_restarting.store(true, Ordering::Relaxed);
+                    stop.cancel();
+                }
+                _ = Box::pin(async { tokio::join!(this.attend(), this.renew(), this.end_trial()) }) => {}
+            }
+        });
+    }
+
+    /// Starts the role again if it has ended for that. To be called when it holds nothing any more.
+    ///
+    /// # Errors
+    /// Fails when its program cannot be run.
+    pub(super) fn end(&self) -> Result<(), Error> {
+        match &self.programs {
+            Some(programs) if self.is_restarting.load(Ordering::Relaxed) => programs.restart(),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Has the role start again, with the program that is chosen then. A load balancer hands over.
+    fn restart(&self) {
+        match self.role {
+            Role::Server | Role::Agent(_) => self.restart.cancel(),
+            Role::LoadBalancer => {
+                if let Err(error) = kill(Pid::this(), Signal::SIGUSR2) {
+                    warn!(%error, "cannot hand over");
+                }
+            }
+        }
+    }
+
+    async fn renew(&self) {
+        // A server signs for itself.
+        if !matches!(self.role, Role::Server) {
+            renewal::keep(
+                &self.control_plane,
+                &Credentials::directory(&self.data_dir),
+                &self.renew_now,
+            )
+            .await;
+        }
+    }
+
+    async fn end_trial(&self) {
+        let trial = || self.programs.as_ref().and_then(Programs::trial);
+        if let Some(time) = trial() {
+            sleep(time).await;
+            if trial().is_some() {
+                warn!("nobody has kept this program in time; going back to the one before");
+                self.restart();
+            }
+        }
+    }
+
+    /// Takes orders for as long as it is polled.
+    async fn attend(self: &Arc<Self>) {
+        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        loop {
+            if let (Role::Server, Ok(Some(newest))) = (
+                &self.role,
+                Credentials::load(&Credentials::directory(&self.data_dir)),
+            ) {
+                self.control_plane.identify(newest);
+            }
+            let Ok(channel) = Box::pin(self.control_plane.connect()).await else {
+                // Longer than a restored server takes between two announcements.
+                timeout(
+                    pauses.pause() + Duration::from_secs(1),
+                    Box::pin(self.find_server()),
+                )
+                .await
+                .unwrap_or_default();
+                continue;
+            };
+            if let Err(status) = self.take_orders(channel, &mut pauses).await {
+                debug!(reason = status.message(), "no orders are taken now");
+                if status.code() == Code::Unavailable && self.control_plane.learn(&status) {
+                    pauses.reset();
+                }
+            }
+            sleep(pauses.pause()).await;
+        }
+    }
+
+    async fn take_orders(
+        self: &Arc<Self>,
+        channel: Channel,
+        pauses: &mut Backoff,
+    ) -> Result<(), Status> {
+        let (answers, outgoing) = mpsc::channel(QUEUE);
+        let hello = Answer {
+            role: self.role.name().to_owned(),
+            id: self.id.clone(),
+            ..Answer::default()
+        };
+        answers.try_send(hello).expect("the queue is empty");
+        let mut client = MaintenanceClient::new(channel);
+        let opened = timeout(DEADLINE, client.attend(ReceiverStream::new(outgoing))).await;
+        let mut orders = opened
+            .map_err(|_| Status::unavailable("the server does not answer"))??
+            .into_inner();
+        pauses.reset();
+        while let Some(order) = orders.message().await? {
+            tokio::spawn(Box::pin(Arc::clone(self).carry_out(order, answers.clone())));
+        }
+        Ok(())
+    }
+
+    /// Ends when a restored server has announced itself.
+    async fn find_server(&self) {
+        let port = match self.role {
+            Role::Agent(_) => announcement::AGENT_PORT,
+            Role::LoadBalancer => announcement::LOAD_BALANCER_PORT,
+            Role::Server => return std::future::pending().await,
+        };
+        while let Some(credentials) = self.control_plane.credentials()
+            && let Ok(server) = announcement::receive(port).await
+        {
+            if server.connect(Some(&credentials)).await.is_ok() {
+                info!(%server, "a restored server has announced itself");
+                self.renew_now.notify_one();
+                return self.control_plane.prefer(server);
+            }
+        }
+        std::future::pending::<()>().await;
+    }
+}

@@ -1,0 +1,391 @@
+//! Which program a role runs: the one that is installed, or one that `ctl upgrade` has put into its data directory.
+//!
+//! A server or a load balancer may not write the installed file, so every start goes through it, and it hands on to the chosen one:
+//!
+//!     program/DIGEST/ctl     a program that was sent
+//!     program/choice.toml    which one is kept, which one was before it, and which one is on trial
+//!     program/installed      size and time of the installed file; when they change, that file takes over again
+//!
+//! A trial is started once. Whatever ends it, a crash too, the next start runs the program that is kept.
+
+use std::convert::Infallible;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::process::{CommandExt as _, parent_id};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use ring::digest::{Context, SHA256};
+use roadstead_client::durable;
+use roadstead_server::FORMAT;
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use super::stop;
+use crate::error::Error;
+use crate::{config, runtime};
+
+/// Seconds that the next start waits, after the crash of a drill.
+const PAUSE: &str = "ROADSTEAD_PAUSE_AT_START";
+/// The id of the process that watches a trial.
+const WATCHER: &str = "ROADSTEAD_TRIAL_WATCHER";
+const LARGEST: u64 = 1 << 30;
+/// A program on trial ends by itself when its time is over; one that is stuck is killed so much later.
+const LAST_WORDS: Duration = Duration::from_secs(10);
+
+/// Read by older and newer versions: fields are added with a default, and unknown ones left alone. No digest is the installed program.
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Choice {
+    kept: Option<String>,
+    before: Option<String>,
+    trial: Option<Trial>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Trial {
+    digest: String,
+    seconds: u64,
+    started: bool,
+}
+
+impl Choice {
+    /// Returns the program for this start, and uses a trial up.
+    fn start(&mut self) -> Option<String> {
+        self.trial = self
+            .trial
+            .take()
+            .filter(|trial| !trial.started)
+            .map(|trial| Trial {
+                started: true,
+                ..trial
+            });
+        self.trial
+            .as_ref()
+            .map(|trial| trial.digest.clone())
+            .or_else(|| self.kept.clone())
+    }
+}
+
+/// The programs of one role.
+#[derive(Debug, Clone)]
+pub(super) struct Programs {
+    directory: PathBuf,
+    /// The digest of the one that runs, if it was sent.
+    running: Option<String>,
+}
+
+impl Programs {
+    /// Becomes the program that is chosen for a data directory, and returns when this is the one. To be called before anything is opened.
+    ///
+    /// # Errors
+    /// Fails when the choice cannot be read, or the chosen program cannot be run.
+    pub(super) fn launch(data_dir: &Path) -> Result<Self, Error> {
+        if let Some(seconds) = std::env::var(PAUSE).ok().and_then(|text| text.parse().ok()) {
+            std::thread::sleep(Duration::from_secs(seconds));
+        }
+        let directory = data_dir.join("program");
+        let own = std::env::current_exe().map_err(anyhow::Error::from)?;
+        let within = directory.canonicalize().ok().and_then(|directory| {
+            Some(
+                own.strip_prefix(directory)
+                    .ok()?
+                    .parent()?
+                    .display()
+                    .to_string(),
+            )
+        });
+        let programs = Self {
+            directory,
+            running: within,
+        };
+        if programs.running.is_none() && programs.choice_file().exists() {
+            programs.hand_on(&own)?;
+        }
+        Ok(programs)
+    }
+
+    fn hand_on(&self, installed: &Path) -> anyhow::Result<()> {
+        let (file, stamp) = (fs::metadata(installed)?, self.directory.join("installed"));
+        let found = format!("{} {}\n", file.size(), file.mtime());
+        let is_same = fs::read_to_string(&stamp).is_ok_and(|known| known == found);
+        let chosen = self.change(|choice| {
+            if !is_same && choice.kept.take().is_some() {
+                info!(program = %installed.display(), "another program was installed; it takes the place of that of `ctl upgrade`");
+            }
+            Ok(choice.start())
+        })?;
+        if !is_same {
+            durable::replace(&stamp, found.as_bytes())?;
+        }
+        let Some(path) = chosen.map(|digest| self.path(&digest)) else {
+            return Ok(());
+        };
+        Err(as_started(&path).exec()).with_context(|| {
+            format!(
+                "cannot run {}; remove {} to run the installed program",
+                path.display(),
+                self.directory.display()
+            )
+        })
+    }
+
+    /// Returns how long the trial of this program may last, if it is on trial.
+    pub(super) fn trial(&self) -> Option<Duration> {
+        let trial = self.choice().ok()?.trial?;
+        (Some(&trial.digest) == self.running.as_ref()).then(|| Duration::from_secs(trial.seconds))
+    }
+
+    /// Returns the digest of the program that runs; that of the installed one takes a moment.
+    pub(super) fn digest(&self) -> io::Result<String> {
+        self.running
+            .clone()
+            .map_or_else(|| digest_of(Path::new("/proc/self/exe")), Ok)
+    }
+
+    /// Takes a part of a program. One that has come already is a success, because an order may be repeated.
+    pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
+        ensure!(
+            offset.saturating_add(data.len() as u64) <= LARGEST,
+            "a program has at most {} MiB",
+            LARGEST >> 20
+        );
+        fs::create_dir_all(&self.directory)?;
+        let mut file = OpenOptions::new()
+            .append(true)
+            .create(true)
+            .mode(0o755)
+            .open(self.directory.join("draft"))?;
+        ensure!(
+            offset <= file.metadata()?.len(),
+            "the parts before byte {offset} have not come"
+        );
+        file.set_len(offset)?;
+        let written = file.write_all(data);
+        // A disk that it has filled is free again.
+        written
+            .or_else(|error| file.set_len(0).and(Err(error)))
+            .context("the program cannot be written")
+    }
+
+    /// Makes what was received the program of the next start, for so long.
+    pub(super) fn begin_trial(&self, digest: &str, seconds: u64) -> anyhow::Result<()> {
+        let draft = self.directory.join("draft");
+        ensure!(
+            digest_of(&draft).context("no program was sent")? == digest,
+            "the program has not come whole"
+        );
+        File::open(&draft)?.sync_all()?;
+        let asked = Command::new("timeout")
+            .arg("10")
+            .arg(&draft)
+            .arg("format")
+            .output()?;
+        let format: Option<u32> = String::from_utf8_lossy(&asked.stdout).trim().parse().ok();
+        let format = format
+            .context("the program does not run on this host, or is too old for `ctl upgrade`")?;
+        ensure!(
+            format >= FORMAT,
+            "the program reads format {format}, and this one has written {FORMAT}"
+        );
+        fs::create_dir_all(self.directory.join(digest))?;
+        fs::rename(draft, self.path(digest))?;
+        File::open(self.directory.join(digest))?.sync_all()?;
+        self.change(|choice| {
+            choice.trial = Some(Trial {
+                digest: digest.to_owned(),
+                seconds,
+                started: false,
+            });
+            Ok(())
+        })
+    }
+
+    /// Keeps the program that runs, and removes all but the one before it. Returns whether that has ended a trial.
+    pub(super) fn keep(&self, digest: &str) -> anyhow::Result<bool> {
+        ensure!(
+            self.running.as_deref() == Some(digest),
+            "it runs another program"
+        );
+        let was_on_trial = self.change(|choice| {
+            let trial = choice.trial.take();
+            if trial.is_some() {
+                choice.before = choice.kept.replace(digest.to_owned());
+            }
+            Ok(trial.is_some())
+        })?;
+        let before = self.choice()?.before.unwrap_or_default();
+        for entry in fs::read_dir(&self.directory)?.flatten() {
+            if entry.path().is_dir() && entry.file_name() != digest && entry.file_name() != *before
+            {
+                fs::remove_dir_all(entry.path())?;
+            }
+        }
+        Ok(was_on_trial)
+    }
+
+    /// Makes the program before this one that of the next start. Returns whether this one runs.
+    pub(super) fn undo(&self, digest: &str) -> anyhow::Result<bool> {
+        self.change(|choice| {
+            choice.trial = None;
+            if choice.kept.as_deref() == Some(digest) {
+                choice.kept = choice.before.take();
+            }
+            Ok(self.running.as_deref() == Some(digest))
+        })
+    }
+
+    /// Starts a server or an agent again that has stopped for it. A trial runs as a child first, so that somebody is left to go back.
+    ///
+    /// # Errors
+    /// Fails when the program cannot be run.
+    pub(super) fn restart(&self) -> Result<(), Error> {
+        if std::env::var(WATCHER).is_ok_and(|watcher| watcher == parent_id().to_string()) {
+            return Ok(());
+        }
+        if let Some(trial) = self.choice()?.trial.filter(|trial| !trial.started)
+            && runtime::block_on(watch(Duration::from_secs(trial.seconds) + LAST_WORDS))?
+                == Watched::ToldToStop
+        {
+            return Ok(());
+        }
+        start_anew(Duration::ZERO).map(|never| match never {})
+    }
+
+    fn change<T>(
+        &self,
+        change: impl FnOnce(&mut Choice) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let before = self.choice()?;
+        let mut choice = before.clone();
+        let outcome = change(&mut choice)?;
+        if choice != before {
+            durable::replace(&self.choice_file(), toml::to_string(&choice)?.as_bytes())?;
+        }
+        Ok(outcome)
+    }
+
+    fn choice(&self) -> Result<Choice, config::ConfigError> {
+        config::read_file_if_any(&self.choice_file())
+    }
+
+    fn choice_file(&self) -> PathBuf {
+        self.directory.join("choice.toml")
+    }
+
+    fn path(&self, digest: &str) -> PathBuf {
+        self.directory.join(digest).join("ctl")
+    }
+}
+
+#[derive(PartialEq)]
+enum Watched {
+    Ended,
+    ToldToStop,
+}
+
+async fn watch(longest: Duration) -> Result<Watched, Error> {
+    let stop = stop::on_signal()?;
+    let mut command = tokio::process::Command::from(as_started(&installed()));
+    let mut child = command
+        .env(WATCHER, std::process::id().to_string())
+        .spawn()
+        .context("cannot start the trial")?;
+    let watched = tokio::select! {
+        ended = child.wait() => {
+            match ended {
+                Ok(status) if status.success() => info!("the trial is over"),
+                ended => warn!(?ended, "the program on trial has failed; going back"),
+            }
+            return Ok(Watched::Ended);
+        }
+        () = sleep(longest) => Watched::Ended,
+        () = stop.cancelled() => Watched::ToldToStop,
+    };
+    if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
+        kill(Pid::from_raw(pid), Signal::SIGTERM).context("cannot stop the trial")?;
+    }
+    if timeout(LAST_WORDS, child.wait()).await.is_err() {
+        child.kill().await.context("cannot kill the trial")?;
+    }
+    Ok(watched)
+}
+
+/// Ends this program where it is, with every file and connection, and starts the role again after a pause.
+///
+/// # Errors
+/// Fails when the installed program cannot be run.
+pub(super) fn start_anew(pause: Duration) -> Result<Infallible, Error> {
+    let error = as_started(&installed())
+        .env(PAUSE, pause.as_secs().to_string())
+        .exec();
+    Err(anyhow::Error::from(error)
+        .context("cannot start again")
+        .into())
+}
+
+/// Returns what this process was started as, whichever program it has become.
+fn installed() -> PathBuf {
+    std::env::args_os().next().unwrap_or_default().into()
+}
+
+fn as_started(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    command
+        .arg0(installed())
+        .args(std::env::args_os().skip(1))
+        .env_remove(PAUSE);
+    command
+}
+
+/// Returns the SHA-256 of a file, in hex digits.
+///
+/// # Errors
+/// Fails when it cannot be read.
+pub(crate) fn digest_of(path: &Path) -> io::Result<String> {
+    let (mut file, mut digest, mut chunk) =
+        (File::open(path)?, Context::new(&SHA256), vec![0; 1 << 20]);
+    loop {
+        match file.read(&mut chunk)? {
+            0 => {
+                return Ok(digest
+                    .finish()
+                    .as_ref()
+                    .iter()
+                    .map(|byte| format!("{byte:02x}"))
+                    .collect());
+            }
+            read => digest.update(&chunk[..read]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trial_is_started_once_and_then_the_kept_program_again() {
+        let trial = Trial {
+            digest: "new".to_owned(),
+            seconds: 1,
+            started: false,
+        };
+        let mut choice = Choice {
+            kept: Some("old".to_owned()),
+            before: None,
+            trial: Some(trial),
+        };
+        assert_eq!(
+            [choice.start(), choice.start()].map(Option::unwrap),
+            ["new", "old"]
+        );
+        assert_eq!(choice.trial, None);
+    }
+}

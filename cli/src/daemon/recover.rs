@@ -1,0 +1,115 @@
+//! `ctl server recover`: a server whose majority is gone for good goes on alone.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use roadstead_client::Endpoint;
+use roadstead_server::backup::Recovery;
+
+use super::controlplane::DEFAULT_DATA_DIR;
+use super::{absolute, data_dir};
+use crate::command::confirm;
+use crate::error::Error;
+use crate::join::{self, Record};
+use crate::output::{self, grid::time};
+use crate::{config, runtime};
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Run it on the host of the survivor, with its server stopped. Of several survivors take the one whose log ends last: without --yes this
+command says where, and changes nothing.")]
+pub(crate) struct Args {
+    /// The server's data directory.
+    #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = DEFAULT_DATA_DIR)]
+    data_dir: PathBuf,
+    /// How long tasks that this server does not know are listed before they stop.
+    #[arg(long, default_value = "5m", value_name = "DURATION")]
+    grace: String,
+    /// Do it without asking.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Says what may be lost, and then makes the server the only member.
+///
+/// # Errors
+/// Fails when the server runs, a majority answers, or the operator does not agree.
+pub(crate) fn run(args: &Args) -> Result<(), Error> {
+    let (directory, grace) = (
+        absolute("data_dir", &args.data_dir)?,
+        config::duration("grace", &args.grace)?,
+    );
+    let mut record = Record::load(&directory)?;
+    let member = record.member.clone();
+    let member = member.ok_or_else(|| {
+        Error::Unfit(format!(
+            "{} is not the data directory of a server that has joined others",
+            directory.display()
+        ))
+    })?;
+    data_dir::become_owner(&directory)?;
+    let _claim = data_dir::claim(&directory)
+        .context("stop this server first: `systemctl stop roadstead-controlplane`")?;
+    let recovery = Recovery::read(&directory, member.id)
+        .with_context(|| format!("cannot recover server {}", member.id))?;
+    let others = recovery.others();
+    if others.is_empty() {
+        return Err(Error::Unfit(format!(
+            "server {} is the only member; start it as it is",
+            member.id
+        )));
+    }
+    let credentials = join::credentials(&directory)?;
+    let mut alive = Vec::new();
+    for (id, endpoint) in &others {
+        let endpoint: Endpoint = config::parse("endpoint", endpoint)?;
+        if runtime::block_on(async { Ok(endpoint.connect(credentials.as_ref()).await.is_ok()) })? {
+            alive.push(id.to_string());
+        }
+    }
+    if !alive.is_empty() {
+        return Err(Error::Unfit(format!(
+            "server {} still answers. If the servers that run make a majority with this one, start it, and nothing is lost. If not, stop \
+             them too, and recover the one whose log ends last",
+            alive.join(" and ")
+        )));
+    }
+    output::write_line(&losses(member.id, &recovery).context("cannot read the sealing key")?)?;
+    confirm::ask("Recover", args.yes)?;
+    let before = recovery
+        .carry_out(&config::parse("endpoint", &member.endpoint)?, grace)
+        .context("cannot recover")?;
+    record.servers = vec![member.endpoint];
+    record.save(&directory)?;
+    output::write_line(&format!(
+        "Server {} is the only member now; its former log is in {}.\nStart it, read `ctl status`, and let two new servers join.",
+        member.id,
+        before.display()
+    ))
+}
+
+fn losses(id: u64, recovery: &Recovery) -> std::io::Result<String> {
+    let ((index, written_at), blobs) = (recovery.end(), recovery.missing_blobs());
+    let others = Vec::from_iter(
+        recovery
+            .others()
+            .iter()
+            .map(|(id, endpoint)| format!("{id} ({endpoint})")),
+    );
+    let mut lines = vec![
+        format!("The log of server {id} ends with entry {index}; its last write was at {}.", time(written_at)),
+        format!("Servers {} do not answer. They are taken out and revoked for good.", others.join(" and ")),
+        "What may be lost:".to_owned(),
+        "  - every write that the others have acknowledged after that time, and the tasks that it has started".to_owned(),
+        "  - logs of containers that only the others had".to_owned(),
+    ];
+    lines.extend((blobs > 0).then(|| {
+        format!("  - {blobs} blobs of images that only the others had; push those images again")
+    }));
+    lines.extend(recovery.lacks_sealing_key()?.then(|| {
+        "  - ALL SECRETS: only the others had the key; copy their folder `sealing` here first"
+            .to_owned()
+    }));
+    lines.push("A write that was under way, and never acknowledged, may take place.".to_owned());
+    Ok(lines.join("\n"))
+}

@@ -1,0 +1,192 @@
+//! Fills the data directory of a server, or that of `ctl dev`, from a backup.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use anyhow::Context as _;
+use roadstead_client::Endpoint;
+use roadstead_server::backup::{self, Contents};
+
+use super::controlplane::DEFAULT_DATA_DIR;
+use super::{absolute, agent, data_dir, dev};
+use crate::command::backup::Opened;
+use crate::error::Error;
+use crate::join::{Member, Record};
+use crate::{config, output};
+
+/// These say nothing of a control plane, and stay where they are.
+const KEPT: [&str; 4] = ["ctl.pid", "lost+found", "program", "before-restore-"];
+
+/// Where a backup is restored to.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Target {
+    /// Where other hosts reach the restored server, as HOST or HOST:PORT. Without it the backup is restored for `ctl dev`.
+    #[arg(long, value_name = "HOST[:PORT]")]
+    address: Option<String>,
+    /// The data directory of the server, or that of `ctl dev` [default with --address: /var/lib/roadstead/server].
+    #[arg(long)]
+    data_dir: Option<PathBuf>,
+    /// How long tasks that the backup does not know are listed before they stop.
+    #[arg(long, default_value = "5m", value_name = "DURATION")]
+    grace: String,
+    /// Also where there is a control plane already; its files are moved into a folder beside the new ones.
+    #[arg(long)]
+    replace: bool,
+}
+
+/// Restores, and says what to do next.
+///
+/// # Errors
+/// Fails when the backup does not open, or the directory is in use or not empty; nothing has changed then.
+pub(crate) fn run(backup: &Opened, target: &Target) -> Result<(), Error> {
+    let next = match (&target.address, &target.data_dir) {
+        (Some(address), directory) => {
+            let directory = directory.as_deref().unwrap_or(Path::new(DEFAULT_DATA_DIR));
+            for_server(backup, target, &absolute("data_dir", directory)?, address)?
+        }
+        (None, Some(directory)) => for_dev(backup, target, &absolute("data_dir", directory)?)?,
+        (None, None) => {
+            return Err(Error::Unfit(format!(
+                "say what to restore: --address HOST for a server that other hosts reach, or --data-dir {} for `ctl dev`",
+                dev::DEFAULT_DATA_DIR
+            )));
+        }
+    };
+    output::write_line(&next)
+}
+
+fn for_server(
+    backup: &Opened,
+    target: &Target,
+    directory: &Path,
+    address: &str,
+) -> Result<String, Error> {
+    let endpoint: Endpoint = config::parse("address", &format!("https://{address}"))?;
+    let grace = config::duration("grace", &target.grace)?;
+    data_dir::become_owner(directory)?;
+    let _claim = data_dir::claim(directory).context("stop the server first")?;
+    let restored = fill(backup, target, directory, &endpoint, grace)?;
+    let member = Member {
+        id: restored.id,
+        endpoint: endpoint.to_string(),
+        first: false,
+        started: true,
+    };
+    Record {
+        servers: vec![endpoint.to_string()],
+        member: Some(member),
+    }
+    .save(directory)?;
+    Ok(format!(
+        "{}\n\nRestored as server {} at {endpoint}; the former servers are revoked. Start it: `roadstead-provision server`, or `ctl \
+         controlplane`.\nAgents and load balancers find it by themselves. `ctl status` lists the tasks that the backup does not know; they \
+         stop {} later, or with `ctl restore --finish`.",
+        output::backup::contents(&restored.contents),
+        restored.id,
+        target.grace
+    ))
+}
+
+fn for_dev(backup: &Opened, target: &Target, directory: &Path) -> Result<String, Error> {
+    let endpoint: Endpoint = config::parse(
+        "data_dir",
+        &Endpoint::Unix(dev::socket(directory)).to_string(),
+    )?;
+    let server = directory.join("server");
+    let _claims = (
+        data_dir::claim(directory).context("stop `ctl dev` first")?,
+        data_dir::claim(&server).map_err(anyhow::Error::from)?,
+    );
+    // The tasks of its one agent are listed here, so the server need not wait for anybody.
+    let restored = fill(backup, target, &server, &endpoint, Duration::ZERO)?;
+    let unknown = unknown_tasks(directory, &restored.contents)?;
+    let summary = output::backup::contents(&restored.contents);
+    Ok(format!(
+        "{summary}\n\nRestored. Start it with `ctl dev --data-dir {}`.{unknown}",
+        directory.display()
+    ))
+}
+
+fn unknown_tasks(directory: &Path, contents: &Contents) -> Result<String, Error> {
+    let record = agent::record_path(&dev::agent_dir(directory));
+    if !record.exists() {
+        return Ok(String::new());
+    }
+    let settings = agent::Settings {
+        data_dir: Some(dev::agent_dir(directory)),
+        ..config::read_file(&record)?
+    };
+    let tasks = roadstead_agent::host::tasks(&settings.resolve()?)
+        .map_err(|error| anyhow::anyhow!(error))?;
+    let unknown = tasks
+        .iter()
+        .filter(|task| !contents.tasks.contains(task.id()));
+    let lines = String::from_iter(
+        unknown.map(|task| format!("\n  {} of {}", task.id(), task.task_definition())),
+    );
+    Ok(if lines.is_empty() {
+        lines
+    } else {
+        format!("\nThe backup does not know these tasks, which stop then:{lines}")
+    })
+}
+
+fn fill(
+    backup: &Opened,
+    target: &Target,
+    directory: &Path,
+    endpoint: &Endpoint,
+    grace: Duration,
+) -> Result<backup::Restored, Error> {
+    let before = entries(directory)?;
+    if !before.is_empty() && !target.replace {
+        return Err(Error::Unfit(format!(
+            "{} has a control plane already; --replace moves it aside",
+            directory.display()
+        )));
+    }
+    // Before anything is moved.
+    backup.read(backup::verify)?;
+    if !before.is_empty() {
+        let aside = directory.join(format!(
+            "before-restore-{}",
+            humantime::format_rfc3339_seconds(SystemTime::now())
+        ));
+        let moved = fs::create_dir(&aside).and_then(|()| {
+            before
+                .iter()
+                .try_for_each(|name| fs::rename(directory.join(name), aside.join(name)))
+        });
+        moved.with_context(|| format!("cannot move the control plane to {}", aside.display()))?;
+        eprintln!("The control plane that was here is in {}.", aside.display());
+    }
+    let restored = backup.read(|file, key| backup::restore(file, key, directory, endpoint, grace));
+    if restored.is_err() {
+        for path in entries(directory)?.iter().map(|name| directory.join(name)) {
+            let removed = if path.is_dir() {
+                fs::remove_dir_all(&path)
+            } else {
+                fs::remove_file(&path)
+            };
+            removed.with_context(|| {
+                format!(
+                    "cannot remove {} after a restore that failed",
+                    path.display()
+                )
+            })?;
+        }
+    }
+    restored
+}
+
+fn entries(directory: &Path) -> Result<Vec<String>, Error> {
+    let entries =
+        fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))?;
+    let names = entries
+        .flatten()
+        .map(|entry| entry.file_name().to_string_lossy().into_owned());
+    Ok(names
+        .filter(|name| !KEPT.iter().any(|kept| name.starts_with(kept)))
+        .collect())
+}

@@ -1,0 +1,101 @@
+//! Who may do what, and who has done what, for people.
+
+use roadstead_client::proto::console::{AuditEvent, AuthorityDescription, LoginProvider, Operator};
+
+use super::grid::{fields, grid, joined, number, text, time};
+use super::terminal::plain;
+
+pub(crate) fn authority(authority: &AuthorityDescription) -> String {
+    let mut lines = vec![
+        ("Authority", number(authority.number)),
+        ("Digest", text(authority.digest.as_ref())),
+        ("Expires", time(authority.expires_at)),
+    ];
+    lines.extend(authority.predecessor_expires_at.map(|at| {
+        (
+            "Predecessor",
+            format!(
+                "trusted until {}, or `ctl authority retire`",
+                time(Some(at))
+            ),
+        )
+    }));
+    lines.extend(authority.readmits_until.map(|at| {
+        (
+            "Readmits",
+            format!("expired certificates until {}", time(Some(at))),
+        )
+    }));
+    if authority.revoked.is_empty() {
+        return fields(lines);
+    }
+    let revoked = authority
+        .revoked
+        .iter()
+        .map(|one| [text(one.holder.as_ref()), time(one.revoked_at)]);
+    format!("{}\n\n{}", fields(lines), grid(["REVOKED", "AT"], revoked))
+}
+
+/// Returns one row for each role.
+pub(crate) fn operators(operators: &[Operator]) -> String {
+    let rows = operators.iter().flat_map(|operator| {
+        let grants = operator.grants.iter();
+        grants.map(|grant| {
+            [
+                operator.name(),
+                grant.role(),
+                grant.cluster.as_deref().unwrap_or("(all)"),
+            ]
+            .map(str::to_owned)
+        })
+    });
+    grid(["OPERATOR", "ROLE", "CLUSTER"], rows)
+}
+
+pub(crate) fn provider(provider: &LoginProvider) -> String {
+    if provider.issuer.is_none() {
+        return "there is no identity provider".to_owned();
+    }
+    let server = provider.server.as_deref().unwrap_or("https://HOST:7443");
+    fields([
+        ("Issuer", plain(provider.issuer())),
+        ("Client", plain(provider.client_id())),
+        ("Claim", plain(provider.claim())),
+        (
+            "People run",
+            format!(
+                "ctl login --server {server} --authority={}",
+                provider.authority_digest()
+            ),
+        ),
+    ])
+}
+
+pub(crate) fn audit(events: &[AuditEvent]) -> String {
+    // Region and account are the same in every line.
+    let short = |name: &String| {
+        name.strip_prefix("arn:")
+            .and_then(|arn| arn.splitn(5, ':').nth(4))
+            .unwrap_or(name)
+            .to_owned()
+    };
+    let rows = events.iter().map(|event| {
+        let (who, resources) = (
+            short(&text(event.who.as_ref())),
+            joined(&Vec::from_iter(event.resources.iter().map(short))),
+        );
+        [
+            &time(event.at),
+            &who,
+            event.from(),
+            event.action(),
+            &resources,
+            event.outcome(),
+        ]
+        .map(plain)
+    });
+    grid(
+        ["TIME", "WHO", "FROM", "ACTION", "RESOURCES", "OUTCOME"],
+        rows,
+    )
+}

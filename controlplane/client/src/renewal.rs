@@ -1,0 +1,125 @@
+//! Keeps a certificate young. The holder asks now and then, and the server decides: so a holder needs neither a right clock nor a setting.
+//!
+//! The key stays the same, so each file is replaced by itself and a crash between two leaves credentials that work.
+
+use std::path::Path;
+use std::time::Duration;
+
+use roadstead_proto::join::join_client::JoinClient;
+use roadstead_proto::join::{RenewRequest, RenewResponse};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+use tracing::{debug, info, warn};
+
+use crate::{Backoff, ControlPlane, Credentials, CredentialsError, Endpoint, with_causes};
+
+const DEADLINE: Duration = Duration::from_secs(5);
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const LONGEST_PAUSE: Duration = Duration::from_secs(15);
+/// A server that does not renew yet is asked so often whether it does now.
+const UNTIL_UPGRADE: Duration = Duration::from_hours(1);
+
+/// Why a certificate was not renewed.
+#[derive(Debug, thiserror::Error)]
+pub enum RenewalError {
+    #[error("no server answers: {0}")]
+    Unreachable(String),
+    /// Only an operator can change that.
+    #[error("{0}")]
+    Refused(String),
+    #[error("the key cannot be used")]
+    Key(#[from] rcgen::Error),
+    #[error(transparent)]
+    Keep(#[from] CredentialsError),
+}
+
+/// Asks once, keeps in `directory` what has changed, and returns when to ask again.
+///
+/// # Errors
+/// Fails when no server answers, one refuses, or the directory cannot be written.
+pub async fn once(
+    control_plane: &ControlPlane,
+    directory: &Path,
+) -> Result<Duration, RenewalError> {
+    let servers = control_plane.remote_endpoints();
+    let Some(known) = control_plane.credentials().filter(|_| !servers.is_empty()) else {
+        return Ok(UNTIL_UPGRADE);
+    };
+    let key = rcgen::KeyPair::from_pem(&known.key)?;
+    let proof = rcgen::CertificateParams::default().serialize_request(&key)?;
+    let request = RenewRequest {
+        certificate: known.certificate.clone(),
+        certificate_signing_request: proof.der().to_vec(),
+    };
+    let mut failure = Ok(UNTIL_UPGRADE);
+    for server in &servers {
+        let asked = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
+        match asked.unwrap_or_else(|_| Err(Status::unavailable("it takes too long"))) {
+            Ok(answer) => {
+                let renewed = Credentials {
+                    authority: answer.authority,
+                    certificate: answer.certificate,
+                    key: known.key.clone(),
+                };
+                if renewed != *known {
+                    renewed.save(directory)?;
+                    control_plane.identify(renewed);
+                    info!("the certificate is renewed");
+                }
+                return Ok(Duration::from_secs(answer.ask_again_seconds.max(1)));
+            }
+            Err(status) if status.code() == Code::Unimplemented => {}
+            Err(status) if status.code() == Code::PermissionDenied => {
+                return Err(RenewalError::Refused(status.message().to_owned()));
+            }
+            Err(status) => {
+                failure = Err(RenewalError::Unreachable(format!(
+                    "{server}: {}",
+                    status.message()
+                )));
+            }
+        }
+    }
+    failure
+}
+
+/// An expired certificate would fail the handshake, so it is shown in the request alone.
+async fn ask(
+    server: &Endpoint,
+    known: &Credentials,
+    request: RenewRequest,
+) -> Result<RenewResponse, Status> {
+    let channel = server.connect_as_nobody(known).await;
+    let channel = channel.map_err(|error| Status::unavailable(with_causes(&error)))?;
+    Ok(JoinClient::new(channel).renew(request).await?.into_inner())
+}
+
+/// Renews for as long as it is polled, and at once when `now` says so.
+pub async fn keep(control_plane: &ControlPlane, directory: &Path, now: &Notify) {
+    let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    loop {
+        let pause = match Box::pin(once(control_plane, directory)).await {
+            Ok(again) => {
+                pauses.reset();
+                again
+            }
+            // The role's session says so already.
+            Err(error @ RenewalError::Unreachable(_)) => {
+                debug!(%error, "the certificate is not renewed now");
+                pauses.pause()
+            }
+            Err(error) => {
+                warn!(
+                    error = with_causes(&error),
+                    "the certificate is not renewed"
+                );
+                pauses.pause()
+            }
+        };
+        tokio::select! {
+            () = sleep(pause) => {}
+            () = now.notified() => {}
+        }
+    }
+}

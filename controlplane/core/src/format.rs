@@ -1,0 +1,154 @@
+//! Which commands a server of an older format would misread. docs/operations.md has the table of formats.
+//!
+//! Such a server stops at a command that it does not know, and silently leaves out a field that it does not know. Servers say their
+//! format since 11; one that says none counts as format 1, the only older one that was released.
+
+use crate::Command;
+use crate::action::name_of;
+use crate::state::join::Role;
+use crate::state::service::{RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate};
+use crate::state::task_definition::NewTaskDefinition;
+
+/// The format that this version writes.
+pub const FORMAT: u32 = 11;
+
+const COMMANDS_OF_FORMAT_1: &str = "\
+    NameControlPlane NameSealingKey CreateJoinToken DeleteJoinToken AdmitServer DismissServer Forget CreateCluster DeleteCluster \
+    RegisterContainerInstance SetAgentConnected SetContainerInstanceStatus DeregisterContainerInstance RegisterTaskDefinition \
+    DeregisterTaskDefinition CreateService UpdateService PauseService DeleteService ReportSteadyState ReportProblem CompleteDeployment \
+    FinishServiceDeletion StartTasks StopTasks SubmitTaskStateChanges SetTargetHealth FinishDrain CreateLoadBalancer DeleteLoadBalancer \
+    RegisterLoadBalancerNode ForgetLoadBalancerNode CreateTargetGroup ModifyTargetGroup DeleteTargetGroup CreateListener ModifyListener \
+    DeleteListener AddListenerCertificates RemoveListenerCertificates CreateRule ModifyRule SetRulePriorities DeleteRule \
+    ImportCertificate DeleteCertificate";
+
+/// Names what a server of this format does not know in a command.
+#[must_use]
+pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
+    if format >= FORMAT {
+        return None;
+    }
+    let name = name_of(command);
+    let part = if let Command::ChangeDocument { id, .. } = command {
+        return Some(name_of(&id.kind));
+    } else if let Command::ChangeTrust { change, .. } = command {
+        return Some(name_of(change));
+    } else if let Command::CreateJoinToken { token, .. } = command {
+        (token.role == Role::User).then_some("an operator who has a role")
+    } else if let Command::RegisterTaskDefinition { definition, .. } = command {
+        of_definition(definition)
+    } else if let Command::CreateService { spec, .. } = command {
+        of_service(spec)
+    } else if let Command::UpdateService { update, .. } = command {
+        of_update(update)
+    } else {
+        let is_known = COMMANDS_OF_FORMAT_1.split(' ').any(|known| known == name);
+        return (!is_known).then_some(name);
+    };
+    part.map(|part| format!("{name} with {part}"))
+}
+
+fn first<const N: usize>(parts: [(bool, &'static str); N]) -> Option<&'static str> {
+    parts
+        .into_iter()
+        .find_map(|(is_there, name)| is_there.then_some(name))
+}
+
+fn of_definition(definition: &NewTaskDefinition) -> Option<&'static str> {
+    let mut containers = definition.containers.iter();
+    let advanced =
+        containers.any(|one| !one.advanced.is_empty() || one.log_configuration.is_some());
+    let has_role = definition.task_role_arn.is_some() || definition.execution_role_arn.is_some();
+    let shares = definition.pid_mode.is_some() || definition.ipc_mode.is_some();
+    first([
+        (!definition.volumes.is_empty(), "volumes"),
+        (has_role, "roles"),
+        (shares, "pidMode or ipcMode"),
+        (
+            !definition.placement_constraints.is_empty(),
+            "placementConstraints",
+        ),
+        (
+            advanced,
+            "secrets, logConfiguration or other advanced parameters of a container",
+        ),
+    ])
+}
+
+fn of_service(spec: &ServiceSpec) -> Option<&'static str> {
+    let settings = &spec.settings;
+    let breaker = spec.deployment_configuration.circuit_breaker;
+    first([
+        (
+            settings.scheduling != Scheduling::Replica,
+            "schedulingStrategy",
+        ),
+        (
+            spec.rollout != RolloutConfiguration::default(),
+            "a deployment strategy, hooks or alarms",
+        ),
+        (
+            breaker.is_some_and(|one| one.enable),
+            "deploymentCircuitBreaker",
+        ),
+        (
+            settings.network_configuration.is_some(),
+            "networkConfiguration",
+        ),
+        (
+            !settings.placement_constraints.is_empty(),
+            "placementConstraints",
+        ),
+        (
+            !settings.capacity_providers.is_empty(),
+            "capacityProviderStrategy",
+        ),
+        (!settings.registries.is_empty(), "serviceRegistries"),
+        (
+            settings.service_connect.is_some(),
+            "serviceConnectConfiguration",
+        ),
+    ])
+}
+
+fn of_update(update: &ServiceUpdate) -> Option<&'static str> {
+    let settings = &update.settings;
+    first([
+        (
+            update.rollout != RolloutConfiguration::default(),
+            "a deployment strategy, hooks or alarms",
+        ),
+        (update.circuit_breaker.is_some(), "deploymentCircuitBreaker"),
+        (
+            update.network_configuration.is_some(),
+            "networkConfiguration",
+        ),
+        (update.load_balancers.is_some(), "loadBalancers"),
+        (update.placement_strategy.is_some(), "placementStrategy"),
+        (
+            settings.placement_constraints.is_some(),
+            "placementConstraints",
+        ),
+        (
+            settings.capacity_providers.is_some(),
+            "capacityProviderStrategy",
+        ),
+        (settings.registries.is_some(), "serviceRegistries"),
+        (
+            settings.service_connect.is_some(),
+            "serviceConnectConfiguration",
+        ),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_an_older_server_does_not_know_is_named() {
+        assert_eq!(unknown_to(1, &Command::DismissServer { id: 2 }), None);
+        let new = Command::FinishRestore;
+        assert_eq!(unknown_to(1, &new).as_deref(), Some("FinishRestore"));
+        assert_eq!(unknown_to(FORMAT, &new), None);
+    }
+}

@@ -1,0 +1,124 @@
+//! A state that goes on from an earlier time: out of a backup, or out of the log of a server that has lost its majority.
+//!
+//! Hosts have seen later revisions, and may run tasks that this state does not know. They hear nothing until the restore is finished,
+//! so that an operator can read first what is going to stop.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::join::Role;
+use crate::{Event, Timestamp};
+
+/// No control plane has applied so many commands since its backup.
+const LEAST_LEAP: u64 = 1 << 32;
+
+/// The newest restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restore {
+    pub at: Timestamp,
+    /// So long unknown tasks are listed before they stop.
+    pub grace: Duration,
+    /// Where load balancers were. The state forgets them soon, and they are still to be told where the servers are.
+    pub load_balancers: Vec<Ipv4Addr>,
+    pub finished: bool,
+}
+
+impl Restore {
+    /// Returns whether hosts may hear of the restored state, after the leader has waited so long for them. It waits for `silent` hosts
+    /// until `patience` is over.
+    #[must_use]
+    pub fn may_finish(
+        &self,
+        waited: Duration,
+        patience: Duration,
+        silent: usize,
+        unknown_tasks: usize,
+    ) -> bool {
+        waited >= self.grace || (unknown_tasks == 0 && (silent == 0 || waited >= patience))
+    }
+}
+
+impl ClusterState {
+    /// Returns whether hosts are to hear nothing yet.
+    #[must_use]
+    pub fn is_being_restored(&self) -> bool {
+        self.restore.as_ref().is_some_and(|one| !one.finished)
+    }
+
+    pub(super) fn begin_restore(
+        &mut self,
+        lost_servers: &[u64],
+        grace: Duration,
+        at: Timestamp,
+    ) -> Vec<Event> {
+        // By the time too: one backup may be restored twice, and hosts refuse a revision below one that they have seen.
+        let microseconds = u64::try_from(at.0).unwrap_or(0).saturating_mul(1000);
+        self.version = microseconds.max(self.version + LEAST_LEAP);
+        self.routing_version = self.version;
+        for id in Vec::from_iter(self.container_instances.keys().cloned()) {
+            if let Some(instance) = self.container_instances.get_mut(&id) {
+                Arc::make_mut(instance).desired_version = self.version;
+            }
+        }
+        let mut events = vec![Event::RestoreBegun];
+        for id in lost_servers {
+            events.extend(self.dismiss_server(*id));
+            events.push(self.revoke(Role::Server.holder(&id.to_string()), at));
+        }
+        let nodes = self.load_balancer_nodes.values();
+        let nodes = nodes.chain(self.network.former_nodes.values());
+        self.restore = Some(Restore {
+            at,
+            grace,
+            load_balancers: nodes
+                .flat_map(|one| one.location.addresses.clone())
+                .collect(),
+            finished: false,
+        });
+        events
+    }
+
+    pub(super) fn finish_restore(&mut self) -> Vec<Event> {
+        match &mut self.restore {
+            Some(restore) if !restore.finished => {
+                restore.finished = true;
+                vec![Event::RestoreFinished]
+            }
+            Some(_) | None => Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Timestamp = Timestamp(1_800_000_000_000);
+    const GRACE: Duration = Duration::from_secs(300);
+
+    #[test]
+    fn a_second_restore_of_one_backup_is_ahead_of_the_first() {
+        let (mut first, mut second) = (ClusterState::default(), ClusterState::default());
+        first.begin_restore(&[1], GRACE, NOW);
+        second.begin_restore(&[1], GRACE, NOW.after(Duration::from_secs(1)));
+        assert!(second.routing_version > first.version + 100_000);
+        assert_eq!(first.trust.generation("1.server.roadstead"), 1);
+    }
+
+    #[test]
+    fn unknown_tasks_get_their_grace_and_silent_hosts_less() {
+        let mut state = ClusterState::default();
+        state.begin_restore(&[], GRACE, NOW);
+        let restore = state.restore.unwrap();
+        let may = |waited, silent, unknown| {
+            let seconds = Duration::from_secs;
+            restore.may_finish(seconds(waited), seconds(30), silent, unknown)
+        };
+        assert!(may(0, 0, 0) && may(30, 1, 0) && may(300, 0, 1));
+        assert!(!may(29, 1, 0) && !may(299, 0, 1));
+    }
+}

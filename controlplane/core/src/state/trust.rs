@@ -1,0 +1,217 @@
+//! Whose certificates count: the authority that signs now, the one before it, and the holders that were revoked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::join::Authority;
+use crate::{Event, Exception, Rejection, Timestamp};
+
+/// A revocation is kept for good, because an expired certificate can be readmitted.
+const MOST_REVOCATIONS: usize = 100_000;
+
+/// What has changed since the control plane was made with its first authority.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Trust {
+    /// The newest rotation.
+    pub rotation: Option<Rotation>,
+    /// By the name in the certificate: `ID.ROLE.roadstead`.
+    pub revocations: OrdMap<String, Revocation>,
+    /// Until then, expired certificates are renewed too.
+    pub readmits_until: Option<Timestamp>,
+}
+
+/// One authority has taken the place of another.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rotation {
+    pub authority: Authority,
+    /// The first authority has number 1.
+    pub number: u32,
+    pub at: Timestamp,
+    /// `None` once it is retired.
+    pub predecessor: Option<Predecessor>,
+}
+
+/// An authority that is still trusted, and signs for no host any more.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Predecessor {
+    pub authority: Authority,
+    /// PEM: the successor's key, signed by this authority. Who knows only this one trusts new certificates by it.
+    pub cross_certificate: String,
+}
+
+/// A holder whose certificates were revoked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revocation {
+    /// How often. A certificate says this number as it was when its holder joined, so no clock decides whether it counts.
+    pub generation: u32,
+    pub at: Timestamp,
+}
+
+/// One write.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrustChange {
+    /// The authority before the current one is retired by it.
+    Rotate {
+        authority: Authority,
+        number: u32,
+        cross_certificate: String,
+    },
+    /// Ends the trust in the predecessor of the authority with this number.
+    Retire {
+        number: u32,
+    },
+    Revoke {
+        holder: String,
+    },
+    Readmit {
+        until: Timestamp,
+    },
+}
+
+impl Trust {
+    /// Returns the generation that a holder gets who joins now.
+    #[must_use]
+    pub fn generation(&self, holder: &str) -> u32 {
+        self.revocations.get(holder).map_or(0, |one| one.generation)
+    }
+
+    /// Returns the number of the authority that signs.
+    #[must_use]
+    pub fn number(&self) -> u32 {
+        self.rotation.as_ref().map_or(1, |one| one.number)
+    }
+
+    /// Returns the authority that is still trusted beside the one that signs.
+    #[must_use]
+    pub fn predecessor(&self) -> Option<&Predecessor> {
+        self.rotation.as_ref()?.predecessor.as_ref()
+    }
+}
+
+/// Returns whether a certificate that ends then is replaced now: when a third of `lifetime` has passed, or when it would outlast a new one
+/// by far, because the lifetime was shortened.
+#[must_use]
+pub fn is_due(ends: Timestamp, lifetime: Duration, now: Timestamp) -> bool {
+    let left = ends.since(now);
+    left < lifetime / 3 * 2 || left > lifetime.saturating_mul(2)
+}
+
+impl ClusterState {
+    /// Returns the authority that signs.
+    #[must_use]
+    pub fn authority(&self) -> Option<&Authority> {
+        let rotated = self.trust.rotation.as_ref().map(|one| &one.authority);
+        rotated.or(self.identity.authority.as_ref())
+    }
+
+    /// Returns the certificates of all authorities that are trusted, as PEM; the one that signs is the first.
+    #[must_use]
+    pub fn trusted_authorities(&self) -> Option<String> {
+        let before = self.trust.predecessor();
+        let before = before.map_or("", |one| &one.authority.certificate);
+        Some(format!("{}{before}", self.authority()?.certificate))
+    }
+
+    pub(super) fn change_trust(
+        &mut self,
+        change: TrustChange,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let changed = || Rejection::stale("the authority was rotated meanwhile");
+        match change {
+            TrustChange::Rotate {
+                authority,
+                number,
+                cross_certificate,
+            } => {
+                let current = self
+                    .authority()
+                    .filter(|_| self.trust.number() + 1 == number);
+                let predecessor = Some(Predecessor {
+                    authority: current.ok_or_else(changed)?.clone(),
+                    cross_certificate,
+                });
+                Arc::make_mut(&mut self.trust).rotation = Some(Rotation {
+                    authority,
+                    number,
+                    at,
+                    predecessor,
+                });
+                Ok(vec![Event::AuthorityRotated(number)])
+            }
+            TrustChange::Retire { number } if number != self.trust.number() => Err(changed()),
+            TrustChange::Retire { number } => {
+                let rotation = Arc::make_mut(&mut self.trust).rotation.as_mut();
+                let retired = rotation.and_then(|one| one.predecessor.take());
+                Ok(Vec::from_iter(
+                    retired.map(|_| Event::AuthorityRetired(number - 1)),
+                ))
+            }
+            TrustChange::Revoke { holder } => {
+                if self.trust.revocations.len() >= MOST_REVOCATIONS {
+                    let text = format!("{MOST_REVOCATIONS} holders are revoked already.");
+                    return Err(Rejection::new(Exception::LimitExceeded, text));
+                }
+                Ok(vec![self.revoke(holder, at)])
+            }
+            TrustChange::Readmit { until } => {
+                Arc::make_mut(&mut self.trust).readmits_until = Some(until);
+                Ok(vec![Event::ReadmissionChanged])
+            }
+        }
+    }
+
+    pub(super) fn revoke(&mut self, holder: String, at: Timestamp) -> Event {
+        let generation = self.trust.generation(&holder) + 1;
+        let revocations = &mut Arc::make_mut(&mut self.trust).revocations;
+        revocations.insert(holder.clone(), Revocation { generation, at });
+        Event::HolderRevoked(holder)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Timestamp = Timestamp(1_000_000);
+    const DAY: Duration = Duration::from_hours(24);
+
+    fn authority(name: &str) -> Authority {
+        Authority {
+            certificate: name.to_owned(),
+            key: String::new(),
+        }
+    }
+
+    #[test]
+    fn two_authorities_are_trusted_until_the_older_is_retired() {
+        let mut state = ClusterState::default();
+        state.identity.authority = Some(authority("a"));
+        let rotate = |name, number| TrustChange::Rotate {
+            authority: authority(name),
+            number,
+            cross_certificate: String::new(),
+        };
+        state.change_trust(rotate("b", 2), NOW).unwrap();
+        assert_eq!(state.trusted_authorities().unwrap(), "ba");
+        assert!(state.change_trust(rotate("c", 2), NOW).is_err());
+        let retire = |number| TrustChange::Retire { number };
+        assert!(state.change_trust(retire(1), NOW).is_err());
+        state.change_trust(retire(2), NOW).unwrap();
+        assert_eq!(state.trusted_authorities().unwrap(), "b");
+    }
+
+    #[test]
+    fn a_certificate_is_due_after_a_third_of_its_life_or_when_lifetimes_were_shortened() {
+        let due = |days: u32| is_due(NOW.after(DAY * days), DAY * 90, NOW);
+        assert_eq!(
+            [0, 59, 61, 91, 365].map(due),
+            [true, true, false, false, true]
+        );
+    }
+}

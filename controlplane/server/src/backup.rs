@@ -1,0 +1,167 @@
+//! What a backup holds, and how a server gets a state back: from a backup, or from its own log when the majority is lost.
+//!
+//!     manifest               JSON: format, time, and what was asked for
+//!     state                  as a snapshot has it, with the authority
+//!     sealing/FINGERPRINT    the keys to secrets
+//!     logs/NUMBER            lines of containers, each part with whose they are
+//!     registry/BLOB          layers and manifests
+//!     volumes/CLUSTER/NAME   tar archives, which `ctl` adds
+//!
+//! `schedule` writes backups by itself, `restore` and `recover` make a data directory, and `resume` brings the hosts back to it.
+
+mod recover;
+mod restore;
+pub(crate) mod resume;
+pub(crate) mod schedule;
+
+use std::sync::Arc;
+
+use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
+use prost::Message as _;
+use roadstead_core::format::FORMAT;
+use roadstead_core::{ClusterState, Timestamp};
+use roadstead_proto::console::{BackupPart, CreateBackupRequest, backup_files_server};
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status};
+
+use crate::api::Api;
+use crate::registry::blocking;
+use crate::{clock, raft};
+pub use recover::Recovery;
+pub use restore::{Contents, Restored, restore, verify};
+
+/// The most bytes of one message.
+const PIECE: usize = 1 << 20;
+const QUEUE: usize = 2;
+
+/// The first part. Fields are added with a default.
+#[derive(Debug, Serialize, Deserialize)]
+struct Manifest {
+    format: u32,
+    created_at: Timestamp,
+    /// Where raft was; a restored log goes on behind it.
+    term: u64,
+    index: u64,
+}
+
+/// Serves `ctl backup`.
+#[derive(Debug)]
+pub(crate) struct BackupFiles(pub(crate) Api);
+
+#[tonic::async_trait]
+impl backup_files_server::BackupFiles for BackupFiles {
+    type CreateBackupStream = BoxStream<'static, Result<BackupPart, Status>>;
+
+    async fn create_backup(
+        &self,
+        request: Request<CreateBackupRequest>,
+    ) -> Result<Response<Self::CreateBackupStream>, Status> {
+        Ok(Response::new(
+            ReceiverStream::new(parts(&self.0, request.into_inner()).await?).boxed(),
+        ))
+    }
+}
+
+/// Begins a backup. It is whole when the parts end without an error.
+async fn parts(
+    api: &Api,
+    wanted: CreateBackupRequest,
+) -> Result<mpsc::Receiver<Result<BackupPart, Status>>, Status> {
+    let (state, api) = (api.read().await?, api.clone());
+    let (sender, parts) = mpsc::channel(QUEUE);
+    tokio::spawn(async move {
+        let to = Parts(sender);
+        if let Err(status) = Box::pin(send_all(&api, state, wanted, &to)).await {
+            // A caller that has hung up needs no answer.
+            drop(to.0.send(Err(status)).await);
+        }
+    });
+    Ok(parts)
+}
+
+struct Parts(mpsc::Sender<Result<BackupPart, Status>>);
+
+impl Parts {
+    async fn send(&self, name: &str, data: &[u8]) -> Result<(), Status> {
+        for piece in data.chunks(PIECE) {
+            let part = BackupPart {
+                name: Some(name.to_owned()),
+                data: Some(piece.to_vec()),
+            };
+            self.0
+                .send(Ok(part))
+                .await
+                .map_err(|_| Status::cancelled("nobody takes the backup"))?;
+        }
+        Ok(())
+    }
+}
+
+async fn send_all(
+    api: &Api,
+    state: Arc<ClusterState>,
+    wanted: CreateBackupRequest,
+    to: &Parts,
+) -> Result<(), Status> {
+    let failed = |error: &dyn std::fmt::Display| {
+        Status::internal(format!("the backup cannot be made: {error}"))
+    };
+    let (term, index) = api.node.progress();
+    let manifest = Manifest {
+        format: FORMAT,
+        created_at: clock::now(),
+        term,
+        index,
+    };
+    to.send(
+        "manifest",
+        &serde_json::to_vec(&manifest).map_err(|error| failed(&error))?,
+    )
+    .await?;
+    let whole = Arc::clone(&state);
+    let encoded = blocking(move || raft::encode(&*whole)).await?;
+    to.send("state", &encoded.map_err(|error| failed(&error))?)
+        .await?;
+    if let Some(fingerprint) = &state.sealing_key {
+        to.send(
+            &format!("sealing/{fingerprint}"),
+            &api.sealing.export(fingerprint).await?,
+        )
+        .await?;
+    }
+    if wanted.logs() {
+        send_logs(api, &state, to).await?;
+    }
+    let blobs = state.registry.blobs.iter().filter(|_| wanted.registry());
+    // A bucket outlives the servers.
+    for (digest, blob) in blobs.filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket()) {
+        let name = format!("registry/{}", blob.id(digest));
+        let mut chunks = api.registry.read(digest, blob, 0..blob.size);
+        while let Some(chunk) = chunks.try_next().await.map_err(|error| failed(&error))? {
+            to.send(&name, &chunk).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn send_logs(api: &Api, state: &ClusterState, to: &Parts) -> Result<(), Status> {
+    let mut number = 0;
+    for cluster in state.clusters.keys() {
+        for stream in api
+            .logs
+            .list(state, cluster, crate::container_logs::EVERY_NAME)
+            .await?
+        {
+            let mut from = 0;
+            while let Some(copy) = api.logs.copy_of(&stream, from).await? {
+                from = copy.begin + copy.lines.len() as u64;
+                number += 1;
+                to.send(&format!("logs/{number}"), &copy.encode_to_vec())
+                    .await?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,254 @@
+//! Reads a backup: to see that it is whole, or into the data directory of a server that has none yet.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use prost::Message as _;
+use roadstead_client::Endpoint;
+use roadstead_core::format::FORMAT;
+use roadstead_core::state::join::Server;
+use roadstead_core::state::registry::BlobId;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::raft::LogCopy;
+use roadstead_store::backup::{self, Key};
+use roadstead_store::blobs::Disk;
+use roadstead_store::{LogStore, Part};
+use serde::Serialize;
+
+use super::Manifest;
+use crate::api::convert::seconds;
+use crate::raft::offline::{self, Stored};
+use crate::{clock, container_logs, id, raft, sealing};
+
+/// What a backup holds.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Contents {
+    /// Seconds since the epoch.
+    pub created_at: f64,
+    pub control_plane_id: String,
+    pub clusters: usize,
+    pub services: usize,
+    pub secrets: usize,
+    pub log_bytes: u64,
+    pub blobs: usize,
+    /// Blobs of images that are neither in the backup nor in a bucket.
+    pub missing_blobs: usize,
+    /// `CLUSTER/NAME`
+    pub volumes: BTreeSet<String>,
+    /// The ids of those that had not stopped.
+    #[serde(skip)]
+    pub tasks: BTreeSet<String>,
+}
+
+/// A data directory that a backup has filled.
+#[derive(Debug)]
+pub struct Restored {
+    pub contents: Contents,
+    /// The server's number.
+    pub id: u64,
+}
+
+/// Reads a whole backup and keeps nothing.
+///
+/// # Errors
+/// Fails when it does not open, or could not be restored.
+pub fn verify(file: impl Read, key: &Key) -> io::Result<Contents> {
+    unpack(file, key, None).map(|(contents, _)| contents)
+}
+
+/// Fills an empty data directory for a control plane of one server at `endpoint`.
+///
+/// # Errors
+/// Fails as [`verify`] does, and when the directory cannot be written.
+pub fn restore(
+    file: impl Read,
+    key: &Key,
+    data_dir: &Path,
+    endpoint: &Endpoint,
+    grace: Duration,
+) -> io::Result<Restored> {
+    let (contents, mut stored) = unpack(file, key, Some(data_dir))?;
+    let (state, at) = (&mut stored.state, clock::now());
+    // The first server of all was never admitted.
+    let lost_servers = Vec::from_iter(state.servers.keys().copied().chain([1]));
+    let id = if endpoint.host().is_some() {
+        let admission = id::hex32();
+        let server = Server {
+            endpoint: endpoint.to_string(),
+            admission: admission.clone(),
+            admitted_at: at,
+            dismissed: false,
+        };
+        state
+            .apply(Command::AdmitServer { server, above: 1 })
+            .map_err(io::Error::other)?;
+        state.admitted(&admission).expect("it was just admitted")
+    } else {
+        1
+    };
+    state
+        .apply(Command::BeginRestore {
+            lost_servers,
+            grace,
+            at,
+        })
+        .map_err(io::Error::other)?;
+    offline::replace(data_dir, &stored, id, endpoint).map_err(io::Error::other)?;
+    Ok(Restored { contents, id })
+}
+
+fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Contents, Stored)> {
+    let mut unpacking = Unpacking {
+        data_dir,
+        logs: data_dir
+            .map(|directory| LogStore::new(directory.join(container_logs::FOLDER), u64::MAX)),
+        ..Unpacking::default()
+    };
+    backup::read(file, key, |name, data| unpacking.take(name, data))?;
+    unpacking.end_entry()?;
+    let Unpacking {
+        manifest,
+        state,
+        mut contents,
+        blobs,
+        sealing_key,
+        ..
+    } = unpacking;
+    let (Some(manifest), Some(state)) = (manifest, state) else {
+        return Err(io::Error::other("it has no state of a control plane"));
+    };
+    if state.sealing_key != sealing_key {
+        return Err(io::Error::other("it lacks the key to its secrets"));
+    }
+    let needed = state
+        .registry
+        .blobs
+        .iter()
+        .filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket());
+    contents.missing_blobs = needed
+        .filter(|(digest, blob)| !blobs.contains(&blob.id(digest)))
+        .count();
+    contents.blobs = blobs.len();
+    contents.created_at = seconds(manifest.created_at);
+    contents
+        .control_plane_id
+        .clone_from(&state.identity.control_plane_id);
+    contents.clusters = state
+        .clusters
+        .keys()
+        .filter(|name| state.active_cluster(name).is_ok())
+        .count();
+    (contents.services, contents.secrets) = (state.services.len(), state.secrets.len());
+    contents.tasks = state
+        .tasks
+        .values()
+        .filter(|task| !task.stopped())
+        .map(|task| task.id.to_string())
+        .collect();
+    Ok((
+        contents,
+        Stored {
+            state,
+            term: manifest.term,
+            index: manifest.index,
+            ..Stored::default()
+        },
+    ))
+}
+
+#[derive(Default)]
+struct Unpacking<'a> {
+    data_dir: Option<&'a Path>,
+    logs: Option<LogStore>,
+    /// The entry whose parts come now. A blob goes to its file, and anything else that is kept to `data`.
+    name: String,
+    data: Vec<u8>,
+    blob: Option<File>,
+    manifest: Option<Manifest>,
+    state: Option<ClusterState>,
+    sealing_key: Option<String>,
+    blobs: BTreeSet<BlobId>,
+    contents: Contents,
+}
+
+impl Unpacking<'_> {
+    fn take(&mut self, name: &str, data: &[u8]) -> io::Result<()> {
+        if name != self.name {
+            self.end_entry()?;
+            name.clone_into(&mut self.name);
+            self.begin_entry()?;
+        }
+        match (&mut self.blob, name.split('/').next()) {
+            (Some(file), _) => file.write_all(data)?,
+            (None, Some("manifest" | "state" | "sealing" | "logs")) => {
+                self.data.extend_from_slice(data)
+            }
+            (None, _) => {}
+        }
+        Ok(())
+    }
+
+    fn begin_entry(&mut self) -> io::Result<()> {
+        match self.name.split_once('/') {
+            Some(("volumes", volume)) => drop(self.contents.volumes.insert(volume.to_owned())),
+            Some(("registry", name)) => {
+                let blob = BlobId::parse(name)
+                    .ok_or_else(|| io::Error::other(format!("{name:.100} is no blob")))?;
+                if let Some(directory) = self.data_dir {
+                    // The registry finds the file, and checks its digest at each read.
+                    let path = Disk::new(&directory.join("registry")).path(&blob.to_string());
+                    path.parent().map(fs::create_dir_all).transpose()?;
+                    self.blob = Some(File::create(path)?);
+                }
+                self.blobs.insert(blob);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn end_entry(&mut self) -> io::Result<()> {
+        self.blob.take().map(|file| file.sync_all()).transpose()?;
+        let data = std::mem::take(&mut self.data);
+        match self.name.split('/').next() {
+            Some("manifest") => {
+                let manifest: Manifest = serde_json::from_slice(&data)?;
+                if manifest.format > FORMAT {
+                    let text = format!(
+                        "it has format {}, and this ctl reads up to {FORMAT}; use a newer one",
+                        manifest.format
+                    );
+                    return Err(io::Error::other(text));
+                }
+                self.manifest = Some(manifest);
+            }
+            Some("state") => {
+                let state: ClusterState = raft::decode(&data).map_err(io::Error::other)?;
+                self.state.insert(state).rebuild_indices();
+            }
+            Some("sealing") => {
+                self.sealing_key = Some(sealing::fingerprint(&data).map_err(io::Error::other)?);
+                self.data_dir
+                    .map(|directory| sealing::Store::new(directory).take(&data))
+                    .transpose()?;
+            }
+            Some("logs") => {
+                let LogCopy {
+                    stream,
+                    begin,
+                    lines,
+                } = LogCopy::decode(data.as_slice())?;
+                self.contents.log_bytes += lines.len() as u64;
+                if let Some((logs, stream)) = self.logs.as_ref().zip(stream) {
+                    logs.append(&container_logs::from_proto(stream), &Part { begin, lines })?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

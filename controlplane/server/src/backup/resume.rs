@@ -1,0 +1,178 @@
+//! Brings the hosts back to a restored state: tells them where the servers are now, and lists the tasks that it does not know.
+//!
+//! A role that reaches no server listens for a datagram with a port, and tries that port of the sender. The datagram proves nothing:
+//! TLS does, as with every server.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roadstead_client::announcement;
+use roadstead_core::id::TaskId;
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::join::Role;
+use roadstead_core::state::restore::Restore;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::console::{InspectHostsRequest, RestoreStatus, RoleReport};
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+use tracing::{debug, info, warn};
+
+use crate::api::convert::{count, seconds};
+use crate::hosts::Hosts;
+use crate::log::Leadership;
+use crate::raft::Node;
+use crate::{Config, clock};
+
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+/// So long hosts are waited for that do not answer.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// A host that was switched off meanwhile is still told for so long.
+const ANNOUNCED_FOR: Duration = Duration::from_hours(7 * 24);
+
+/// What the leader has found last. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Resumption(Arc<Mutex<RestoreStatus>>);
+
+impl Resumption {
+    /// Returns how far a restore is, unless it is finished.
+    pub(crate) fn status(&self, state: &ClusterState) -> Option<RestoreStatus> {
+        let restore = state.restore.as_ref().filter(|restore| !restore.finished)?;
+        Some(RestoreStatus {
+            restored_at: Some(seconds(restore.at)),
+            ..self.0.lock().clone()
+        })
+    }
+
+    /// Ends when there is nothing to do. A restore is in the snapshot with which a server starts, or that it gets when it joins.
+    pub(crate) async fn run(self, node: Arc<Node>, hosts: Arc<Hosts>, config: Arc<Config>) {
+        if node
+            .watch()
+            .wait_for(|state| state.authority().is_some())
+            .await
+            .is_err()
+        {
+            return;
+        }
+        let mut began = Instant::now();
+        loop {
+            let state = node.newest();
+            let is_over = |restore: &&Restore| {
+                restore.finished && clock::now().since(restore.at) > ANNOUNCED_FOR
+            };
+            let Some(restore) = state.restore.as_ref().filter(|restore| !is_over(restore)) else {
+                return;
+            };
+            if !matches!(node.leadership(), Leadership::Here { .. }) {
+                began = Instant::now();
+            } else {
+                announce(&state, restore, &hosts, &config).await;
+                if !restore.finished
+                    && let Err(status) =
+                        Box::pin(self.look(&node, &hosts, restore, began.elapsed())).await
+                {
+                    warn!(
+                        reason = status.message(),
+                        "the restore cannot be finished yet"
+                    );
+                }
+            }
+            drop(state);
+            sleep(BETWEEN_LOOKS).await;
+        }
+    }
+
+    async fn look(
+        &self,
+        node: &Node,
+        hosts: &Hosts,
+        restore: &Restore,
+        waited: Duration,
+    ) -> Result<(), Status> {
+        let mut agents = hosts.inspect(&InspectHostsRequest::default()).await?;
+        agents.retain(|one| one.role() == Role::Agent.name());
+        let state = node.newest();
+        let unknown_tasks =
+            Vec::from_iter(agents.iter().flat_map(|agent| unknown_tasks(&state, agent)));
+        let silent = agents.iter().filter(|agent| agent.facts.is_none()).count();
+        let may_finish = restore.may_finish(waited, PATIENCE, silent, unknown_tasks.len());
+        {
+            let mut known = self.0.lock();
+            for task in unknown_tasks
+                .iter()
+                .filter(|task| !known.unknown_tasks.contains(task))
+            {
+                warn!(
+                    task,
+                    "the restored state does not know this task; it stops when the restore is finished"
+                );
+            }
+            *known = RestoreStatus {
+                restored_at: None,
+                finishes_at: Some(seconds(
+                    clock::now().after(restore.grace.saturating_sub(waited)),
+                )),
+                silent_hosts: Some(count(silent).unsigned_abs()),
+                unknown_tasks,
+            };
+        }
+        if may_finish && node.write(Command::FinishRestore).await?.is_ok() {
+            info!(silent, "the restore is finished");
+        }
+        Ok(())
+    }
+}
+
+fn unknown_tasks(state: &ClusterState, agent: &RoleReport) -> Vec<String> {
+    let Some(facts) = &agent.facts else {
+        return Vec::new();
+    };
+    let tasks = facts.agent.iter().flat_map(|agent| &agent.tasks);
+    let unknown = tasks.filter(|task| {
+        state
+            .tasks
+            .get(&TaskId::new(task.id()))
+            .is_none_or(|known| known.stopped())
+    });
+    let named = unknown.map(|task| {
+        format!(
+            "{} of {} on {} ({})",
+            task.id(),
+            task.task_definition(),
+            facts.host_name(),
+            agent.address()
+        )
+    });
+    named.collect()
+}
+
+async fn announce(state: &ClusterState, restore: &Restore, hosts: &Hosts, config: &Config) {
+    let Some(remote) = &config.remote else { return };
+    let instances = state.container_instances.values();
+    let absent = instances.filter(|one| {
+        one.status != InstanceStatus::Inactive && !hosts.is_attending(Role::Agent, one.id.as_str())
+    });
+    let agents = absent.filter_map(|one| {
+        Some(SocketAddr::new(
+            one.address.parse().ok()?,
+            announcement::AGENT_PORT,
+        ))
+    });
+    let mut nodes = state
+        .load_balancer_nodes
+        .values()
+        .filter(|one| hosts.is_attending(Role::LoadBalancer, one.id.as_str()));
+    let back = Vec::from_iter(nodes.by_ref().flat_map(|one| &one.location.addresses));
+    let absent = restore
+        .load_balancers
+        .iter()
+        .filter(|address| !back.contains(address));
+    let load_balancers = absent
+        .map(|address| SocketAddr::new(IpAddr::V4(*address), announcement::LOAD_BALANCER_PORT));
+    for to in Vec::from_iter(agents.chain(load_balancers)) {
+        if let Err(error) = announcement::send(remote.bind.ip(), &remote.endpoint, to).await {
+            debug!(%to, %error, "a host is not told of this server");
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Backups that the leader writes by itself, to a folder or a bucket, and how many of them stay.
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use roadstead_client::{durable, with_causes};
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::sealed::Sealed;
+use roadstead_core::{ClusterState, Timestamp};
+use roadstead_proto::console as wire;
+use roadstead_store::backup::{Key, Writer};
+use roadstead_store::blobs::{Bucket, CHUNK};
+use serde::{Deserialize, Serialize};
+use tokio::io::AsyncReadExt as _;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::api::Api;
+use crate::api::convert::seconds;
+use crate::api::document::{self, Document};
+use crate::api::status::Refusal;
+use crate::clock;
+use crate::log::Leadership;
+
+/// There is one schedule.
+pub(crate) const NAME: &str = "backup-schedule";
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const AFTER_FAILURE: Duration = Duration::from_mins(5);
+const EXTENSION: &str = ".tar.age";
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    pub(crate) every: Duration,
+    pub(crate) destination: Destination,
+    pub(crate) keep: u32,
+    pub(crate) logs: bool,
+    pub(crate) registry: bool,
+    pub(crate) key: ScheduleKey,
+    /// When the newest backup was begun, and where it is.
+    pub(crate) last: Option<(Timestamp, String)>,
+    /// When a try after it has failed, and why.
+    pub(crate) failure: Option<(Timestamp, String)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Destination {
+    Folder(PathBuf),
+    Bucket {
+        url: String,
+        region: String,
+        secret: String,
+    },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum ScheduleKey {
+    Recipient(String),
+    Passphrase(Sealed),
+}
+
+impl Document for Schedule {
+    const KIND: DocumentKind = DocumentKind::BackupSchedule;
+}
+
+impl Schedule {
+    fn is_due(&self, now: Timestamp) -> bool {
+        // A time in the future is of a clock that was wrong, and must not hold backups up.
+        let is_over = |since: &Option<(Timestamp, String)>, pause: Duration| {
+            since
+                .as_ref()
+                .is_none_or(|(at, _)| now.since(*at).max(at.since(now)) >= pause)
+        };
+        is_over(&self.last, self.every) && is_over(&self.failure, self.every.min(AFTER_FAILURE))
+    }
+}
+
+/// Returns the schedule, if there is one.
+pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
+    let schedule: Schedule = document::find(state, NAME).ok()??;
+    Some(wire::BackupSchedule {
+        every_seconds: Some(schedule.every.as_secs()),
+        destination: Some(match schedule.destination {
+            Destination::Folder(folder) => folder.display().to_string(),
+            Destination::Bucket { url, .. } => url,
+        }),
+        keep: Some(schedule.keep),
+        last_backup_at: schedule.last.as_ref().map(|(at, _)| seconds(*at)),
+        last_backup: schedule.last.map(|(_, name)| name),
+        trouble: schedule.failure.map(|(_, why)| why),
+    })
+}
+
+/// Writes backups while this server leads, for as long as it is polled.
+pub(crate) async fn run(api: Api) {
+    loop {
+        sleep(BETWEEN_LOOKS).await;
+        let (state, at) = (api.newest(), clock::now());
+        let leads =
+            matches!(api.node.leadership(), Leadership::Here { .. }) && !state.is_being_restored();
+        let schedule = document::find::<Schedule>(&state, NAME).ok().flatten();
+        let Some(schedule) = schedule.filter(|schedule| leads && schedule.is_due(at)) else {
+            continue;
+        };
+        let written = Box::pin(write(&api, &state, &schedule))
+            .await
+            .map_err(|error| with_causes(&*error));
+        match &written {
+            Ok(backup) => info!(backup, "a backup is written"),
+            Err(reason) => warn!(reason, "no backup is written"),
+        }
+        let noted = document::change(&api, NAME, |_, known: Option<Schedule>| {
+            Ok(known.map(|known| match &written {
+                _ if known.destination != schedule.destination => known,
+                Ok(backup) => Schedule {
+                    last: Some((at, backup.clone())),
+                    failure: None,
+                    ..known
+                },
+                Err(reason) => Schedule {
+                    failure: Some((clock::now(), format!("{reason:.1000}"))),
+                    ..known
+                },
+            }))
+        });
+        if let Err(refusal) = noted.await {
+            warn!(
+                reason = refusal.into_message(),
+                "the outcome of a backup is not kept"
+            );
+        }
+    }
+}
+
+/// Returns where the backup is.
+async fn write(api: &Api, state: &ClusterState, schedule: &Schedule) -> Result<String, Failure> {
+    // Control planes that share a place must not remove each other's backups.
+    let prefix = format!("roadstead-{:.8}-", state.identity.control_plane_id);
+    let time = humantime::format_rfc3339_seconds(clock::system_time())
+        .to_string()
+        .replace(['-', ':'], "");
+    let name = format!("{prefix}{time}{EXTENSION}");
+    match &schedule.destination {
+        Destination::Folder(folder) => {
+            write_file(api, schedule, folder.join(&name)).await?;
+            let names = fs::read_dir(folder)?
+                .flatten()
+                .filter_map(|entry| entry.file_name().into_string().ok());
+            for old in surplus(names.collect(), &prefix, schedule.keep) {
+                fs::remove_file(folder.join(old))?;
+            }
+            Ok(format!(
+                "{} on server {}",
+                folder.join(name).display(),
+                api.node.id()
+            ))
+        }
+        Destination::Bucket {
+            url,
+            region,
+            secret,
+        } => {
+            let bucket = bucket(api, state, url, region, secret)
+                .await
+                .map_err(Refusal::into_message)?;
+            let draft = api.config.data_dir.join("backup.draft");
+            write_file(api, schedule, draft.clone()).await?;
+            let file = tokio::fs::File::open(&draft).await?;
+            fs::remove_file(draft)?;
+            let chunks = stream::try_unfold(file, async |mut file| {
+                let mut chunk = Vec::with_capacity(CHUNK);
+                Ok((file.read_buf(&mut chunk).await? > 0).then(|| (chunk.into(), file)))
+            });
+            bucket.write(&name, chunks.boxed()).await?;
+            let names = bucket.list().await?.into_iter().map(|(name, _)| name);
+            for old in surplus(names.collect(), &prefix, schedule.keep) {
+                bucket.remove(&old).await?;
+            }
+            Ok(format!("{url}/roadstead/backups/{name}"))
+        }
+    }
+}
+
+pub(crate) async fn bucket(
+    api: &Api,
+    state: &ClusterState,
+    url: &str,
+    region: &str,
+    secret: &str,
+) -> Result<Bucket, Refusal> {
+    let key = api
+        .registry
+        .secret(state, secret, "accessKeyId and secretAccessKey")
+        .await?;
+    let bucket = Bucket::new(url, region, &key, "roadstead/backups".to_owned());
+    Ok(bucket.map_err(|error| {
+        roadstead_core::Rejection::invalid(format!("Bucket {url:.200} cannot be used: {error}."))
+    })?)
+}
+
+async fn write_file(api: &Api, schedule: &Schedule, path: PathBuf) -> Result<(), Failure> {
+    let key = match &schedule.key {
+        ScheduleKey::Recipient(text) => Key::recipient(text).ok_or("its recipient is no key")?,
+        ScheduleKey::Passphrase(sealed) => {
+            Key::passphrase(&String::from_utf8(api.sealing.open(NAME, sealed).await?)?)
+        }
+    };
+    let wanted = wire::CreateBackupRequest {
+        logs: Some(schedule.logs),
+        registry: Some(schedule.registry),
+    };
+    let mut parts = super::parts(api, wanted).await?;
+    let write = move |file: &mut File| {
+        let mut writer = Writer::new(file, &key)?;
+        while let Some(part) = parts.blocking_recv() {
+            let part = part.map_err(|status| io::Error::other(status.message().to_owned()))?;
+            writer.add(part.name(), part.data())?;
+        }
+        writer.finish().map(drop)
+    };
+    let written = spawn_blocking(move || {
+        durable::replace_with(&path, write).map_err(|error| failed(&path, &error))
+    });
+    Ok(written.await??)
+}
+
+fn failed(path: &Path, error: &io::Error) -> String {
+    format!("cannot write {}: {error}", path.display())
+}
+
+/// Returns the backups that are older than the newest `keep`.
+fn surplus(mut names: Vec<String>, prefix: &str, keep: u32) -> Vec<String> {
+    names.retain(|name| name.starts_with(prefix) && name.ends_with(EXTENSION));
+    names.sort();
+    names.truncate(names.len().saturating_sub(keep as usize));
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_backups_of_this_control_plane_go() {
+        let names = [
+            "a-3.tar.age",
+            "a-1.tar.age",
+            "b-0.tar.age",
+            "a-0.txt",
+            "a-2.tar.age",
+        ];
+        assert_eq!(
+            surplus(names.map(str::to_owned).into(), "a-", 2),
+            ["a-1.tar.age"]
+        );
+    }
+}

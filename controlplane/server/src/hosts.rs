@@ -1,0 +1,237 @@
+//! The leader's way to the process of every role, for orders: look at your host, run another program, take part in a drill.
+//!
+//! Each role keeps one call open, and the leader sends orders down it. `report` makes of their answers what `ctl doctor` reads.
+
+mod report;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{BoxStream, StreamExt as _};
+use parking_lot::Mutex;
+use roadstead_core::state::join::Role;
+use roadstead_proto::maintenance::order::Kind;
+use roadstead_proto::maintenance::orders_client::OrdersClient;
+use roadstead_proto::maintenance::{
+    Answer, Order, RenewCertificate, maintenance_server, orders_server,
+};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::api::leader;
+use crate::leader::Reigns;
+use crate::log::Leadership;
+use crate::raft::Node;
+use crate::{Config, authorize, id};
+
+/// Orders on their way to one role.
+const QUEUE: usize = 4;
+/// Less than `ctl` waits.
+const DEADLINE: Duration = Duration::from_secs(12);
+
+/// A role by its name and its id.
+type Name = (String, String);
+
+/// The roles that listen for orders.
+#[derive(Debug)]
+pub(crate) struct Hosts {
+    node: Arc<Node>,
+    reigns: Reigns,
+    config: Arc<Config>,
+    attending: Arc<Mutex<BTreeMap<Name, Arc<Attending>>>>,
+    stop: CancellationToken,
+}
+
+#[derive(Debug)]
+struct Attending {
+    orders: mpsc::Sender<Order>,
+    /// By the id of their order.
+    waiting: Mutex<BTreeMap<String, oneshot::Sender<Answer>>>,
+    ended: CancellationToken,
+}
+
+impl Hosts {
+    pub(crate) fn new(
+        node: &Arc<Node>,
+        reigns: &Reigns,
+        config: &Arc<Config>,
+        stop: CancellationToken,
+    ) -> Self {
+        Self {
+            node: Arc::clone(node),
+            reigns: reigns.clone(),
+            config: Arc::clone(config),
+            attending: Arc::default(),
+            stop,
+        }
+    }
+
+    fn attending(&self, role: &str, id: &str) -> Option<Arc<Attending>> {
+        self.attending
+            .lock()
+            .get(&(role.to_owned(), id.to_owned()))
+            .cloned()
+    }
+
+    pub(crate) fn is_attending(&self, role: Role, id: &str) -> bool {
+        self.attending(role.name(), id).is_some()
+    }
+
+    /// Gives a role an order, and waits so long for its answer.
+    pub(crate) async fn ask(
+        &self,
+        role: &str,
+        id: &str,
+        kind: Kind,
+        deadline: Duration,
+    ) -> Result<Answer, Status> {
+        let silent = |why| Status::failed_precondition(format!("{role:.64} {id:.64} {why}"));
+        let attending = self
+            .attending(role, id)
+            .ok_or_else(|| silent("is not connected, or is too old to take orders"))?;
+        let (request_id, (answer, answered)) = (id::hex32(), oneshot::channel());
+        {
+            let mut waiting = attending.waiting.lock();
+            waiting.retain(|_, answer| !answer.is_closed());
+            waiting.insert(request_id.clone(), answer);
+        }
+        let asked = async {
+            let order = Order {
+                request_id,
+                kind: Some(kind),
+                ..Order::default()
+            };
+            attending.orders.send(order).await.ok()?;
+            tokio::select! {
+                // A role that ends after its answer has answered.
+                biased;
+                answer = answered => answer.ok(),
+                () = attending.ended.cancelled() => None,
+            }
+        };
+        let answer = timeout(deadline, asked)
+            .await
+            .ok()
+            .flatten()
+            .ok_or_else(|| silent("does not answer"))?;
+        match answer.refusal.as_str() {
+            "" => Ok(answer),
+            refusal => Err(Status::failed_precondition(format!(
+                "{role} {id} refuses: {refusal:.1000}"
+            ))),
+        }
+    }
+
+    /// Also while a restore holds the sessions back.
+    fn leading(&self) -> Result<Leadership, Status> {
+        match self.node.leadership() {
+            leadership @ Leadership::Here { .. } => Ok(leadership),
+            Leadership::Elsewhere(leader) => Err(roadstead_client::not_leader(leader.as_ref())),
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl maintenance_server::Maintenance for Hosts {
+    type AttendStream = BoxStream<'static, Result<Order, Status>>;
+
+    async fn attend(
+        &self,
+        request: Request<Streaming<Answer>>,
+    ) -> Result<Response<Self::AttendStream>, Status> {
+        let leadership = self.leading()?;
+        let may_be = [Role::Server, Role::Agent, Role::LoadBalancer]
+            .map(|role| (role, authorize::itself(&request, role)));
+        let mut answers = request.into_inner();
+        let Answer { role, id, .. } = answers.message().await?.unwrap_or_default();
+        let itself = may_be.iter().find(|(one, _)| one.name() == role);
+        itself
+            .ok_or_else(|| Status::invalid_argument("the first message names a role"))?
+            .1(&id)?;
+        let (orders, outgoing) = mpsc::channel(QUEUE);
+        let attending = Arc::new(Attending {
+            orders,
+            waiting: Mutex::default(),
+            ended: self.stop.child_token(),
+        });
+        let name = (role, id);
+        if let Some(superseded) = self
+            .attending
+            .lock()
+            .insert(name.clone(), Arc::clone(&attending))
+        {
+            superseded.ended.cancel();
+        }
+        let (node, all) = (Arc::clone(&self.node), Arc::clone(&self.attending));
+        tokio::spawn(async move {
+            tokio::select! {
+                () = attending.ended.cancelled() => {}
+                () = node.until_led_otherwise(&leadership) => {}
+                () = attending.take(answers) => {}
+                () = attending.renew_with_the_authority(&node) => {}
+            }
+            attending.ended.cancel();
+            let mut all = all.lock();
+            if all
+                .get(&name)
+                .is_some_and(|newest| Arc::ptr_eq(newest, &attending))
+            {
+                all.remove(&name);
+            }
+        });
+        Ok(Response::new(ReceiverStream::new(outgoing).map(Ok).boxed()))
+    }
+}
+
+impl Attending {
+    /// Ends when the role hangs up.
+    async fn take(&self, mut answers: Streaming<Answer>) {
+        while let Ok(Some(answer)) = answers.message().await {
+            if let Some(waiting) = self.waiting.lock().remove(&answer.request_id) {
+                // Who has given up needs no answer.
+                drop(waiting.send(answer));
+            }
+        }
+    }
+
+    /// Has the role ask for its certificate whenever other authorities are trusted, and not only at its next turn.
+    async fn renew_with_the_authority(&self, node: &Node) {
+        let mut trust = node.trust();
+        loop {
+            let known = trust.borrow_and_update().rotation.clone();
+            let order = Order {
+                kind: Some(Kind::RenewCertificate(RenewCertificate {})),
+                ..Order::default()
+            };
+            if trust
+                .wait_for(|trust| trust.rotation != known)
+                .await
+                .is_err()
+                || self.orders.send(order).await.is_err()
+            {
+                return;
+            }
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl orders_server::Orders for Hosts {
+    async fn give_order(&self, request: Request<Order>) -> Result<Response<Answer>, Status> {
+        let order = match leader::elsewhere(&self.node, request).await {
+            Ok((leader, request)) => return OrdersClient::new(leader).give_order(request).await,
+            Err(request) => request.into_inner(),
+        };
+        self.leading()?;
+        let kind = order
+            .kind
+            .ok_or_else(|| Status::invalid_argument("this server does not know that order"))?;
+        Ok(Response::new(
+            self.ask(&order.role, &order.id, kind, DEADLINE).await?,
+        ))
+    }
+}

@@ -1,0 +1,190 @@
+//! What the leader knows of each role, with what the role says itself.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use roadstead_core::ClusterState;
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::join::Role;
+use roadstead_proto::console::hosts_client::HostsClient;
+use roadstead_proto::console::{
+    InspectHostsRequest, InspectHostsResponse, RoleReport, hosts_server,
+};
+use roadstead_proto::maintenance::Inspect;
+use roadstead_proto::maintenance::order::Kind;
+use tonic::{Request, Response, Status};
+
+use super::Hosts;
+use crate::api::convert::seconds;
+use crate::api::leader;
+use crate::clock;
+use crate::pki::Details;
+use crate::raft::MAX_MESSAGE;
+
+const AT_ONCE: usize = 256;
+const DEADLINE: Duration = Duration::from_secs(3);
+/// For the digest of a program, or for ports that do not answer.
+const LONG_DEADLINE: Duration = Duration::from_secs(10);
+/// A server that is further behind is still catching up.
+const MOST_ENTRIES_BEHIND: u64 = 100;
+
+#[tonic::async_trait]
+impl hosts_server::Hosts for Hosts {
+    async fn inspect_hosts(
+        &self,
+        request: Request<InspectHostsRequest>,
+    ) -> Result<Response<InspectHostsResponse>, Status> {
+        let request = match leader::elsewhere(&self.node, request).await {
+            Ok((leader, request)) => {
+                return HostsClient::new(leader)
+                    .max_decoding_message_size(MAX_MESSAGE)
+                    .inspect_hosts(request)
+                    .await;
+            }
+            Err(request) => request.into_inner(),
+        };
+        self.leading()?;
+        Ok(Response::new(InspectHostsResponse {
+            roles: self.inspect(&request).await?,
+        }))
+    }
+}
+
+impl Hosts {
+    /// Returns the servers, then the load balancers, then the agents.
+    pub(crate) async fn inspect(
+        &self,
+        request: &InspectHostsRequest,
+    ) -> Result<Vec<RoleReport>, Status> {
+        let state = self.node.read().await?;
+        let mut roles = self.servers().await;
+        roles.extend(self.others(&state));
+        roles.retain(|role| request.id.is_none() || role.id == request.id);
+        let members = self
+            .node
+            .members()
+            .into_iter()
+            .filter(|_| request.network());
+        let inspect = Inspect {
+            program: request.program(),
+            servers: members.map(|member| member.endpoint).collect(),
+        };
+        let asked = stream::iter(roles).map(|role| self.with_facts(&state, role, inspect.clone()));
+        Ok(asked.buffered(AT_ONCE).collect().await)
+    }
+
+    async fn servers(&self) -> Vec<RoleReport> {
+        let (_, applied) = self.node.progress();
+        let servers = self
+            .node
+            .survey()
+            .await
+            .into_iter()
+            .map(|(member, progress)| {
+                let trouble = match progress {
+                    Err(why) => Some(why),
+                    Ok(index) if !member.votes || index + MOST_ENTRIES_BEHIND < applied => {
+                        Some("it is behind the leader".to_owned())
+                    }
+                    Ok(_) => None,
+                };
+                RoleReport {
+                    leader: Some(member.leads),
+                    ..report(Role::Server, &member.id, Some(member.endpoint), trouble)
+                }
+            });
+        servers.collect()
+    }
+
+    fn others(&self, state: &ClusterState) -> Vec<RoleReport> {
+        const NO_SESSION: &str = "it has no session with the leader";
+        let reign = self.reigns.current().ok();
+        let reports = reign
+            .as_ref()
+            .map(|reign| reign.presence.reports())
+            .unwrap_or_default();
+        let load_balancers = state.load_balancer_nodes.values().map(|node| {
+            let trouble = match reports
+                .iter()
+                .find(|report| report.node_id == node.id.as_str())
+            {
+                None => Some(NO_SESSION.to_owned()),
+                Some(report) => Some(report.trouble.clone()).filter(|trouble| !trouble.is_empty()),
+            };
+            report(
+                Role::LoadBalancer,
+                &node.id,
+                node.location.addresses.first().map(ToString::to_string),
+                trouble,
+            )
+        });
+        let instances = state
+            .container_instances
+            .values()
+            .filter(|one| one.status != InstanceStatus::Inactive);
+        let agents = instances.map(|instance| {
+            let has_session = reign
+                .as_ref()
+                .is_some_and(|reign| reign.presence.agent(&instance.id).is_some());
+            let trouble =
+                (!has_session || !instance.agent_connected).then(|| NO_SESSION.to_owned());
+            report(
+                Role::Agent,
+                &instance.id,
+                Some(instance.address.clone()),
+                trouble,
+            )
+        });
+        load_balancers.chain(agents).collect()
+    }
+
+    async fn with_facts(
+        &self,
+        state: &ClusterState,
+        mut role: RoleReport,
+        inspect: Inspect,
+    ) -> RoleReport {
+        let deadline = if inspect == Inspect::default() {
+            DEADLINE
+        } else {
+            LONG_DEADLINE
+        };
+        let answer = self
+            .ask(role.role(), role.id(), Kind::Inspect(inspect), deadline)
+            .await;
+        let Some(mut facts) = answer.ok().and_then(|answer| answer.facts) else {
+            return role;
+        };
+        let now = clock::now();
+        role.clock_offset_seconds = Some(facts.now() - seconds(now));
+        if let Some(details) = facts
+            .certificate
+            .take()
+            .and_then(|pem| Details::of(&pem).ok())
+        {
+            role.certificate_expires_at = Some(seconds(details.ends));
+            role.certificate_is_late =
+                Some(details.ends.since(now) < self.config.certificate_lifetime / 2);
+            role.certificate_is_of_predecessor = Some(details.authority < state.trust.number());
+        }
+        RoleReport {
+            facts: Some(facts),
+            ..role
+        }
+    }
+}
+
+fn report(
+    role: Role,
+    id: &impl ToString,
+    address: Option<String>,
+    trouble: Option<String>,
+) -> RoleReport {
+    RoleReport {
+        role: Some(role.name().to_owned()),
+        id: Some(id.to_string()),
+        address,
+        trouble,
+        ..RoleReport::default()
+    }
+}

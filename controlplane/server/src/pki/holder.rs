@@ -1,0 +1,97 @@
+//! What a certificate says of its holder, as DNS names.
+//!
+//!     agent.roadstead            the role, which TLS itself checks
+//!     ID.agent.roadstead         which one
+//!     2.generation.roadstead     how often that name had been revoked when it joined; absent for never
+//!     login.roadstead            it came by a login, and is not renewed
+
+use roadstead_core::ClusterState;
+use roadstead_core::state::join::Role;
+use roadstead_core::state::trust::Trust;
+use rustls::pki_types::CertificateDer;
+
+const LOGIN: &str = "login.roadstead";
+
+/// Whom a certificate was given to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Holder {
+    pub(crate) role: Role,
+    /// For a user: the id that tells it from a later one of its name, in lower case.
+    pub(crate) id: String,
+    pub(crate) generation: u32,
+    /// The name of a user, which is the certificate's subject: it need not be a DNS label.
+    pub(crate) user: Option<String>,
+    pub(crate) has_logged_in: bool,
+}
+
+impl Holder {
+    /// Returns one who joins now.
+    pub(crate) fn joining(state: &ClusterState, role: Role, id: &str) -> Self {
+        Self {
+            role,
+            id: id.to_owned(),
+            generation: state.trust.generation(&role.holder(id)),
+            user: None,
+            has_logged_in: false,
+        }
+    }
+
+    /// Returns a user who joins now.
+    pub(crate) fn of_user(state: &ClusterState, name: &str, unique_id: &str) -> Self {
+        Self {
+            user: Some(name.to_owned()),
+            ..Self::joining(state, Role::User, &unique_id.to_ascii_lowercase())
+        }
+    }
+
+    /// Reads a certificate that somebody else has found to be the authority's.
+    pub(crate) fn of(der: &CertificateDer<'_>) -> Option<Self> {
+        let certificate = webpki::EndEntityCert::try_from(der).ok()?;
+        let (mut named, mut generation, mut has_logged_in) = (None, 0, false);
+        for name in certificate.valid_dns_names() {
+            match name.strip_suffix(".roadstead")?.split_once('.') {
+                Some((number, "generation")) => generation = number.parse().ok()?,
+                Some((id, "user")) => named = Some((Role::User, id)),
+                Some((id, role)) => named = Some((Role::named(role)?, id)),
+                None => has_logged_in |= name == LOGIN,
+            }
+        }
+        let (role, id) = named?;
+        let user = if role == Role::User {
+            Some(subject(der)?)
+        } else {
+            None
+        };
+        Some(Self {
+            role,
+            id: id.to_owned(),
+            generation,
+            user,
+            has_logged_in,
+        })
+    }
+
+    /// Returns `ID.ROLE.roadstead`.
+    pub(crate) fn name(&self) -> String {
+        self.role.holder(&self.id)
+    }
+
+    pub(crate) fn is_revoked(&self, trust: &Trust) -> bool {
+        !trust.revocations.is_empty() && self.generation < trust.generation(&self.name())
+    }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        let mut names = vec![format!("{}.roadstead", self.role.name()), self.name()];
+        names.extend(
+            (self.generation > 0).then(|| format!("{}.generation.roadstead", self.generation)),
+        );
+        names.extend(self.has_logged_in.then(|| LOGIN.to_owned()));
+        names
+    }
+}
+
+fn subject(der: &CertificateDer<'_>) -> Option<String> {
+    let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
+    let name = certificate.subject().iter_common_name().next()?;
+    name.as_str().ok().map(str::to_owned)
+}

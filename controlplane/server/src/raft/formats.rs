@@ -1,0 +1,86 @@
+//! Which format each other member reads, so that nothing is written that one of them would misread.
+//!
+//! A member counts as it has answered last. One that has never answered holds nothing up: if it is too old, it stops at the first
+//! command that it does not know, until it is upgraded.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::{BasicNode, Raft};
+use parking_lot::Mutex;
+use roadstead_core::format::{FORMAT, unknown_to};
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::raft::ProgressRequest;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::network::Peers;
+use super::{MemberId, TypeConfig};
+use crate::log::Endpoints;
+
+const BETWEEN_QUESTIONS: Duration = Duration::from_secs(1);
+
+/// The members that are older than this one, with their formats. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Formats(Arc<Mutex<BTreeMap<MemberId, u32>>>);
+
+impl Formats {
+    /// Starts asking; it ends with raft.
+    pub(super) fn start(
+        raft: &Raft<TypeConfig>,
+        peers: Peers,
+        mut servers: watch::Receiver<Endpoints>,
+    ) -> Self {
+        let (formats, metrics) = (Self::default(), raft.metrics());
+        let older = Arc::clone(&formats.0);
+        tokio::spawn(async move {
+            loop {
+                let (own, members) = {
+                    let metrics = metrics.borrow();
+                    (metrics.id, Arc::clone(&metrics.membership_config))
+                };
+                let others = members.nodes().filter(|(id, _)| **id != own);
+                let asked = others.map(|(id, node)| async { (*id, ask(&peers, node).await) });
+                let answers = join_all(asked).await;
+                {
+                    let mut older = older.lock();
+                    let known = answers
+                        .into_iter()
+                        .filter_map(|(id, format)| Some((id, format.or(older.get(&id).copied())?)));
+                    *older = known.filter(|(_, format)| *format < FORMAT).collect();
+                }
+                if let Ok(Err(_raft_has_stopped)) =
+                    timeout(BETWEEN_QUESTIONS, servers.changed()).await
+                {
+                    return;
+                }
+            }
+        });
+        formats
+    }
+
+    pub(super) fn has_older(&self) -> bool {
+        !self.0.lock().is_empty()
+    }
+
+    /// Refuses commands of which an older member would misread one.
+    pub(super) fn check(&self, commands: &[Command]) -> Result<(), Rejection> {
+        for (id, format) in self.0.lock().iter() {
+            if let Some(what) = commands.iter().find_map(|one| unknown_to(*format, one)) {
+                return Err(Rejection::client(format!(
+                    "Server {id} runs an older version, which does not know {what}. Upgrade all servers first; `ctl doctor` names them."
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn ask(peers: &Peers, node: &BasicNode) -> Option<u32> {
+    let endpoint: roadstead_client::Endpoint = node.addr.parse().ok()?;
+    let mut client = peers.client(&endpoint).ok()?;
+    let answer = timeout(BETWEEN_QUESTIONS, client.progress(ProgressRequest {})).await;
+    Some(answer.ok()?.ok()?.into_inner().format.max(1))
+}

@@ -1,0 +1,96 @@
+//! The log and the snapshot of a server that does not run: read to their end, or replaced by a state with one member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use openraft::{
+    BasicNode, CommittedLeaderId, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership,
+};
+use roadstead_client::Endpoint;
+use roadstead_core::{ClusterState, Timestamp};
+
+use super::log_store::LogStore;
+use super::node::log_error;
+use super::snapshot::{self, StoredSnapshot};
+use super::{MemberId, RaftError, decode, encode};
+
+/// The files that [`replace`] changes.
+pub(crate) const FILES: [&str; 2] = ["log.redb", "snapshot"];
+
+/// All that one server's disk knows.
+#[derive(Debug, Default)]
+pub(crate) struct Stored {
+    /// With every entry of the log, also those that no majority is known to have.
+    pub(crate) state: ClusterState,
+    pub(crate) members: BTreeMap<MemberId, String>,
+    /// Of the last entry.
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+    /// When the last entry was proposed that says so.
+    pub(crate) written_at: Option<Timestamp>,
+}
+
+/// Reads a data directory.
+pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
+    let mut stored = Stored::default();
+    let (mut last, mut membership) = (None, Membership::default());
+    if let Some(snapshot) =
+        snapshot::load(directory).map_err(|error| log_error(directory, error))?
+    {
+        stored.state = decode(&snapshot.state).map_err(|error| log_error(directory, error))?;
+        stored.state.rebuild_indices();
+        membership = snapshot.meta.last_membership.membership().clone();
+        last = snapshot.meta.last_log_id;
+    }
+    let log =
+        LogStore::open(directory).and_then(|log| log.entries(last.map_or(0, |id| id.index + 1)..));
+    for entry in log.map_err(|error| log_error(directory, error))? {
+        last = Some(entry.log_id);
+        match entry.payload {
+            EntryPayload::Blank => {}
+            EntryPayload::Membership(newer) => membership = newer,
+            EntryPayload::Normal(proposal) => {
+                stored.written_at = proposal.at.or(stored.written_at);
+                for command in proposal.commands {
+                    // A rejection is part of the history.
+                    drop(stored.state.apply(command));
+                }
+            }
+        }
+    }
+    stored.members = membership
+        .nodes()
+        .map(|(id, node)| (*id, node.addr.clone()))
+        .collect();
+    (stored.term, stored.index) = last.map_or((0, 0), |id| (id.leader_id.term, id.index));
+    Ok(stored)
+}
+
+/// Makes `stored` all that a data directory knows, with one server as the only member. The snapshot decides: before it is written nothing
+/// has changed, and raft drops a log that ends before it.
+pub(crate) fn replace(
+    directory: &Path,
+    stored: &Stored,
+    id: MemberId,
+    endpoint: &Endpoint,
+) -> Result<(), RaftError> {
+    let term = LogStore::open(directory).and_then(|log| log.begin_term(stored.term, id));
+    let term = term.map_err(|error| log_error(directory, error))?;
+    let last = Some(LogId::new(
+        CommittedLeaderId::new(term, id),
+        stored.index + 1,
+    ));
+    let nodes = BTreeMap::from([(id, BasicNode::new(endpoint))]);
+    let snapshot = StoredSnapshot {
+        meta: SnapshotMeta {
+            last_log_id: last,
+            last_membership: StoredMembership::new(
+                last,
+                Membership::new(vec![BTreeSet::from([id])], nodes),
+            ),
+            snapshot_id: format!("restored-{term}-{}", stored.index),
+        },
+        state: encode(&stored.state).map_err(|error| log_error(directory, error))?,
+    };
+    snapshot::store(directory, &snapshot).map_err(|error| log_error(directory, error))
+}
