@@ -207,7 +207,12 @@ is_first() { grep -qx 'first = true' $data/server/joined.toml; }
 main_pid() { systemctl show --property MainPID --value "$(unit_of "$1")"; }
 is_running() { systemctl is-active --quiet "$(unit_of "$1")"; }
 # Files replaced under a running process keep its inode: that tells a process that runs what is installed.
-is_current() { [ "/proc/$(main_pid "$1")/exe" -ef "$binary" ]; }
+# One that `ctl upgrade` has given a program is current until another one is installed.
+is_current() {
+    [ "/proc/$(main_pid "$1")/exe" -ef "$binary" ] ||
+        { [[ $(readlink "/proc/$(main_pid "$1")/exe") == "$data/$1"/program/* ]] &&
+            [ "$(stat --format '%s %Y' "$binary")" = "$(<"$data/$1/program/installed")" ]; }
+}
 # Handles SIGUSR2: hands over to a successor, where another program would end.
 hands_over() {
     local caught
