@@ -100,6 +100,8 @@ for_mode() {
             need_command buildah buildah "does the same without a daemon"
             need_command podman podman "a third client of the registry"
             need_command skopeo skopeo "the fourth"
+            need_command umoci umoci "makes an image for the test of backups"
+            need_command age age "must open a backup"
             need_command aws awscli "logs Docker in"
             need_command rpmbuild rpm "makes package databases, which the scanner must read as rpm does"
             need_package perl "writes one of them in Berkeley DB's format"

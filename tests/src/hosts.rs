@@ -18,7 +18,7 @@ use nix::unistd::Pid;
 use roadstead_client::join::{self, Applicant, Token};
 use roadstead_client::{Credentials, DEFAULT_PORT, Endpoint};
 
-pub use self::faults::SlowDisk;
+pub use self::faults::FaultyDisk;
 pub use self::host::Host;
 use self::network::Network;
 use crate::client::Client;

@@ -111,8 +111,16 @@ impl Process {
     /// # Errors
     /// Fails when it was killed or has ended.
     pub fn begin_handover(&mut self) -> anyhow::Result<()> {
-        life::adopt_orphans()?;
+        Self::expect_handovers()?;
         self.signal(Signal::SIGUSR2)
+    }
+
+    /// Makes this process the parent of the successors of load balancers that somebody else tells to hand over.
+    ///
+    /// # Errors
+    /// Fails when the system refuses.
+    pub fn expect_handovers() -> anyhow::Result<()> {
+        Ok(life::adopt_orphans()?)
     }
 
     /// Waits until a load balancer that was told to hand over has ended; from then on its successor is the role.
@@ -122,9 +130,11 @@ impl Process {
     pub async fn end_handover(&mut self) -> anyhow::Result<()> {
         let status = self.ended(HANDOVER_DEADLINE).await?;
         ensure!(status.success(), "{} ended with {status}", self.name);
+        // `nsenter` has become the role, and left its own arguments behind.
         let line: Vec<_> = self
             .arguments
             .iter()
+            .filter(|one| !one.to_string_lossy().starts_with("--net="))
             .map(|one| one.to_string_lossy())
             .collect();
         let found = processes(&line.join(" "))?;

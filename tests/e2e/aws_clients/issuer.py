@@ -1,4 +1,7 @@
-"""An issuer of identities as GitHub is one for its workflows: it publishes its keys by HTTPS, and signs tokens with them."""
+"""An issuer of identities as GitHub is one for its workflows: it publishes its keys by HTTPS, and signs tokens with them.
+
+It has the device flow too, whose token endpoint gives the answers of `tokens` one after the other.
+"""
 
 import base64
 import http.server
@@ -8,6 +11,7 @@ import ssl
 import subprocess
 import threading
 import time
+import urllib.parse
 
 
 def encoded(data):
@@ -28,12 +32,21 @@ class Issuer:
         self.key = f"{folder}/key.pem"
         modulus = openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().strip().split("=")[1]
         public = {"kty": "RSA", "kid": "1", "n": encoded(bytes.fromhex(modulus)), "e": "AQAB"}
-        documents = {}
+        documents, issuer = {}, self
+        self.tokens = []
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                form = urllib.parse.parse_qs(self.rfile.read(int(self.headers["content-length"])).decode())
+                assert form["client_id"] and (self.path == "/device" or form["device_code"] == ["device code"]), form
+                self.answer(documents.get(self.path) or issuer.tokens.pop(0))
+
             def do_GET(self):
-                body = json.dumps(documents[self.path]).encode()
-                self.send_response(200)
+                self.answer(documents[self.path])
+
+            def answer(self, document):
+                body = json.dumps(document).encode()
+                self.send_response(400 if "error" in document else 200)
                 self.send_header("content-length", str(len(body)))
                 self.end_headers()
                 self.wfile.write(body)
@@ -46,7 +59,11 @@ class Issuer:
         context.load_cert_chain(f"{folder}/certificate.pem", self.key)
         server.socket = context.wrap_socket(server.socket, server_side=True)
         self.url = f"https://localhost:{server.server_port}"
-        documents["/.well-known/openid-configuration"] = {"issuer": self.url, "jwks_uri": f"{self.url}/keys"}
+        documents["/.well-known/openid-configuration"] = {
+            "issuer": self.url, "jwks_uri": f"{self.url}/keys",
+            "device_authorization_endpoint": f"{self.url}/device", "token_endpoint": f"{self.url}/token",
+        }
+        documents["/device"] = {"device_code": "device code", "user_code": "ABCD", "verification_uri": self.url, "interval": 1}
         documents["/keys"] = {"keys": [public]}
         threading.Thread(target=server.serve_forever, daemon=True).start()
 

@@ -1,4 +1,4 @@
-"""Blobs move from the servers' disks to MinIO, and are pushed, pulled and collected there."""
+"""Blobs move from the servers' disks to MinIO, and are pushed, pulled and collected there. Backups go there too."""
 import json
 import os
 
@@ -7,6 +7,19 @@ import oci
 from oci import ADDRESS, Registry, busybox, ctl, digest, eventually, layer
 
 KEY = {"accessKeyId": "roadstead", "secretAccessKey": "a test's own"}
+
+
+def back_up(s3, address):
+    def names():
+        return sorted(one["Key"] for one in s3.list_objects_v2(Bucket="other").get("Contents", []))
+
+    ctl(f"backup schedule --every 2s --keep 2 --to http://{address}/other --bucket-secret bucket --passphrase-file -", "words")
+    eventually("a backup", names)
+    first = names()[0]
+    eventually("the end of the oldest backup", lambda: first not in names())
+    ctl("backup schedule --off")
+    s3.download_file("other", names()[-1], "backup")
+    assert "is whole" in ctl("backup verify backup --passphrase-file -", "words")
 
 
 def move():
@@ -36,6 +49,7 @@ def move():
         ctl("registry set --grace-period 2s")
         eventually("the collection", lambda: not has(before))
         registry.pull("app", "after")
+        back_up(s3, address)
     # The host has the image, and needs no bucket to start it again.
     oci.once(f"{ADDRESS}/app:after")
     eventually("a warning", lambda: any("the bucket" in ctl(f"status --endpoint unix:{one.directory}/server.sock") for one in oci.SERVERS))

@@ -18,6 +18,8 @@ use crate::register::{Calls, Operation, Outcome, Value};
 /// Faults end elections and time limits of several seconds.
 const DEADLINE: Duration = Duration::from_secs(60);
 const SERVERS: usize = 3;
+/// In MiB.
+const TOO_MUCH_MEMORY: i32 = 10_000_000;
 
 /// The clients at work: one for each server and register.
 pub(crate) struct Clients {
@@ -26,6 +28,8 @@ pub(crate) struct Clients {
 }
 
 struct Shared {
+    /// Tells its registers from those of earlier clients.
+    round: usize,
     calls: Vec<Mutex<Calls>>,
     /// Values differ, so that a read tells which write it saw.
     next: AtomicU32,
@@ -35,14 +39,18 @@ struct Shared {
 
 impl Clients {
     /// Creates the registers and sets the clients to work.
-    pub(crate) async fn start(hosts: &Hosts, registers: usize) -> anyhow::Result<Self> {
+    pub(crate) async fn start(
+        hosts: &Hosts,
+        round: usize,
+        registers: usize,
+    ) -> anyhow::Result<Self> {
         let client = hosts.client()?;
-        let revision = client
-            .register(web::definition(&[web::container("sample:v1", &[])]))
-            .await?;
+        let mut container = web::container("sample:v1", &[]);
+        container.memory = Some(TOO_MUCH_MEMORY);
+        let revision = client.register(web::definition(&[container])).await?;
         for register in 0..registers {
             let request = CreateServiceRequest {
-                service_name: Some(name(register)),
+                service_name: Some(name(round, register)),
                 task_definition: Some(revision.clone()),
                 desired_count: Some(0),
                 ..CreateServiceRequest::default()
@@ -50,6 +58,7 @@ impl Clients {
             client.ecs().await?.create_service(request).await?;
         }
         let shared = Arc::new(Shared {
+            round,
             calls: (0..registers).map(|_| Mutex::default()).collect(),
             next: AtomicU32::new(1),
             done: AtomicUsize::new(0),
@@ -91,7 +100,7 @@ impl Clients {
 impl Shared {
     /// Writes and reads one register in turn by one server.
     async fn work(self: Arc<Self>, client: Client, register: usize) {
-        let service = name(register);
+        let service = name(self.round, register);
         for turn in 0_u64.. {
             if self.stop.is_cancelled() {
                 return;
@@ -119,8 +128,8 @@ impl Shared {
     }
 }
 
-fn name(register: usize) -> String {
-    format!("register-{register}")
+fn name(round: usize, register: usize) -> String {
+    format!("register-{round}-{register}")
 }
 
 async fn write(client: &Client, service: &str, value: Value) -> Outcome {

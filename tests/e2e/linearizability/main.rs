@@ -4,13 +4,16 @@
 mod clients;
 mod register;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt, SeedableRng};
 use roadstead_tests::cluster::Role;
-use roadstead_tests::hosts::SlowDisk;
+use roadstead_tests::hosts::FaultyDisk;
+use roadstead_tests::load::{Load, Options};
+use roadstead_tests::web::Web;
 use roadstead_tests::{Hosts, eventually};
 
 use crate::clients::Clients;
@@ -31,6 +34,13 @@ enum Fault {
     Deafen,
     Mute,
     SlowDisk,
+    /// It and the next server do not hear each other, and both hear the third.
+    Part,
+    /// It does not hear the next server, which hears it.
+    PartOneWay,
+    Stop,
+    BrokenDisk,
+    FullDisk,
 }
 
 const ALL: [Fault; 6] = [
@@ -63,6 +73,51 @@ async fn what_clients_see_through_many_faults_is_linearizable() -> anyhow::Resul
     .await
 }
 
+#[tokio::test]
+#[ignore = "takes minutes: `make test-long`"]
+async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(6)?;
+    for server in SERVERS {
+        hosts[server].limit_disk()?;
+    }
+    hosts.start_control_plane(&SERVERS).await?;
+    for agent in [3, 4] {
+        hosts.start_agent(agent).await?;
+    }
+    hosts.start_load_balancer(5).await?;
+    let web = Web::start(&hosts.client()?, 4).await?;
+    let load = Load::start(Options::new(web.url_at(hosts[5].address())))?;
+    // A register has 5,000 values, so each round has registers of its own. Without a victim it is the leader.
+    let mut rounds = vec![vec![(Fault::Kill, None); 5]; 10];
+    rounds.extend(
+        [Fault::Part, Fault::PartOneWay]
+            .map(|fault| SERVERS.map(|server| (fault, Some(server))).to_vec()),
+    );
+    rounds.extend(
+        [
+            Fault::Deafen,
+            Fault::Mute,
+            Fault::Stop,
+            Fault::BrokenDisk,
+            Fault::FullDisk,
+        ]
+        .map(|fault| vec![(fault, None)]),
+    );
+    for (round, faults) in rounds.into_iter().enumerate() {
+        let clients = Clients::start(&hosts, round, REGISTERS).await?;
+        for (fault, victim) in faults {
+            let leader = hosts.leader().await?;
+            go_through(&mut hosts, &clients, fault, victim.unwrap_or(leader)).await?;
+            until_all_answer(&hosts).await?;
+        }
+        check(clients).await?;
+    }
+    let report = load.stop();
+    eprintln!("{report:?}");
+    assert_eq!(report.failed, 0);
+    hosts.finish().await
+}
+
 async fn what_clients_see_is_linearizable(
     choose: impl FnOnce(&mut StdRng) -> Vec<Fault>,
 ) -> anyhow::Result<()> {
@@ -74,7 +129,7 @@ async fn what_clients_see_is_linearizable(
     let mut random = StdRng::seed_from_u64(seed);
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&SERVERS).await?;
-    let clients = Clients::start(&hosts, REGISTERS).await?;
+    let clients = Clients::start(&hosts, 0, REGISTERS).await?;
 
     for fault in choose(&mut random) {
         // The leader half of the time: most is decided there.
@@ -82,16 +137,45 @@ async fn what_clients_see_is_linearizable(
         if random.random_bool(0.5) {
             victim = hosts.leader().await?;
         }
-        eprintln!("{fault:?} on {victim}");
-        let slow = begin(&mut hosts, fault, victim).await?;
-        if !matches!(fault, Fault::KillAll) {
-            clients.go_on(BETWEEN).await?;
-        }
-        end(&mut hosts, fault, victim)?;
-        drop(slow);
+        go_through(&mut hosts, &clients, fault, victim).await?;
+    }
+    until_all_answer(&hosts).await?;
+    check(clients).await?;
+    hosts.finish().await
+}
+
+async fn go_through(
+    hosts: &mut Hosts,
+    clients: &Clients,
+    fault: Fault,
+    victim: usize,
+) -> anyhow::Result<()> {
+    let disk = begin(hosts, fault, victim).await?;
+    let begun = Instant::now();
+    if !matches!(fault, Fault::KillAll) {
+        // More than were under way.
+        clients.go_on(SERVERS.len() * REGISTERS + 1).await?;
+        eprintln!(
+            "{fault:?} on {victim}: calls succeed after {} ms",
+            begun.elapsed().as_millis()
+        );
         clients.go_on(BETWEEN).await?;
     }
+    let least = match fault {
+        Fault::Stop => Duration::from_secs(10),
+        // Longer than elections take.
+        Fault::Part | Fault::PartOneWay | Fault::FullDisk => Duration::from_secs(3),
+        _ => Duration::ZERO,
+    };
+    while begun.elapsed() < least {
+        clients.go_on(1).await?;
+    }
+    end(hosts, fault, victim).await?;
+    drop(disk);
+    clients.go_on(BETWEEN).await
+}
 
+async fn until_all_answer(hosts: &Hosts) -> anyhow::Result<()> {
     let client = hosts.client()?;
     eventually(DEADLINE, "all three servers", async || {
         let members = client.members().await?;
@@ -100,7 +184,10 @@ async fn what_clients_see_is_linearizable(
             .all(|one| one.trouble.is_none())
             .then_some(()))
     })
-    .await?;
+    .await
+}
+
+async fn check(clients: Clients) -> anyhow::Result<()> {
     let histories = clients.stop().await?;
     for (register, history) in histories.into_iter().enumerate() {
         eprintln!("register {register}: {history}");
@@ -110,14 +197,18 @@ async fn what_clients_see_is_linearizable(
         );
         assert!(
             history.is_linearizable(),
-            "register {register} is not linearizable, {SEED}={seed}: {:#?}",
+            "register {register} is not linearizable: {:#?}",
             history.contradictions()
         );
     }
-    hosts.finish().await
+    Ok(())
 }
 
-async fn begin(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result<Option<SlowDisk>> {
+async fn begin(
+    hosts: &mut Hosts,
+    fault: Fault,
+    victim: usize,
+) -> anyhow::Result<Option<FaultyDisk>> {
     match fault {
         Fault::Kill => hosts.host(victim).role(Role::Server)?.kill()?,
         Fault::KillAll => {
@@ -128,6 +219,17 @@ async fn begin(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result
         Fault::CutOff => hosts.host(victim).cut_off()?,
         Fault::Deafen => hosts.host(victim).deafen()?,
         Fault::Mute => hosts.host(victim).mute()?,
+        Fault::Part => {
+            hosts[victim].ignore(hosts[next(victim)].address())?;
+            hosts[next(victim)].ignore(hosts[victim].address())?;
+        }
+        Fault::PartOneWay => hosts[victim].ignore(hosts[next(victim)].address())?,
+        Fault::Stop => hosts
+            .host(victim)
+            .role(Role::Server)?
+            .signal(Signal::SIGSTOP)?,
+        Fault::BrokenDisk => return Ok(Some(hosts.host(victim).break_disk().await?)),
+        Fault::FullDisk => hosts[victim].fill_disk()?,
         Fault::SlowDisk => {
             let delay = Duration::from_millis(300);
             return Ok(Some(hosts.host(victim).slow_disk(delay).await?));
@@ -136,7 +238,11 @@ async fn begin(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result
     Ok(None)
 }
 
-fn end(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result<()> {
+fn next(server: usize) -> usize {
+    (server + 1) % SERVERS.len()
+}
+
+async fn end(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result<()> {
     match fault {
         Fault::Kill => hosts.host(victim).role(Role::Server)?.start_again()?,
         Fault::KillAll => {
@@ -145,6 +251,20 @@ fn end(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result<()> {
             }
         }
         Fault::CutOff | Fault::Deafen | Fault::Mute => hosts.host(victim).heal()?,
+        Fault::Part | Fault::PartOneWay => [victim, next(victim)]
+            .into_iter()
+            .try_for_each(|host| hosts[host].heal())?,
+        Fault::Stop => hosts
+            .host(victim)
+            .role(Role::Server)?
+            .signal(Signal::SIGCONT)?,
+        // A server that cannot write its log ends.
+        Fault::BrokenDisk => {
+            let server = hosts.host(victim).role(Role::Server)?;
+            assert!(!server.ended(DEADLINE).await?.success());
+            server.start_again()?;
+        }
+        Fault::FullDisk => hosts[victim].free_disk()?,
         Fault::SlowDisk => {}
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -18,11 +19,11 @@ const DISK_MIB: u64 = 128;
 const BALLAST: &str = "ballast";
 const ATTACH_DEADLINE: Duration = Duration::from_secs(10);
 
-/// A disk that is slow for as long as this is held.
+/// A disk that is slow, or fails, for as long as this is held.
 #[derive(Debug)]
-pub struct SlowDisk(Child);
+pub struct FaultyDisk(Child);
 
-impl Drop for SlowDisk {
+impl Drop for FaultyDisk {
     fn drop(&mut self) {
         // SIGTERM lets strace detach in order; killed, it would leave calls half done.
         let pid = self.0.id().to_string();
@@ -45,7 +46,7 @@ impl Host {
     /// # Errors
     /// Fails when the firewall refuses.
     pub fn deafen(&self) -> anyhow::Result<()> {
-        network::drop_packets(self.namespace(), "input")
+        network::drop_packets(self.namespace(), "input", "iifname eth0")
     }
 
     /// Lets nothing that the host sends reach others; it still hears them.
@@ -53,10 +54,18 @@ impl Host {
     /// # Errors
     /// Fails when the firewall refuses.
     pub fn mute(&self) -> anyhow::Result<()> {
-        network::drop_packets(self.namespace(), "output")
+        network::drop_packets(self.namespace(), "output", "oifname eth0")
     }
 
-    /// Undoes [`Host::cut_off`], [`Host::deafen`] and [`Host::mute`].
+    /// Lets nothing that one other host sends reach this one.
+    ///
+    /// # Errors
+    /// Fails when the firewall refuses.
+    pub fn ignore(&self, other: Ipv4Addr) -> anyhow::Result<()> {
+        network::drop_packets(self.namespace(), "input", &format!("ip saddr {other}"))
+    }
+
+    /// Undoes [`Host::cut_off`], [`Host::deafen`], [`Host::ignore`] and [`Host::mute`].
     ///
     /// # Errors
     /// Fails when its link cannot be set up.
@@ -117,9 +126,22 @@ impl Host {
     ///
     /// # Errors
     /// Fails when strace does not attach to the server.
-    pub async fn slow_disk(&mut self, delay: Duration) -> anyhow::Result<SlowDisk> {
+    pub async fn slow_disk(&mut self, delay: Duration) -> anyhow::Result<FaultyDisk> {
+        self.change_flushes(&format!("delay_enter={}", delay.as_micros()))
+            .await
+    }
+
+    /// Makes every flush of the server's files fail, until what it returns is dropped.
+    ///
+    /// # Errors
+    /// Fails when strace does not attach to the server.
+    pub async fn break_disk(&mut self) -> anyhow::Result<FaultyDisk> {
+        self.change_flushes("error=EIO").await
+    }
+
+    async fn change_flushes(&mut self, how: &str) -> anyhow::Result<FaultyDisk> {
         let pid = self.role(Role::Server)?.pid()?;
-        let inject = format!("inject=fsync,fdatasync:delay_enter={}", delay.as_micros());
+        let inject = format!("inject=fsync,fdatasync:{how}");
         let child = Command::new("strace")
             .args([
                 "-f",
@@ -136,7 +158,7 @@ impl Host {
             .stderr(Stdio::null())
             .spawn()
             .context("cannot run strace")?;
-        let slow = SlowDisk(child);
+        let slow = FaultyDisk(child);
         let status = format!("/proc/{pid}/status");
         eventually(ATTACH_DEADLINE, "strace on the server", async || {
             let text = fs::read_to_string(&status)?;

@@ -19,8 +19,8 @@ use crate::image::Image;
 use crate::leftovers::processes;
 use crate::{Process, binaries};
 
-/// For commands that act on containerd; handed to timeout(1).
-const COMMAND_SECONDS: &str = "60";
+/// For commands that act on containerd, or on all hosts; handed to timeout(1).
+const COMMAND_SECONDS: &str = "240";
 const SERVER_FLAGS: [&str; 2] = ["--aws-bind", "0.0.0.0:7480"];
 
 /// One host.
@@ -31,6 +31,10 @@ pub struct Host {
     address: Ipv4Addr,
     directory: PathBuf,
     roles: BTreeMap<Role, Process>,
+    /// The `ctl` of this host, for what is started from now on.
+    pub program: PathBuf,
+    /// The flags of a server that is started from now on.
+    pub server_flags: Vec<&'static str>,
 }
 
 impl Host {
@@ -46,6 +50,8 @@ impl Host {
             address,
             directory,
             roles: BTreeMap::new(),
+            program: binaries::ctl(),
+            server_flags: SERVER_FLAGS.to_vec(),
         })
     }
 
@@ -57,6 +63,8 @@ impl Host {
             address: Ipv4Addr::UNSPECIFIED,
             directory: directory.to_owned(),
             roles: BTreeMap::new(),
+            program: binaries::ctl(),
+            server_flags: SERVER_FLAGS.to_vec(),
         }
     }
 
@@ -99,13 +107,31 @@ impl Host {
         let (address, data) = (self.address.to_string(), self.data("controlplane"));
         let place = ["--address", address.as_str(), "--data-dir", data.as_str()];
         self.ctl(&[["controlplane", "init"].as_slice(), &place].concat(), "")?;
-        self.start(Role::Server, "controlplane", &SERVER_FLAGS)
+        self.start_server()
+    }
+
+    /// Starts the server of a data directory that is ready, in the place of one that has ended.
+    ///
+    /// # Errors
+    /// Fails when it cannot be started.
+    pub fn start_server(&mut self) -> anyhow::Result<()> {
+        self.start(Role::Server, "controlplane", &self.server_flags.clone())
+    }
+
+    /// Kills its server for good, and removes that server's data.
+    ///
+    /// # Errors
+    /// Fails when it has none that runs.
+    pub fn lose_server(&mut self) -> anyhow::Result<()> {
+        self.role(Role::Server)?.kill()?;
+        self.roles.remove(&Role::Server);
+        Ok(fs::remove_dir_all(self.data_directory("controlplane"))?)
     }
 
     pub(super) fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
         let address = self.address.to_string();
         self.join("controlplane", to, token, &["--address", &address])?;
-        self.start(Role::Server, "controlplane", &SERVER_FLAGS)
+        self.start_server()
     }
 
     pub(super) fn join_as_agent(
@@ -275,7 +301,7 @@ impl Host {
     /// A command that becomes `ctl` in the host's network namespace. `ip netns exec` would hide the cgroups.
     fn entering(&self) -> [String; 3] {
         let into = format!("--net=/run/netns/{}", self.namespace);
-        let ctl = binaries::ctl().display().to_string();
+        let ctl = self.program.display().to_string();
         ["nsenter".to_owned(), into, ctl]
     }
 

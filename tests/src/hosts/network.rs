@@ -95,15 +95,10 @@ pub(super) fn connect(namespace: &str, connected: bool) -> anyhow::Result<()> {
 /// The table of a host's firewall that drops packets.
 const TABLE: &str = "rh_faults";
 
-/// Drops what comes in from the cable, or goes out by it.
-pub(super) fn drop_packets(namespace: &str, hook: &str) -> anyhow::Result<()> {
+/// Drops the packets that come in, or go out, and that `which` matches in the words of nft(8).
+pub(super) fn drop_packets(namespace: &str, hook: &str, which: &str) -> anyhow::Result<()> {
     drop_nothing(namespace)?;
-    let device = if hook == "input" {
-        "iifname"
-    } else {
-        "oifname"
-    };
-    let chain = format!("{{ type filter hook {hook} priority 0; {device} eth0 drop; }};");
+    let chain = format!("{{ type filter hook {hook} priority 0; {which} drop; }};");
     nft(
         namespace,
         &format!("table inet {TABLE} {{ chain {hook} {chain} }}"),

@@ -1,0 +1,131 @@
+//! All servers are lost, or most of them, while containers serve on.
+
+use roadstead_tests::cluster::Role;
+use roadstead_tests::web::WEB;
+use roadstead_tests::{Hosts, eventually};
+
+use crate::story::{
+    DEADLINE, assert_none_failed, ctl, json, refused, tasks, under_load, until_well,
+};
+
+#[tokio::test]
+async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Result<()> {
+    const OLD: usize = 1;
+    const NEW: usize = 2;
+    let mut hosts = Hosts::new(4)?;
+    hosts.start_control_plane(&[OLD]).await?;
+    hosts.start_agent(3).await?;
+    hosts.start_load_balancer(0).await?;
+    let (client, load) = (hosts.client()?, under_load(&hosts).await?);
+    let [key, file] =
+        ["key", "backup"].map(|name| hosts[0].data_directory(name).display().to_string());
+    ctl(&hosts[OLD], &format!("backup key {key}"))?;
+    ctl(&hosts[OLD], &format!("backup {file} --key-file {key}"))?;
+    let known = tasks(&hosts[OLD])?;
+    client.scale(WEB, 5).await?;
+    eventually(
+        DEADLINE,
+        "a task that the backup does not know",
+        async || {
+            let running = client
+                .tasks(WEB, "RUNNING")
+                .await?
+                .into_iter()
+                .filter(|task| task.last_status() == "RUNNING");
+            Ok((running.count() == 5).then_some(()))
+        },
+    )
+    .await?;
+    let unknown = tasks(&hosts[OLD])?
+        .difference(&known)
+        .next()
+        .expect("there is one more")
+        .clone();
+    hosts.host(OLD).lose_server()?;
+
+    let (address, directory) = (
+        hosts[NEW].address(),
+        hosts[NEW].data_directory("controlplane"),
+    );
+    let restore = format!(
+        "restore {file} --key-file {key} --address {address} --data-dir {}",
+        directory.display()
+    );
+    ctl(&hosts[NEW], &restore)?;
+    assert!(refused(&hosts[NEW], &restore)?.contains("--replace"));
+    hosts.host(NEW).start_server()?;
+    eventually(DEADLINE, "the unknown task in the status", async || {
+        Ok(ctl(&hosts[NEW], "status")?.contains(&unknown).then_some(()))
+    })
+    .await?;
+    assert_eq!(
+        json(&hosts[NEW], "status")?["restore"]["unknownTasks"]
+            .as_array()
+            .map(Vec::len),
+        Some(1)
+    );
+    load.wait_for_answers(200).await?;
+    assert_none_failed(load);
+
+    ctl(&hosts[NEW], "restore --finish")?;
+    eventually(DEADLINE, "the known tasks alone", async || {
+        let roles = until_well(&hosts[NEW], 3).await?;
+        let running = roles[2]["facts"]["agent"]["tasks"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        let running = running
+            .iter()
+            .filter_map(|task| task["id"].as_str().map(str::to_owned));
+        Ok((known == running.collect()).then_some(()))
+    })
+    .await?;
+    // Agent and load balancer take the restored state's revisions: else no task would start and become healthy.
+    ctl(
+        &hosts[NEW],
+        &format!("service update {WEB} --force-new-deployment"),
+    )?;
+    hosts.add_servers(NEW, &[OLD]).await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<()> {
+    let mut hosts = Hosts::five().await?;
+    let load = under_load(&hosts).await?;
+    let (before, survivor) = (tasks(&hosts[0])?, (hosts.leader().await? + 1) % 3);
+    let lost = [(survivor + 1) % 3, (survivor + 2) % 3];
+    ctl(&hosts[survivor], "cluster create acknowledged")?;
+    let recover = format!(
+        "server recover --data-dir {}",
+        hosts[survivor].data_directory("controlplane").display()
+    );
+    assert!(refused(&hosts[survivor], &recover)?.contains("stop this server first"));
+    hosts.host(survivor).role(Role::Server)?.kill()?;
+    assert!(refused(&hosts[survivor], &recover)?.contains("still answers"));
+    for host in lost {
+        hosts.host(host).role(Role::Server)?.kill()?;
+    }
+    assert!(refused(&hosts[survivor], &recover)?.contains("nothing was done"));
+    assert!(ctl(&hosts[survivor], &format!("{recover} --yes"))?.contains("What may be lost"));
+    hosts.host(survivor).start_server()?;
+    until_well(&hosts[survivor], 4).await?;
+    assert!(ctl(&hosts[survivor], "cluster list")?.contains("acknowledged"));
+
+    // One that comes back after all disturbs nobody.
+    let returned = hosts.host(lost[0]).role(Role::Server)?;
+    returned.start_again()?;
+    let log = returned.log().to_owned();
+    load.wait_for_answers(600).await?;
+    assert!(!std::fs::read_to_string(log)?.contains("RestoreFinished"));
+    ctl(&hosts[survivor], "cluster create afterwards")?;
+    hosts.host(lost[1]).role(Role::Server)?.start_again()?;
+    for host in lost {
+        hosts.host(host).lose_server()?;
+    }
+    hosts.add_servers(survivor, &lost).await?;
+    until_well(&hosts[lost[0]], 6).await?;
+    assert_eq!(tasks(&hosts[lost[1]])?, before);
+    assert_none_failed(load);
+    hosts.finish().await
+}

@@ -1,0 +1,153 @@
+//! Certificates and their authority are replaced while the roles run, and after they were switched off for too long.
+
+use std::fs;
+
+use roadstead_tests::cluster::Role;
+use roadstead_tests::{Hosts, eventually};
+
+use crate::story::{
+    AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
+    until_well,
+};
+
+/// Of each role: its host, and its data directory there.
+const ROLES: [(usize, Role, &str); 6] = [
+    (0, Role::Server, "controlplane"),
+    (1, Role::Server, "controlplane"),
+    (2, Role::Server, "controlplane"),
+    (3, Role::Agent, "agent"),
+    (4, Role::Agent, "agent"),
+    (0, Role::LoadBalancer, "lb"),
+];
+
+async fn five(flags: &[&'static str]) -> anyhow::Result<Hosts> {
+    let mut hosts = Hosts::new(5)?;
+    for host in SERVERS {
+        hosts.host(host).server_flags.extend(flags);
+    }
+    hosts.start_control_plane(&SERVERS).await?;
+    for host in AGENTS {
+        hosts.start_agent(host).await?;
+    }
+    hosts.start_load_balancer(0).await?;
+    Ok(hosts)
+}
+
+/// Waits until the certificates that the roles have now would have expired.
+async fn outlive_certificates(hosts: &Hosts) -> anyhow::Result<()> {
+    let copy = hosts[0].data_directory("known.pem");
+    let known: Result<Vec<_>, _> = ROLES
+        .iter()
+        .map(|(host, _, name)| {
+            fs::read(
+                hosts[*host]
+                    .data_directory(name)
+                    .join("tls/certificate.pem"),
+            )
+        })
+        .collect();
+    for certificate in known? {
+        fs::write(&copy, certificate)?;
+        let check = format!("openssl x509 -noout -checkend 0 -in {}", copy.display());
+        eventually(DEADLINE, "the end of a certificate", async || {
+            Ok(hosts[0].shell(&check).err().map(drop))
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow::Result<()> {
+    let mut hosts = five(&[
+        "--certificate-lifetime",
+        "15s",
+        "--authority-lifetime",
+        "45s",
+    ])
+    .await?;
+    let load = under_load(&hosts).await?;
+    let before = tasks(&hosts[0])?;
+    eventually(
+        2 * DEADLINE,
+        "a second authority in the place of the first",
+        async || {
+            let authority = json(&hosts[0], "authority describe")?;
+            Ok(
+                (authority["number"] != 1 && authority["predecessorExpiresAt"].is_null())
+                    .then_some(()),
+            )
+        },
+    )
+    .await?;
+    // Every connection is made anew, with nothing of what there was at first.
+    let leader = json(&hosts[0], "status")?["members"]
+        .as_array()
+        .and_then(|all| all.iter().position(|one| one["leader"] == true));
+    let server = hosts.host(leader.expect("one leads")).role(Role::Server)?;
+    server.kill()?;
+    server.start_again()?;
+    until_well(&hosts[0], ROLES.len()).await?;
+    assert_eq!(tasks(&hosts[0])?, before);
+    assert_none_failed(load);
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_cluster_that_was_off_until_all_had_expired_comes_back_by_one_command()
+-> anyhow::Result<()> {
+    let mut hosts = five(&["--certificate-lifetime", "15s"]).await?;
+    for (host, role, _) in ROLES {
+        hosts.host(host).role(role)?.kill()?;
+    }
+    outlive_certificates(&hosts).await?;
+    for (host, role, _) in ROLES {
+        hosts.host(host).role(role)?.start_again()?;
+    }
+    let log = hosts.host(AGENTS[0]).role(Role::Agent)?.log().to_owned();
+    eventually(DEADLINE, "the agent's advice", async || {
+        Ok(fs::read_to_string(&log)?
+            .contains("`ctl authority readmit`")
+            .then_some(()))
+    })
+    .await?;
+    ctl(&hosts[1], "authority readmit")?;
+    until_well(&hosts[0], ROLES.len()).await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> anyhow::Result<()> {
+    let mut hosts = five(&[]).await?;
+    let load = under_load(&hosts).await?;
+    ctl(&hosts[1], "authority rotate")?;
+    assert!(refused(&hosts[1], "authority rotate")?.contains("ctl authority retire"));
+    eventually(DEADLINE, "all hosts at the new authority", async || {
+        ctl(&hosts[1], "authority retire").map(Some)
+    })
+    .await?;
+    eventually(
+        DEADLINE,
+        "the end of the test's own certificate",
+        async || Ok(hosts.client()?.members().await.err().map(drop)),
+    )
+    .await?;
+    assert_none_failed(load);
+
+    let id = hosts[AGENTS[0]].container_instance_id()?;
+    ctl(&hosts[2], &format!("authority revoke agent {id}"))?;
+    let log = hosts.host(AGENTS[0]).role(Role::Agent)?.log().to_owned();
+    eventually(DEADLINE, "the agent's refusal", async || {
+        Ok(fs::read_to_string(&log)?
+            .contains("is revoked")
+            .then_some(()))
+    })
+    .await?;
+    let roles = until_well(&hosts[0], ROLES.len() - 1).await?;
+    assert!(roles.iter().all(|role| role["id"] != id), "{roles:?}");
+    // Each server has it, whichever was asked.
+    for host in SERVERS {
+        assert!(ctl(&hosts[host], "audit --action Revoke")?.contains(&id));
+    }
+    hosts.finish().await
+}

@@ -1,0 +1,112 @@
+"""A backup of `ctl dev` with all that can be in one, restored into a new data directory and into its own."""
+import glob
+import json
+import os
+import shutil
+import subprocess
+
+from commands import attempt, ctl, eventually, refused, running, told
+
+ADDRESS = "127.0.0.1:7480"
+
+
+def dev(directory):
+    os.environ["ROADSTEAD_ENDPOINT"] = f"unix:{os.path.abspath(directory)}/server.sock"
+    return running(f"dev --data-dir {directory} --name {os.environ['NAME']}")
+
+
+def is_up():
+    return "Roadstead is up" in open("role.log").read()
+
+
+def push():
+    os.makedirs("root/bin")
+    shutil.copy("/bin/busybox", "root/bin")
+    ctl("repository create box")
+    ctl("registry login")
+    for line in [
+        "umoci init --layout image", "umoci new --image image:v1", "umoci insert --image image:v1 root /",
+        f"skopeo copy --quiet --dest-tls-verify=false oci:image:v1 docker://{ADDRESS}/box:v1",
+    ]:
+        subprocess.run(line.split(), check=True)
+
+
+def register(family, script):
+    container = {
+        "name": family, "image": f"{ADDRESS}/box:v1", "memory": 32, "command": ["/bin/busybox", "sh", "-c", script],
+        "secrets": [{"name": "WORD", "valueFrom": told("secret describe word")["ARN"]}],
+        "mountPoints": [{"sourceVolume": "data", "containerPath": "/data"}],
+    }
+    volume = {"name": "data", "dockerVolumeConfiguration": {"scope": "shared", "autoprovision": True}}
+    ctl("task-definition register --file -", json.dumps({"family": family, "containerDefinitions": [container], "volumes": [volume]}))
+
+
+def output_of(family):
+    task = told(f"task run {family}")["tasks"][0]["taskArn"]
+    eventually(family, lambda: told(f"task describe {task}")["tasks"][0]["lastStatus"] == "STOPPED")
+    return ctl(f"task logs {task}")
+
+
+def bad_files_are_refused():
+    whole = open("all.backup", "rb").read()
+    for name, content in ("short", whole[:-1]), ("flipped", whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:]):
+        open(name, "wb").write(content)
+        refused(f"restore {name} --data-dir never", "damaged or cut short")
+    assert os.listdir("never/server") == ["ctl.pid"]
+    refused("backup verify all.backup", "is not the one", ROADSTEAD_BACKUP_PASSPHRASE="another")
+    refused("backup other", "ROADSTEAD_BACKUP_PASSPHRASE", ROADSTEAD_BACKUP_PASSPHRASE="")
+
+
+def backups_come_by_themselves():
+    recipient = ctl("backup key key").strip()
+    ctl(f"backup schedule --every 1s --keep 2 --to {os.path.abspath('folder')} --recipient {recipient}")
+    first = min(eventually("a backup", lambda: glob.glob("folder/*.age")))
+    eventually("the end of the oldest", lambda: not os.path.exists(first))
+    assert "Last backup" in ctl("status")
+    ctl("backup schedule --off")
+    newest = max(glob.glob("folder/*.age"))
+    assert told(f"backup verify {newest} --key-file key")["secrets"] == 1
+    names = subprocess.run(f"age --decrypt --identity key {newest} | tar -t", shell=True, check=True, capture_output=True, text=True).stdout
+    assert "state.000000" in names
+
+
+os.environ.update(HOME=os.getcwd(), ROADSTEAD_BACKUP_PASSPHRASE="correct horse")
+try:
+    with dev("first"):
+        eventually("ctl dev", is_up)
+        push()
+        ctl("secret set word --file -", "hunter2")
+        register("write", "echo kept >/data/file; echo written")
+        register("read", "echo $WORD $(/bin/busybox cat /data/file)")
+        register("stay", "/bin/busybox sleep 600")
+        assert "written" in output_of("write")
+
+        def has_logs():
+            ctl("backup all.backup --logs --registry --volumes")
+            return told("backup verify all.backup")["logBytes"] > 0
+
+        eventually("the log on the server", has_logs)
+        assert b"hunter2" not in open("all.backup", "rb").read() and os.stat("all.backup").st_mode & 0o077 == 0
+        bad_files_are_refused()
+        backups_come_by_themselves()
+        later = told("task run stay")["tasks"][0]["taskArn"].split("/")[-1]
+        eventually("the later task", lambda: told(f"task describe {later}")["tasks"][0]["lastStatus"] == "RUNNING")
+        refused("restore all.backup --data-dir first --replace", "stop `ctl dev` first")
+    assert f"{later} of stay:1" in ctl("restore all.backup --data-dir first --replace")
+    with dev("first"):
+        eventually("ctl dev", is_up)
+        assert "hunter2 kept" in output_of("read")
+    ctl("dev down --data-dir first")
+
+    # As Notepad saves it.
+    open("passphrase", "wb").write("correct horse\r\n".encode("utf-16"))
+    ctl("restore all.backup --data-dir second --passphrase-file passphrase", ROADSTEAD_BACKUP_PASSPHRASE="")
+    with dev("second"):
+        eventually("ctl dev", is_up)
+        assert "written" in ctl("logs write")
+        instance = open("second/agent/container-instance-id").read().strip()
+        ctl(f"restore all.backup --volumes --instance {instance}")
+        assert "hunter2 kept" in output_of("read")
+finally:
+    for directory in "first", "second":
+        attempt(f"dev down --data-dir {directory}")

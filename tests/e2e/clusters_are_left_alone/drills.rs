@@ -1,0 +1,87 @@
+//! `ctl drill` causes its four faults for real, and `ctl doctor` finds what was done to a host.
+
+use roadstead_tests::Hosts;
+
+use crate::story::{AGENTS, ctl, json, refused, tasks, under_load, until_well};
+
+#[tokio::test]
+async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do()
+-> anyhow::Result<()> {
+    let hosts = Hosts::five().await?;
+    let load = under_load(&hosts).await?;
+    let started = async || {
+        anyhow::Ok(Vec::from_iter(
+            until_well(&hosts[0], 6)
+                .await?
+                .iter()
+                .map(|role| role["facts"]["startedAt"].clone()),
+        ))
+    };
+    let (before, first_tasks) = (started().await?, tasks(&hosts[0])?);
+    assert!(refused(&hosts[0], "drill")?.contains("nothing was done"));
+    assert_eq!(tasks(&hosts[0])?, first_tasks);
+
+    let receipts = json(&hosts[0], "drill --yes")?["receipts"].clone();
+    eprintln!("{receipts}\n{:?}", load.stop());
+    for (number, fault) in ["task", "agent", "leader", "network"]
+        .into_iter()
+        .enumerate()
+    {
+        let receipt = &receipts[number];
+        assert!(
+            receipt["fault"] == fault
+                && receipt["survived"] == true
+                && receipt["requests"].as_u64() > Some(0),
+            "{receipt}"
+        );
+        assert!(
+            fault == "task" || fault == "network" || receipt["failedRequests"] == 0,
+            "{receipt}"
+        );
+    }
+    assert_eq!(
+        started()
+            .await?
+            .iter()
+            .zip(&before)
+            .filter(|(now, before)| now != before)
+            .count(),
+        2
+    );
+    // The task that was killed, and what was too much when the host that was cut off came back.
+    let stopped = ctl(&hosts[0], "task list --desired-status STOPPED")?;
+    assert!(stopped.lines().skip(1).count() >= 2, "{stopped}");
+    assert_eq!(
+        ctl(&hosts[1], "status")?
+            .matches("survived, well after")
+            .count(),
+        4
+    );
+    assert!(refused(&hosts[0], "drill agent --yes --limit 1s")?.contains("was not survived"));
+    assert!(ctl(&hosts[1], "status")?.contains("NOT SURVIVED"));
+
+    until_well(&hosts[0], 6).await?;
+    let (sick, server) = (
+        &hosts[AGENTS[0]],
+        hosts[(hosts.leader().await? + 1) % 3].address(),
+    );
+    sick.shell("ip link set eth0 mtu 1400; sysctl -q net.ipv4.ip_forward=0")?;
+    sick.change_firewall(&format!(
+        "table inet own {{ chain input {{ type filter hook input priority 0; policy drop; ip saddr {server} drop; meta l4proto tcp accept; }}; }}"
+    ))?;
+    let socket = hosts[0].data_directory("controlplane").join("server.sock");
+    let told = hosts[0].shell(&format!(
+        "! {} doctor --endpoint unix:{}",
+        hosts[0].program.display(),
+        socket.display()
+    ))?;
+    for found in [
+        "an MTU of 1400",
+        "forwards no packets",
+        "chain inet own input drops",
+        &format!("does not reach https://{server}"),
+    ] {
+        assert!(told.contains(found), "{found}: {told}");
+    }
+    hosts.finish().await
+}

@@ -1,0 +1,33 @@
+//! Stories of one host, in the Python files beside this one. Each has a network of its own.
+
+use anyhow::ensure;
+use roadstead_tests::{Hosts, binaries};
+
+async fn run(script: &str) -> anyhow::Result<()> {
+    let (hosts, directory) = (Hosts::new(1)?, tempfile::tempdir()?);
+    let own = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e");
+    let status = std::process::Command::new("nsenter")
+        .arg(format!("--net=/run/netns/{}", hosts[0].namespace()))
+        .args([
+            binaries::python_with_boto3()?,
+            "-B",
+            &format!("{own}/clusters_are_left_alone/{script}"),
+        ])
+        .current_dir(&directory)
+        .env("PYTHONPATH", format!("{own}/aws_clients"))
+        .env("CTL", binaries::ctl())
+        .env("NAME", hosts[0].namespace())
+        .status()?;
+    ensure!(status.success(), "{script}: {status}");
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn people_have_roles_log_in_and_are_audited() -> anyhow::Result<()> {
+    run("people.py").await
+}
+
+#[tokio::test]
+async fn a_backup_of_ctl_dev_brings_secrets_images_logs_and_volumes_back() -> anyhow::Result<()> {
+    run("dev_backup.py").await
+}

@@ -1,0 +1,168 @@
+//! `ctl upgrade` under load, and this version beside the last release.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use roadstead_tests::cluster::Role;
+use roadstead_tests::web::WEB;
+use roadstead_tests::{Hosts, Process, binaries, eventually};
+
+use crate::story::{
+    AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
+    until_well,
+};
+
+/// Returns the programs that these roles run.
+fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<PathBuf>> {
+    let program = |(host, role): &(usize, Role)| {
+        Ok(fs::read_link(format!(
+            "/proc/{}/exe",
+            hosts.host(*host).role(*role)?.pid()?
+        ))?)
+    };
+    roles.iter().map(program).collect()
+}
+
+#[tokio::test]
+async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
+    const ROLES: [(usize, Role); 5] = [
+        (0, Role::Server),
+        (1, Role::Server),
+        (2, Role::Server),
+        (3, Role::Agent),
+        (0, Role::LoadBalancer),
+    ];
+    Process::expect_handovers()?;
+    let mut hosts = Hosts::new(4)?;
+    hosts.start_control_plane(&SERVERS).await?;
+    hosts.start_agent(3).await?;
+    hosts.start_load_balancer(0).await?;
+    let load = under_load(&hosts).await?;
+    let (before, installed) = (tasks(&hosts[0])?, programs(&mut hosts, &ROLES)?);
+    let [new, broken] = ["new", "broken"].map(|name| hosts[0].data_directory(name));
+    hosts[0].shell(&format!(
+        "strip -o {} {}",
+        new.display(),
+        binaries::ctl().display()
+    ))?;
+    fs::write(&broken, "#!/bin/sh\n[ \"$1\" = format ] && echo 999\n")?;
+    fs::set_permissions(&broken, fs::Permissions::from_mode(0o755))?;
+    let upgrade = |binary: &Path, patience: u32| {
+        format!(
+            "upgrade --binary {} --settle 1s --patience {patience}s",
+            binary.display()
+        )
+    };
+    until_well(&hosts[0], ROLES.len()).await?;
+
+    // It ends at once on the first server.
+    let said = refused(&hosts[0], &upgrade(&broken, 5))?;
+    assert!(
+        said.contains("stopped at server")
+            && said.contains("Every role runs the program that it had before"),
+        "{said}"
+    );
+    // The load balancer cannot take it, after all servers have.
+    let obstacle = hosts[0].data_directory("lb").join("program/draft");
+    fs::create_dir_all(&obstacle)?;
+    let said = refused(&hosts[0], &upgrade(&new, 30))?;
+    assert!(
+        said.contains("stopped at load balancer")
+            && said.matches("going back: server").count() == 3,
+        "{said}"
+    );
+    assert_eq!(programs(&mut hosts, &ROLES)?, installed);
+
+    fs::remove_dir(obstacle)?;
+    assert_eq!(
+        json(&hosts[0], &upgrade(&new, 30))?["upgraded"]
+            .as_array()
+            .map(Vec::len),
+        Some(ROLES.len())
+    );
+    hosts
+        .host(0)
+        .role(Role::LoadBalancer)?
+        .end_handover()
+        .await?;
+    let agent = hosts.host(3).role(Role::Agent)?;
+    agent.terminate().await?;
+    agent.start_again()?;
+    until_well(&hosts[0], ROLES.len()).await?;
+    for program in programs(&mut hosts, &ROLES)? {
+        assert!(
+            program.to_string_lossy().contains("/program/"),
+            "{}",
+            program.display()
+        );
+    }
+    assert_eq!(
+        json(&hosts[0], &upgrade(&new, 30))?["upgraded"]
+            .as_array()
+            .map(Vec::len),
+        Some(0)
+    );
+    assert_eq!(tasks(&hosts[0])?, before);
+    ctl(
+        &hosts[0],
+        &format!("service update {WEB} --force-new-deployment"),
+    )?;
+    assert_none_failed(load);
+    hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "needs the last release: `make test-long`"]
+async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result<()> {
+    let released = PathBuf::from(
+        std::env::var_os("ROADSTEAD_RELEASED_CTL").context("ROADSTEAD_RELEASED_CTL is not set")?,
+    );
+    let mut hosts = Hosts::new(5)?;
+    for host in [0, 1, 2, AGENTS[0]] {
+        hosts.host(host).program.clone_from(&released);
+        hosts.host(host).server_flags.clear();
+    }
+    hosts.start_control_plane(&SERVERS).await?;
+    // A new agent at old servers, and later an old agent and an old load balancer at new ones.
+    for host in AGENTS {
+        hosts.start_agent(host).await?;
+    }
+    hosts.start_load_balancer(0).await?;
+    let load = under_load(&hosts).await?;
+    for host in [2, 1, 0] {
+        hosts.host(host).role(Role::Server)?.terminate().await?;
+        hosts.host(host).program = binaries::ctl();
+        hosts.host(host).start_server()?;
+        eventually(DEADLINE, "the new server", async || {
+            ctl(&hosts[host], "cluster list").map(Some)
+        })
+        .await?;
+        // By the old `ctl` too, until its host has the new one.
+        ctl(
+            &hosts[0],
+            &format!("service update {WEB} --force-new-deployment"),
+        )?;
+        if host > 0 {
+            let said = refused(&hosts[host], "operator grant alice --role viewer")?;
+            assert!(
+                said.contains("runs an older version, which does not know User"),
+                "{said}"
+            );
+        }
+    }
+    eventually(DEADLINE, "what only new servers know", async || {
+        ctl(&hosts[2], "operator grant alice --role viewer").map(Some)
+    })
+    .await?;
+    assert!(
+        refused(
+            &hosts[2],
+            &format!("upgrade --binary {}", released.display())
+        )?
+        .contains("of an older version")
+    );
+    assert_none_failed(load);
+    hosts.finish().await
+}
