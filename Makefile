@@ -14,7 +14,7 @@ programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sampl
 # What the tests need of the dependencies beside the programs: with it, `make test` goes on where `make demo` has ended.
 as_tests := --features tokio/test-util,rustix/fs,tracing-subscriber/default,roadstead-server/simulation
 
-.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant screenshots fuzz check bench bench-lb bench-network
+.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant screenshots fuzz simulate check bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -82,6 +82,12 @@ fuzz:
 	tests/setup.sh build test
 	PROPTEST_CASES=$(CASES) $(cargo) nextest run --cargo-profile release -p roadstead-lb -p roadstead-http1 --locked --lib --profile fuzz \
 	    -E 'test(/::fuzz::/)' --no-fail-fast
+
+# A million simulated seconds of faults, in pieces of an hour.
+HOURS := 278
+simulate:
+	tests/setup.sh build
+	ROADSTEAD_HOURS=$(HOURS) cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
 
 # Advisories need the network; they are checked where there is one, by `cargo deny check`.
 check:

@@ -3,6 +3,7 @@
 mod bugs;
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use crate::plan::Plan;
 use crate::run::{Outcome, run};
@@ -14,7 +15,7 @@ const LAST_LINES: usize = 60;
 /// Runs seeds, unless the environment names others; all of them, also when one fails.
 fn runs(seeds: RangeInclusive<u64>) {
     if named().is_none() {
-        judge(seeds, false);
+        judge(seeds, false, Plan::of);
     }
 }
 
@@ -29,10 +30,10 @@ fn named() -> Option<RangeInclusive<u64>> {
     Some(number(first)..=number(last))
 }
 
-fn judge(seeds: RangeInclusive<u64>, whole: bool) {
+fn judge(seeds: RangeInclusive<u64>, whole: bool, plan: impl Fn(u64) -> Plan) {
     let mut failures = Vec::new();
     for seed in seeds {
-        let outcome = run(seed, Plan::of(seed));
+        let outcome = run(seed, plan(seed));
         if whole {
             println!("{}", outcome.trace.join("\n"));
         }
@@ -118,8 +119,21 @@ fn seeds_176_to_200() {
 fn seeds_that_the_environment_names() {
     if let Some(seeds) = named() {
         let one = seeds.start() == seeds.end();
-        judge(seeds, one);
+        judge(seeds, one, Plan::of);
     }
+}
+
+/// `ROADSTEAD_HOURS=278` makes it a million seconds, which `make simulate` does.
+#[test]
+#[ignore = "takes minutes: `make test-long`"]
+fn hours_of_faults_break_no_invariant() {
+    let hours = std::env::var("ROADSTEAD_HOURS")
+        .map_or(2, |text| text.parse().expect("ROADSTEAD_HOURS is a number"));
+    let seeds = named().unwrap_or(1001..=1000 + hours);
+    judge(seeds, false, |seed| Plan {
+        faults: Duration::from_hours(1),
+        ..Plan::of(seed)
+    });
 }
 
 #[test]
