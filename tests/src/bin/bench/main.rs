@@ -36,6 +36,8 @@ enum Part {
     Commits,
     Placements,
     Memory,
+    /// A server with 100 agents and no task.
+    Rest,
     /// The samples of 1,000 tasks.
     Metrics,
     /// gRPC beside the JSON of AWS's clients.
@@ -131,6 +133,9 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     if wanted(Part::Memory) {
         memory::together().await?;
         memory::apart().await?;
+    }
+    if wanted(Part::Rest) {
+        placements::at_rest(100).await?;
     }
     if wanted(Part::Metrics) {
         metrics::measure(args.metric_seconds).await?;

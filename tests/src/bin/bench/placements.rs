@@ -17,7 +17,7 @@ use roadstead_tests::proto::ecs::{
     CreateServiceRequest, DescribeClustersRequest, DescribeServicesRequest, PlacementStrategy,
     RunTaskRequest,
 };
-use roadstead_tests::{Client, Cluster, eventually, web};
+use roadstead_tests::{Client, Cluster, Process, binaries, eventually, web};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
@@ -28,7 +28,9 @@ use crate::samples::{Samples, millis};
 
 /// What a server sees as one connection.
 const SESSIONS_PER_CHANNEL: usize = 50;
-const SERVICES: usize = 10;
+/// What ECS lets a service have, and what it describes at once.
+const LARGEST_SERVICE: usize = 5000;
+const SERVICES_AT_ONCE: usize = 10;
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const DEADLINE: Duration = Duration::from_secs(600);
 /// Of the sample service's memory, so that each agent has room for twice its share.
@@ -45,13 +47,14 @@ pub(crate) async fn measure(agents: usize, tasks: usize, decisions: usize) -> an
     let revision = client
         .register(web::definition(&[web::container("sample:v1", &[])]))
         .await?;
-    let each = tasks / SERVICES;
+    let services = tasks.div_ceil(LARGEST_SERVICE).max(SERVICES_AT_ONCE);
+    let each = tasks / services;
     let (begun, worked) = (Instant::now(), cpu(server)?);
-    for service in 0..SERVICES {
+    for service in 0..services {
         create(client, &name(service), &revision, each).await?;
     }
     eventually(DEADLINE, "the tasks", async || {
-        Ok((running(client).await? == each * SERVICES).then_some(()))
+        Ok((running(client, services).await? == each * services).then_some(()))
     })
     .await?;
     let (all, worked) = (begun.elapsed(), cpu(server)? - worked);
@@ -70,12 +73,12 @@ pub(crate) async fn measure(agents: usize, tasks: usize, decisions: usize) -> an
     }
     println!(
         "\n| {agents} agents, {} tasks | |\n|---|---|",
-        each * SERVICES
+        each * services
     );
     println!("| until all are RUNNING | {:.1} s |", all.as_secs_f64());
     println!(
         "| placements per second | {:.0} |",
-        (each * SERVICES) as f64 / all.as_secs_f64()
+        (each * services) as f64 / all.as_secs_f64()
     );
     println!(
         "| CPU of the server meanwhile | {:.1} s |",
@@ -89,6 +92,7 @@ pub(crate) async fn measure(agents: usize, tasks: usize, decisions: usize) -> an
     let resident = mebibytes(resident(server)?);
     println!("| memory of the server with all of it, RSS | {resident:.0} MiB |");
     sessions.shutdown().await;
+    back_up_and_restore(&cluster).await?;
     cluster.finish().await
 }
 
@@ -116,15 +120,86 @@ fn name(service: usize) -> String {
     format!("service-{service}")
 }
 
-async fn running(client: &Client) -> anyhow::Result<usize> {
-    let request = DescribeServicesRequest {
-        services: (0..SERVICES).map(name).collect(),
-        ..DescribeServicesRequest::default()
-    };
-    let answer = client.ecs().await?.describe_services(request).await?;
-    let counts = answer.into_inner().services.into_iter();
-    let sum: i32 = counts.filter_map(|service| service.running_count).sum();
+async fn running(client: &Client, services: usize) -> anyhow::Result<usize> {
+    let mut sum = 0;
+    for some in Vec::from_iter((0..services).map(name)).chunks(SERVICES_AT_ONCE) {
+        let request = DescribeServicesRequest {
+            services: some.to_vec(),
+            ..DescribeServicesRequest::default()
+        };
+        let answer = client.ecs().await?.describe_services(request).await?;
+        sum += answer
+            .into_inner()
+            .services
+            .iter()
+            .filter_map(|service| service.running_count)
+            .sum::<i32>();
+    }
     Ok(usize::try_from(sum)?)
+}
+
+/// Times a backup, its restore, and the start of a server on it until its first read.
+async fn back_up_and_restore(cluster: &Cluster) -> anyhow::Result<()> {
+    let [key, file, restored] = ["key", "backup", "restored"]
+        .map(|name| cluster.directory().join(name).display().to_string());
+    let timed = |line: String| {
+        let begun = Instant::now();
+        let done = cluster.ctl(&Vec::from_iter(line.split(' ')))?;
+        ensure!(
+            done.status.success(),
+            "{line}: {}",
+            String::from_utf8_lossy(&done.stderr)
+        );
+        Ok(begun.elapsed().as_secs_f64())
+    };
+    timed(format!("backup key {key}"))?;
+    println!(
+        "| `ctl backup` | {:.1} s |",
+        timed(format!("backup {file} --key-file {key}"))?
+    );
+    println!(
+        "| `ctl restore` | {:.1} s |",
+        timed(format!(
+            "restore {file} --key-file {key} --data-dir {restored}"
+        ))?
+    );
+    let (begun, directory) = (Instant::now(), format!("{restored}/server"));
+    let _server = Process::start(
+        "restored",
+        &binaries::ctl(),
+        ["controlplane", "--data-dir", &directory],
+        format!("{restored}/log").into(),
+    )?;
+    let client = Client::new(format!("{directory}/server.sock").as_ref())?;
+    eventually(DEADLINE, "the restored server", async || {
+        client.clusters().await.map(Some)
+    })
+    .await?;
+    println!(
+        "| the restored server, until its first read | {:.1} s |",
+        begun.elapsed().as_secs_f64()
+    );
+    Ok(())
+}
+
+/// Measures a server whose agents have nothing to do.
+pub(crate) async fn at_rest(agents: usize) -> anyhow::Result<()> {
+    const MEASURED: Duration = Duration::from_secs(60);
+    let mut cluster = Cluster::control_plane_alone().await?;
+    let (server, mut sessions) = (
+        i32::try_from(cluster.role(Role::Server)?.pid()?)?,
+        JoinSet::new(),
+    );
+    connect_agents(&cluster, agents, 1, &mut sessions).await?;
+    let worked = cpu(server)?;
+    tokio::time::sleep(MEASURED).await;
+    let percent = (cpu(server)? - worked).as_secs_f64() / MEASURED.as_secs_f64() * 100.0;
+    println!(
+        "\n| a server at rest with {agents} agents | |\n|---|---|\n| CPU | {percent:.2} % of a core |"
+    );
+    println!("| memory, RSS | {:.0} MiB |", mebibytes(resident(server)?));
+    sessions.shutdown().await;
+    cluster.finish().await
 }
 
 /// Connects so many simulated agents, each with room for so many tasks.
