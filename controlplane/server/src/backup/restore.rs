@@ -185,7 +185,7 @@ impl Unpacking<'_> {
         match (&mut self.blob, name.split('/').next()) {
             (Some(file), _) => file.write_all(data)?,
             (None, Some("manifest" | "state" | "sealing" | "logs")) => {
-                self.data.extend_from_slice(data)
+                self.data.extend_from_slice(data);
             }
             (None, _) => {}
         }
