@@ -164,5 +164,7 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
         .contains("of an older version")
     );
     assert_none_failed(load);
+    // The release does not know the flags with which a host is cleaned.
+    hosts.host(AGENTS[0]).program = binaries::ctl();
     hosts.finish().await
 }

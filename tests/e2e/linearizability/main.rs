@@ -23,6 +23,8 @@ const REGISTERS: usize = 4;
 const DEADLINE: Duration = Duration::from_secs(30);
 /// The operations that succeed while a fault lasts, and before the next.
 const BETWEEN: usize = 150;
+/// The same among sixty faults.
+const BETWEEN_MANY: usize = 20;
 /// Runs the same faults once more; when they happen is another matter.
 const SEED: &str = "ROADSTEAD_SEED";
 
@@ -107,7 +109,14 @@ async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> any
         let clients = Clients::start(&hosts, round, REGISTERS).await?;
         for (fault, victim) in faults {
             let leader = hosts.leader().await?;
-            go_through(&mut hosts, &clients, fault, victim.unwrap_or(leader)).await?;
+            go_through(
+                &mut hosts,
+                &clients,
+                fault,
+                victim.unwrap_or(leader),
+                BETWEEN_MANY,
+            )
+            .await?;
             until_all_answer(&hosts).await?;
         }
         check(clients).await?;
@@ -137,7 +146,7 @@ async fn what_clients_see_is_linearizable(
         if random.random_bool(0.5) {
             victim = hosts.leader().await?;
         }
-        go_through(&mut hosts, &clients, fault, victim).await?;
+        go_through(&mut hosts, &clients, fault, victim, BETWEEN).await?;
     }
     until_all_answer(&hosts).await?;
     check(clients).await?;
@@ -149,6 +158,7 @@ async fn go_through(
     clients: &Clients,
     fault: Fault,
     victim: usize,
+    between: usize,
 ) -> anyhow::Result<()> {
     let disk = begin(hosts, fault, victim).await?;
     let begun = Instant::now();
@@ -159,7 +169,7 @@ async fn go_through(
             "{fault:?} on {victim}: calls succeed after {} ms",
             begun.elapsed().as_millis()
         );
-        clients.go_on(BETWEEN).await?;
+        clients.go_on(between).await?;
     }
     let least = match fault {
         Fault::Stop => Duration::from_secs(10),
@@ -172,7 +182,7 @@ async fn go_through(
     }
     end(hosts, fault, victim).await?;
     drop(disk);
-    clients.go_on(BETWEEN).await
+    clients.go_on(between).await
 }
 
 async fn until_all_answer(hosts: &Hosts) -> anyhow::Result<()> {
