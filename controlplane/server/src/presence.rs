@@ -16,7 +16,7 @@ use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;
 use roadstead_proto::lb::NodeReport;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -60,6 +60,7 @@ struct AgentSession {
     instructions: mpsc::Sender<AgentInstruction>,
     /// Cancelled when the same agent opens another session: this one is a connection that broke.
     superseded: CancellationToken,
+    changed: Arc<Notify>,
 }
 
 /// A load balancer's session.
@@ -97,16 +98,17 @@ impl Presence {
     }
 
     /// An agent has opened its session; instructions to it go through `instructions`. Returns the
-    /// token that is cancelled when a newer session takes its place.
+    /// token that is cancelled when a newer session takes its place, and what wakes the session when its instance changes.
     pub(crate) fn agent_joined(
         &self,
         id: &ContainerInstanceId,
         instructions: mpsc::Sender<AgentInstruction>,
-    ) -> CancellationToken {
-        let superseded = CancellationToken::new();
+    ) -> (CancellationToken, Arc<Notify>) {
+        let (superseded, changed) = (CancellationToken::new(), Arc::default());
         let session = AgentSession {
             instructions,
             superseded: superseded.clone(),
+            changed: Arc::clone(&changed),
         };
         let agent = Agent {
             heard: Instant::now(),
@@ -117,7 +119,19 @@ impl Presence {
         if let Some(session) = before.and_then(|before| before.session) {
             session.superseded.cancel();
         }
-        superseded
+        (superseded, changed)
+    }
+
+    /// Wakes the session of an agent, if it has one.
+    pub(crate) fn wake_agent(&self, id: &ContainerInstanceId) {
+        let inner = self.inner.lock();
+        if let Some(session) = inner
+            .agents
+            .get(id)
+            .and_then(|agent| agent.session.as_ref())
+        {
+            session.changed.notify_one();
+        }
     }
 
     /// A session has ended. The agent counts as present for a while: it may be on its way back.
@@ -361,7 +375,7 @@ mod tests {
         let presence = Presence::new();
         let id = ContainerInstanceId::new("i");
         let (first, second) = (mpsc::channel(1).0, mpsc::channel(1).0);
-        let superseded = presence.agent_joined(&id, first.clone());
+        let (superseded, _) = presence.agent_joined(&id, first.clone());
         presence.agent_joined(&id, second.clone());
         assert!(superseded.is_cancelled());
         presence.agent_left(&id, &first);

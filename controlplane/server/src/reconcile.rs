@@ -9,6 +9,7 @@ mod reaper;
 mod scaling;
 mod schedules;
 mod service;
+mod sessions;
 mod targets;
 
 use std::sync::Arc;
@@ -66,14 +67,14 @@ pub(crate) fn spawn<L: Log>(
     let settings = Arc::clone(config);
     start(
         "liveness",
-        Wakes::WithChanges,
+        Wakes::Often,
         Box::new(move |state, reign| liveness::decide(state, reign, &settings)),
     );
-    let settings = Arc::clone(config);
+    let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
     start(
         "reaper",
         Wakes::Seldom,
-        Box::new(move |state, reign| reaper::decide(state, reign, settings.retention)),
+        Box::new(move |state, reign| reaper.decide(state, reign, retention)),
     );
     loops.spawn(scaling::run(Arc::clone(log), Arc::clone(reign)));
     start(
@@ -88,6 +89,7 @@ pub(crate) fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(move |state, reign| network::decide(state, reign, &mut links)),
     );
+    loops.spawn(sessions::wake(Arc::clone(log), Arc::clone(reign)));
     loops.spawn(network::issue_views(Arc::clone(log), Arc::clone(reign)));
 }
 
@@ -96,6 +98,8 @@ pub(crate) fn spawn<L: Log>(
 enum Wakes {
     /// With every change and report, and with time.
     WithChanges,
+    /// With every tick.
+    Often,
     /// Once a second.
     Seldom,
 }
@@ -111,8 +115,8 @@ async fn run<L: Log>(
 ) {
     let mut newest = log.watch();
     let mut reports = reign.presence.watch();
-    let often = wakes == Wakes::WithChanges;
-    let mut tick = interval(if often { TICK } else { SELDOM });
+    let with_changes = wakes == Wakes::WithChanges;
+    let mut tick = interval(if wakes == Wakes::Seldom { SELDOM } else { TICK });
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -120,8 +124,8 @@ async fn run<L: Log>(
             biased;
             () = reign.ended.cancelled() => return,
             _ = tick.tick() => {}
-            changed = newest.changed(), if often => if changed.is_err() { return },
-            changed = reports.changed(), if often => if changed.is_err() { return },
+            changed = newest.changed(), if with_changes => if changed.is_err() { return },
+            changed = reports.changed(), if with_changes => if changed.is_err() { return },
         }
         let snapshot = Arc::clone(&newest.borrow_and_update());
         reports.borrow_and_update();

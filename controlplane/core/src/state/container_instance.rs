@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
@@ -137,6 +138,20 @@ impl ContainerInstance {
 }
 
 impl ClusterState {
+    /// Returns the instances whose agents have something new to hear. What the two states share is not looked at.
+    pub fn instances_to_tell_since<'a>(
+        &'a self,
+        before: &'a Self,
+    ) -> impl Iterator<Item = &'a ContainerInstanceId> {
+        let changes = before.container_instances.diff(&self.container_instances);
+        changes.filter_map(|change| match change {
+            DiffItem::Update { old, new } => {
+                (old.1.desired_version != new.1.desired_version).then_some(new.0)
+            }
+            DiffItem::Add(id, _) | DiffItem::Remove(id, _) => Some(id),
+        })
+    }
+
     pub(super) fn register_container_instance(
         &mut self,
         registration: InstanceRegistration,

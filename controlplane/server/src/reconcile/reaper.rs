@@ -2,32 +2,63 @@
 
 use std::time::Duration;
 
-use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::{ClusterState, Command, Timestamp};
+use tokio::time::Instant;
 
 use crate::clock;
 use crate::leader::Reign;
 
-pub(super) fn decide(state: &ClusterState, reign: &Reign, retention: Duration) -> Vec<Command> {
-    let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
-    forget(state, clock::now(), retention, silent)
+/// All tasks are looked at so often within the retention: there may be a million.
+const LOOKS_AT_TASKS: u32 = 60;
+
+/// What the passes of one reign remember.
+#[derive(Debug, Default)]
+pub(super) struct Reaper {
+    looked_at_tasks: Option<Instant>,
+}
+
+impl Reaper {
+    pub(super) fn decide(
+        &mut self,
+        state: &ClusterState,
+        reign: &Reign,
+        retention: Duration,
+    ) -> Vec<Command> {
+        let now = clock::now();
+        let mut tasks = Vec::new();
+        if self
+            .looked_at_tasks
+            .is_none_or(|at| at.elapsed() >= retention / LOOKS_AT_TASKS)
+        {
+            self.looked_at_tasks = Some(Instant::now());
+            tasks = long_stopped(state, now, retention);
+        }
+        let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
+        forget(state, tasks, now, retention, silent)
+    }
+}
+
+fn long_stopped(state: &ClusterState, now: Timestamp, retention: Duration) -> Vec<TaskId> {
+    let is_over = |at: Timestamp| now.since(at) > retention;
+    state
+        .tasks
+        .values()
+        .filter(|task| task.stopped() && task.times.stopped.is_some_and(is_over))
+        .map(|task| task.id.clone())
+        .collect()
 }
 
 fn forget(
     state: &ClusterState,
+    tasks: Vec<TaskId>,
     now: Timestamp,
     retention: Duration,
     silent: impl Fn(&ContainerInstanceId) -> bool,
 ) -> Vec<Command> {
     let is_over = |at: Timestamp| now.since(at) > retention;
-    let tasks: Vec<_> = state
-        .tasks
-        .values()
-        .filter(|task| task.stopped() && task.times.stopped.is_some_and(is_over))
-        .map(|task| task.id.clone())
-        .collect();
     let services: Vec<_> = state
         .services
         .values()
@@ -118,13 +149,13 @@ mod tests {
     fn a_deregistered_instance_is_forgotten_when_its_agent_has_gone_silent() {
         let mut state = state();
         let late = BEGIN.after(RETENTION + Duration::from_secs(1));
-        assert_eq!(forget(&state, BEGIN, RETENTION, |_| true), []);
-        assert_eq!(forget(&state, late, RETENTION, |_| false), []);
-        let commands = forget(&state, late, RETENTION, |_| true);
+        assert_eq!(forget(&state, vec![], BEGIN, RETENTION, |_| true), []);
+        assert_eq!(forget(&state, vec![], late, RETENTION, |_| false), []);
+        let commands = forget(&state, vec![], late, RETENTION, |_| true);
         for command in commands {
             state.apply(command).unwrap();
         }
         assert!(state.container_instances.is_empty());
-        assert_eq!(forget(&state, late, RETENTION, |_| true), []);
+        assert_eq!(forget(&state, vec![], late, RETENTION, |_| true), []);
     }
 }

@@ -132,7 +132,7 @@ impl<L: Log> Agents<L> {
         itself(id.as_str())?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
-        let superseded = reign.presence.agent_joined(&id, instructions.clone());
+        let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
         if let Err(refused) = self.register(instance, report.as_ref()).await {
             reign.presence.agent_left(&id, &instructions);
             return Err(refused);
@@ -144,6 +144,7 @@ impl<L: Log> Agents<L> {
             sealing: self.sealing.clone(),
             id: id.clone(),
             instructions: instructions.clone(),
+            changed,
             sent: None,
             views: reign.network.join(&id),
             has_view: false,

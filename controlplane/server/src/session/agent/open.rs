@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::InstanceStatus;
-use roadstead_core::{ClusterState, Command};
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentInstruction, AgentMessage, TaskReport};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
@@ -26,6 +26,7 @@ pub(super) struct Session<L> {
     pub(super) sealing: Option<Arc<Sealing>>,
     pub(super) id: ContainerInstanceId,
     pub(super) instructions: mpsc::Sender<AgentInstruction>,
+    pub(super) changed: Arc<Notify>,
     /// The version of the desired set that was sent last, and the servers with it.
     pub(super) sent: Option<(u64, Endpoints)>,
     pub(super) views: ViewReceiver,
@@ -37,10 +38,10 @@ impl<L: Log> Session<L> {
     where
         S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
     {
-        let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
+        let mut servers = self.log.servers();
         loop {
             self.send_view_if_changed().await?;
-            self.send_if_changed(&mut newest, &mut servers).await?;
+            self.send_if_changed(&mut servers).await?;
             tokio::select! {
                 // An agent that speaks without a pause still hears what changed: every turn begins with that.
                 biased;
@@ -48,7 +49,7 @@ impl<L: Log> Session<L> {
                     Some(message) => self.receive(message).await?,
                     None => return Ok(()),
                 },
-                changed = newest.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
+                () = self.changed.notified() => {}
                 changed = servers.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
                 Ok(()) = self.views.changed() => self.views.mark_changed(),
             }
@@ -57,10 +58,9 @@ impl<L: Log> Session<L> {
 
     async fn send_if_changed(
         &mut self,
-        newest: &mut watch::Receiver<Arc<ClusterState>>,
         servers: &mut watch::Receiver<Endpoints>,
     ) -> Result<(), Status> {
-        let state = Arc::clone(&newest.borrow_and_update());
+        let state = self.log.newest();
         let Some(instance) = state.container_instances.get(&self.id) else {
             return Err(Status::not_found("the container instance is gone"));
         };
