@@ -92,6 +92,7 @@ async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> an
     let url = web.url_at(hosts.host(AGENT).address());
     assert_eq!(http::get(&url, DEADLINE).await?.status, 200);
     hosts.host(FIRST).role(Role::Server)?.start_again()?;
+    write(&hosts.client_of(FIRST)?, "with-the-first").await?;
     hosts.finish().await
 }
 
@@ -186,6 +187,27 @@ async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Res
         })
         .await?;
     }
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn servers_whose_disks_are_slower_than_a_vote_elect_a_leader() -> anyhow::Result<()> {
+    let (mut hosts, client) = three().await?;
+    let leader = hosts.leader().await?;
+    let mut slow = Vec::new();
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        slow.push(
+            hosts
+                .host(follower)
+                .slow_disk(Duration::from_millis(200))
+                .await?,
+        );
+    }
+    hosts.host(leader).role(Role::Server)?.kill()?;
+    write(&client, "on-slow-disks").await?;
+    drop(slow);
+    hosts.host(leader).role(Role::Server)?.start_again()?;
+    write(&hosts.client_of(leader)?, "with-all-three").await?;
     hosts.finish().await
 }
 

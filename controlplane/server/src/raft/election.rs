@@ -9,11 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use openraft::{BasicNode, LogId, Raft, RaftMetrics, ServerState};
+use openraft::error::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
+use openraft::{BasicNode, LogId, Raft, RaftMetrics, ServerState, Vote};
 use parking_lot::Mutex;
 use roadstead_client::Endpoint;
 use roadstead_proto::raft::Payload;
 use serde::{Deserialize, Serialize};
+use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Request;
 use tracing::{debug, warn};
@@ -25,8 +28,13 @@ use super::{MemberId, TypeConfig, decode, encode};
 
 /// The only voter there is asks nobody; it looks again so soon while openraft makes it the leader.
 const ALONE: Duration = Duration::from_millis(20);
+/// A vote may take so many election timeouts to reach a disk.
+const SLOWEST_VOTE: u32 = 8;
+/// The winner writes its own vote, its victory and its first entry before it speaks; one more is the margin.
+const WRITES_OF_A_WINNER: u32 = 4;
 
 type Metrics = RaftMetrics<MemberId, BasicNode>;
+type Voted = Result<VoteResponse<MemberId>, RaftError<MemberId>>;
 
 /// Would you vote for me?
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,6 +54,8 @@ pub(super) struct Elections {
     patience: Duration,
     /// When a leader was last heard, or this server last promised to wait for another candidate.
     heard: Arc<Mutex<Instant>>,
+    /// Is held for reading while a vote is on its way to a disk.
+    voting: Arc<RwLock<()>>,
 }
 
 impl Elections {
@@ -66,6 +76,7 @@ impl Elections {
             formats,
             patience,
             heard: Arc::new(Mutex::new(Instant::now())),
+            voting: Arc::default(),
         };
         tokio::spawn(elections.clone().run());
         elections
@@ -74,6 +85,32 @@ impl Elections {
     /// A leader has spoken to this server, or it waits for somebody else.
     pub(super) fn hear(&self) {
         *self.heard.lock() = Instant::now();
+    }
+
+    /// Entries have arrived. They count now, because a slow disk may take longer for them than their leader waits.
+    pub(super) fn hear_from(&self, leader: &Vote<MemberId>) {
+        if *leader >= self.raft.metrics().borrow().vote {
+            self.hear();
+        }
+    }
+
+    /// Votes, and gives the candidate the time that a disk like this one needs.
+    pub(super) async fn vote(&self, request: VoteRequest<MemberId>) -> Voted {
+        let (_voting, began) = (self.voting.read().await, Instant::now());
+        let voted = self.raft.vote(request).await?;
+        if voted.vote_granted {
+            self.wait_for_the_winner(began.elapsed());
+        }
+        Ok(voted)
+    }
+
+    fn wait_for_the_winner(&self, one_write: Duration) {
+        let mut heard = self.heard.lock();
+        *heard = (Instant::now() + one_write * WRITES_OF_A_WINNER).max(*heard);
+    }
+
+    fn is_voting(&self) -> bool {
+        self.voting.try_write().is_err()
     }
 
     fn heard(&self) -> Instant {
@@ -94,8 +131,10 @@ impl Elections {
                 return false;
             }
         };
-        let granted =
-            !leads && self.heard().elapsed() >= self.patience && question.last_log_id >= last;
+        let granted = !leads
+            && !self.is_voting()
+            && self.heard().elapsed() >= self.patience
+            && question.last_log_id >= last;
         debug!(candidate = question.candidate, granted, "asked for a vote");
         if granted {
             self.hear();
@@ -104,7 +143,7 @@ impl Elections {
     }
 
     async fn run(self) {
-        let mut drawn = self.draw();
+        let (mut drawn, mut tried) = (self.draw(), Instant::now());
         loop {
             let metrics = self.raft.metrics().borrow().clone();
             if metrics.running_state.is_err() {
@@ -114,19 +153,52 @@ impl Elections {
             let leads = metrics.state == ServerState::Leader;
             let alone = voters.iter().flatten().all(|voter| *voter == self.id);
             let patience = if alone && !leads { ALONE } else { drawn };
-            let due = self.heard() + patience;
+            let due = self.heard().max(tried) + patience;
             if due > Instant::now() {
                 // Meanwhile a leader may be heard, or the membership change: look again.
-                sleep_until(due).await;
+                sleep_until(due.min(Instant::now() + patience)).await;
                 continue;
             }
-            self.hear();
-            drawn = self.draw();
-            let votes = voters.iter().any(|config| config.contains(&self.id));
-            if votes && !leads && self.majority_would_vote(&metrics, &voters).await {
-                // It fails only when raft has stopped; the next round sees that.
-                self.raft.trigger().elect().await.ok();
+            // A try is not a word of a leader: two servers that counted it as one would refuse each other for seconds.
+            (drawn, tried) = (self.draw(), Instant::now());
+            if leads {
+                self.hear();
             }
+            let votes = voters.iter().any(|config| config.contains(&self.id));
+            if votes && !leads && !self.is_voting() {
+                self.stand(&metrics).await;
+            }
+        }
+    }
+
+    async fn stand(&self, metrics: &Metrics) {
+        let Ok(last_log_id) = self.log.last_log_id() else {
+            return;
+        };
+        let question = PreVote {
+            candidate: self.id,
+            last_log_id,
+        };
+        let would_vote = |node| self.ask(node, &question);
+        if !self.majority(metrics, self.patience, would_vote).await {
+            return;
+        }
+        // openraft waits half an election timeout for a vote, and never wins where a disk needs longer. So the votes are asked
+        // for here first; when openraft asks for the same, they are on the disks already.
+        let (_voting, began) = (self.voting.read().await, Instant::now());
+        let request = VoteRequest::new(Vote::new(metrics.current_term + 1, self.id), last_log_id);
+        let has_answered = |node| self.ask_for_vote(node, &request);
+        let answered = self
+            .majority(metrics, self.patience * SLOWEST_VOTE, has_answered)
+            .await;
+        self.wait_for_the_winner(if answered {
+            began.elapsed()
+        } else {
+            Duration::ZERO
+        });
+        if answered && self.raft.metrics().borrow().vote == metrics.vote {
+            // It fails only when raft has stopped; the next round sees that.
+            self.raft.trigger().elect().await.ok();
         }
     }
 
@@ -136,25 +208,23 @@ impl Elections {
         self.patience * turns + rand::random_range(Duration::ZERO..=self.patience / 2)
     }
 
-    async fn majority_would_vote(&self, metrics: &Metrics, voters: &[BTreeSet<MemberId>]) -> bool {
-        let Ok(last_log_id) = self.log.last_log_id() else {
-            return false;
-        };
-        let question = PreVote {
-            candidate: self.id,
-            last_log_id,
-        };
-        let mut asked: FuturesUnordered<_> = metrics
-            .membership_config
-            .nodes()
-            .filter(|(id, _)| **id != self.id)
-            .map(|(id, node)| async {
-                let answer = timeout(self.patience, self.ask(node, &question)).await;
-                (*id, matches!(answer, Ok(Ok(true))))
-            })
-            .collect();
+    /// Asks all other members, and returns whether a majority says yes in time.
+    async fn majority<'a, A: Future<Output = Result<bool, PeerError>>>(
+        &self,
+        metrics: &'a Metrics,
+        time: Duration,
+        ask: impl Fn(&'a BasicNode) -> A,
+    ) -> bool {
+        let mut asked = FuturesUnordered::new();
+        for (id, node) in metrics.membership_config.nodes() {
+            if *id != self.id {
+                let answer = timeout(time, ask(node));
+                asked.push(async move { (*id, matches!(answer.await, Ok(Ok(true)))) });
+            }
+        }
+        let voters = voters(metrics);
         let mut granted = BTreeSet::from([self.id]);
-        while !is_majority(voters, &granted) {
+        while !is_majority(&voters, &granted) {
             match asked.next().await {
                 Some((id, true)) => drop(granted.insert(id)),
                 Some((_, false)) => {}
@@ -172,6 +242,18 @@ impl Elections {
         request.set_timeout(self.patience);
         let answer = self.peers.client(&endpoint)?.pre_vote(request).await?;
         Ok(decode(&answer.into_inner().body)?)
+    }
+
+    /// Returns whether a member has decided. A no counts too: openraft learns of a higher term only by asking itself.
+    async fn ask_for_vote(
+        &self,
+        node: &BasicNode,
+        request: &VoteRequest<MemberId>,
+    ) -> Result<bool, PeerError> {
+        let mut member = self.peers.client(&node.addr.parse()?)?;
+        let body = encode(request)?;
+        let answer = member.vote(Payload { body }).await?;
+        Ok(decode::<Voted>(&answer.into_inner().body)?.is_ok())
     }
 }
 

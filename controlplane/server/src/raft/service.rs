@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use roadstead_client::{Endpoint, EndpointError};
 use roadstead_core::format::FORMAT;
 use roadstead_core::state::join::Role;
@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status};
 
-use super::{AUTHOR, Node, decode, encode};
+use super::{AUTHOR, Node, TypeConfig, decode, encode};
 use crate::container_logs::{self, ContainerLogs};
 use crate::{authorize, sealing};
 
@@ -32,7 +32,9 @@ pub(crate) struct RaftService {
 #[tonic::async_trait]
 impl Raft for RaftService {
     async fn append(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        let appended = self.node.raft.append_entries(question(request)?).await;
+        let entries: AppendEntriesRequest<TypeConfig> = question(request)?;
+        self.node.elections.hear_from(&entries.vote);
+        let appended = self.node.raft.append_entries(entries).await;
         // A deposed leader is no leader.
         if let Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)) =
             &appended
@@ -43,7 +45,7 @@ impl Raft for RaftService {
     }
 
     async fn vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        answer(&self.node.raft.vote(question(request)?).await)
+        answer(&self.node.elections.vote(question(request)?).await)
     }
 
     async fn pre_vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
