@@ -1,48 +1,58 @@
 //! Names and ids, each a type of its own.
 
+mod inline;
+
 use std::fmt;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use inline::InlineText;
+
 macro_rules! text_id {
-    ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {$(
+    ($text:ty: $($(#[$doc:meta])* $name:ident),+ $(,)?) => {$(
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        pub struct $name(String);
+        pub struct $name($text);
 
         impl $name {
             /// Wraps a text that the caller has checked.
-            pub fn new(text: impl Into<String>) -> Self {
-                Self(text.into())
+            pub fn new(text: impl AsRef<str>) -> Self {
+                Self(text.as_ref().into())
             }
 
             /// Returns the text.
             #[must_use]
             pub fn as_str(&self) -> &str {
-                &self.0
+                self.0.as_ref()
             }
         }
 
         impl fmt::Display for $name {
             fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-                formatter.write_str(&self.0)
+                formatter.write_str(self.as_str())
             }
         }
     )+};
 }
 
 text_id! {
+    InlineText:
+    /// 32 hex digits.
+    TaskId,
+    /// 32 hex digits, made by the agent at its first start.
+    ContainerInstanceId,
+}
+
+text_id! {
+    Arc<str>:
     /// The name of a cluster, unique.
     ClusterName,
     /// The name of a service, unique in its cluster.
     ServiceName,
     /// The family of task definitions.
     Family,
-    /// 32 hex digits.
-    TaskId,
-    /// 32 hex digits, made by the agent at its first start.
-    ContainerInstanceId,
     /// The name of a load balancer, unique.
     LoadBalancerName,
     /// The name of a target group, unique.
