@@ -100,11 +100,8 @@ pub(crate) fn has_left(
 /// Lets the tasks stop that have waited for nothing but their names. `verdict` looks after those in a target group.
 #[must_use]
 pub fn finish_drains(state: &ClusterState, in_force: Timestamp, now: Timestamp) -> Vec<Command> {
-    let draining = state
-        .tasks
-        .values()
-        .filter(|task| task.draining_until.is_some());
-    draining
+    state
+        .draining_tasks()
         .filter(|task| {
             state.target_groups_of(task).next().is_none() && has_left(state, task, in_force, now)
         })

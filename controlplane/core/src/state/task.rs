@@ -6,7 +6,10 @@
 //!     PENDING ─► RUNNING ─► DEACTIVATING ─► STOPPING ─► STOPPED
 //!        │          │     (load balancers let go)          ▲
 //!        └──────────┴──────────────────────────────────────┘
+//!
+//! Tasks are most of a large state, so a field that is `None` is not stored. Every version reads a missing one as `None`.
 
+mod index;
 mod protection;
 mod settings;
 mod size;
@@ -26,6 +29,7 @@ use crate::id::{
 };
 use crate::resources::{Protocol, Resources};
 
+pub(super) use index::TaskIndex;
 pub use settings::{ClientToken, TaskSettings};
 pub use size::Size;
 pub use status::TaskStateChange;
@@ -118,9 +122,13 @@ pub struct PortBinding {
 pub struct Container {
     pub name: String,
     pub last_status: LastStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub runtime_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub image_digest: Option<String>,
     pub health: HealthStatus,
     pub port_bindings: Vec<PortBinding>,
@@ -129,10 +137,15 @@ pub struct Container {
 /// When the agent saw a step of the task's life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TaskTimes {
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub pull_started: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub pull_stopped: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub started: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub execution_stopped: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Timestamp>,
 }
 
@@ -143,12 +156,15 @@ pub struct NewTask {
     pub cluster: ClusterName,
     pub task_definition: TaskDefinitionId,
     pub container_instance: ContainerInstanceId,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<TaskService>,
     /// For standalone tasks; `family:F` when absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub started_by: Option<String>,
     pub overrides: Vec<ContainerOverride>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "TaskSettings::is_default")]
     pub settings: TaskSettings,
 }
 
@@ -159,8 +175,10 @@ pub struct Task {
     pub cluster: ClusterName,
     pub task_definition: TaskDefinitionId,
     pub container_instance: ContainerInstanceId,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<TaskService>,
     pub group: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub started_by: Option<String>,
     pub overrides: Vec<ContainerOverride>,
     pub reserved: Resources,
@@ -170,30 +188,35 @@ pub struct Task {
     pub containers: Vec<Container>,
     pub created_at: Timestamp,
     pub times: TaskTimes,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stopping_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_code: Option<StopCode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_reason: Option<String>,
     pub target_health: BTreeMap<TargetGroupName, TargetHealth>,
     /// Set while load balancers may still have requests there, or names lead there: the agent is told to stop the task
     /// only when this is gone. Holds the end of the deregistration delay.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub draining_until: Option<Timestamp>,
     /// When the control plane heard that it is RUNNING; what its health is measured from.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub running_since: Option<Timestamp>,
     pub version: u64,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "TaskSettings::is_default")]
     pub settings: TaskSettings,
     /// Its own address, in network mode `awsvpc` once its agent has told it.
-    #[serde(default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
     /// The address in the task network that it got with its placement. Without one, its agent chooses an address that only its
     /// host reaches.
-    #[serde(default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub assigned_address: Option<Ipv4Addr>,
     /// Whether it ever was healthy.
     #[serde(default)]
     pub was_healthy: bool,
     /// Until then its service stops it neither to shrink nor for a newer deployment.
-    #[serde(default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub protected_until: Option<Timestamp>,
 }
 

@@ -99,6 +99,9 @@ impl ClusterState {
             })
         });
         let found: Vec<ResolvedImage> = found.collect();
+        if found.is_empty() {
+            return;
+        }
         let Some(service) = self.services.get_mut(&id) else {
             return;
         };

@@ -25,19 +25,30 @@ pub struct ClientToken {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskSettings {
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub launch_type: Option<LaunchType>,
     pub tags: Vec<(String, String)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub client_token: Option<ClientToken>,
     pub size: Size,
     /// In the place of the definition's.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub task_role_arn: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub execution_role_arn: Option<String>,
     /// Whether it starts only on an instance that has no other task of its service or group.
     pub distinct_instance: bool,
     /// The task whose place it takes, when rebalancing has started it.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TaskId>,
     /// Empty stands for the default group.
     pub security_groups: Vec<String>,
+}
+
+impl TaskSettings {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl ClusterState {
@@ -51,10 +62,10 @@ impl ClusterState {
     ) -> (Vec<TaskId>, bool) {
         let mut same = true;
         let mut tasks = Vec::new();
-        for task in self.tasks.values().filter(|task| task.cluster == *cluster) {
+        for task in self.tasks_with_token(cluster, &wanted.token) {
             let token = task.settings.client_token.as_ref();
             let valid = now < task.created_at.after(TOKEN_LIFETIME);
-            if let Some(token) = token.filter(|one| one.token == wanted.token && valid) {
+            if let Some(token) = token.filter(|_| valid) {
                 same &= token.request == wanted.request;
                 tasks.push(task.id.clone());
             }

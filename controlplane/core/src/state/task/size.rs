@@ -12,9 +12,12 @@ use crate::state::task_definition::TaskDefinition;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Size {
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_units: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_mib: Option<u32>,
     /// Only of a container.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_reservation_mib: Option<u32>,
 }
 

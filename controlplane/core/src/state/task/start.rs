@@ -60,7 +60,7 @@ impl ClusterState {
                 assigned_address,
                 ..Task::placed(new, reserved, at, self.version)
             };
-            self.index_task(&task);
+            self.task_index.add(&task);
             self.tasks.insert(task.id.clone(), Arc::new(task));
         }
         if let Some(cluster) = cluster {

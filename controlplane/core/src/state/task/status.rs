@@ -23,10 +23,12 @@ pub struct TaskStateChange {
     pub health: HealthStatus,
     pub times: TaskTimes,
     /// Why it stopped, unless it was asked to.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_code: Option<StopCode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_reason: Option<String>,
     /// Its own address, in network mode `awsvpc`.
-    #[serde(default)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
 }
 
@@ -119,10 +121,10 @@ impl ClusterState {
             .filter(|task| task.changed_by(&change))?;
         let (before, before_health) = (task.last_status, task.health);
         let instance = task.container_instance.clone();
-        let task = Arc::make_mut(task);
-        task.observe(change, at);
-        task.was_healthy |= ends_healthy;
-        let task = task.clone();
+        let changed = Arc::make_mut(task);
+        changed.observe(change, at);
+        changed.was_healthy |= ends_healthy;
+        let task = Arc::clone(task);
         self.note_images(&task);
         if task.last_status != before {
             self.touch_instance(&instance);
@@ -179,7 +181,7 @@ impl ClusterState {
     }
 
     fn release(&mut self, task: &Task) {
-        self.unindex_task(task);
+        self.task_index.end(task);
         if let Some(instance) = self.container_instances.get_mut(&task.container_instance) {
             Arc::make_mut(instance).reserved.release(&task.reserved);
         }
@@ -221,6 +223,7 @@ impl ClusterState {
         task.draining_until = None;
         task.version += 1;
         let instance = task.container_instance.clone();
+        self.task_index.draining.remove(id);
         self.touch_instance(&instance);
         self.routing_version = self.version;
         Ok(vec![Event::TargetsDrained(id.clone())])

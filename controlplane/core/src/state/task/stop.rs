@@ -85,6 +85,7 @@ impl ClusterState {
             // Deregister before stopping: a target must leave the table while it can still answer.
             task.draining_until = drain_until;
             task.last_status = task.last_status.max(LastStatus::Deactivating);
+            self.task_index.draining.insert(id.clone());
             self.routing_version = self.version;
         }
         let instance = task.container_instance.clone();

@@ -1,0 +1,149 @@
+//! Finds tasks without a look at all of them: there may be a million. The index is not stored; it is rebuilt after loading.
+
+use std::sync::Arc;
+
+use imbl::OrdSet;
+
+use super::Task;
+use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
+use crate::state::ClusterState;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(in crate::state) struct TaskIndex {
+    /// Invariant: the tasks that have not stopped, by the instance they are placed on.
+    live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
+    /// Invariant: the service tasks that have not stopped, by their service.
+    live_by_service: OrdSet<(ServiceId, TaskId)>,
+    /// Invariant: the standalone tasks that have not stopped, by their group.
+    live_by_group: OrdSet<((ClusterName, String), TaskId)>,
+    /// Invariant: the tasks that have a client token, stopped ones too, by that token.
+    by_token: OrdSet<((ClusterName, String), TaskId)>,
+    /// Invariant: the tasks that have a `draining_until`.
+    pub(super) draining: OrdSet<TaskId>,
+}
+
+impl TaskIndex {
+    /// Takes in a task that starts.
+    pub(super) fn add(&mut self, task: &Task) {
+        self.live_by_instance.insert(by_instance(task));
+        self.live_by_service.extend(by_service(task));
+        self.live_by_group.extend(by_group(task));
+        self.by_token.extend(by_token(task));
+    }
+
+    /// Notes that a task has stopped.
+    pub(super) fn end(&mut self, task: &Task) {
+        self.live_by_instance.remove(&by_instance(task));
+        remove(&mut self.live_by_service, by_service(task));
+        remove(&mut self.live_by_group, by_group(task));
+        self.draining.remove(&task.id);
+    }
+
+    /// Lets go of a task that has stopped.
+    pub(in crate::state) fn forget(&mut self, task: &Task) {
+        remove(&mut self.by_token, by_token(task));
+    }
+}
+
+impl ClusterState {
+    /// Returns the tasks on `instance` that have not stopped.
+    pub fn live_tasks_on(
+        &self,
+        instance: &ContainerInstanceId,
+    ) -> impl Iterator<Item = &Arc<Task>> {
+        self.found(under(&self.task_index.live_by_instance, instance.clone()))
+    }
+
+    /// Counts the tasks on `instance` that have not stopped.
+    #[must_use]
+    pub fn count_live_tasks_on(&self, instance: &ContainerInstanceId) -> usize {
+        under(&self.task_index.live_by_instance, instance.clone()).count()
+    }
+
+    /// Returns the tasks of `service` that have not stopped.
+    pub fn live_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
+        self.found(under(&self.task_index.live_by_service, service.clone()))
+    }
+
+    /// Returns the standalone tasks of `group` that have not stopped.
+    pub fn live_tasks_in_group(
+        &self,
+        cluster: &ClusterName,
+        group: &str,
+    ) -> impl Iterator<Item = &Arc<Task>> {
+        let key = (cluster.clone(), group.to_owned());
+        self.found(under(&self.task_index.live_by_group, key))
+    }
+
+    /// Returns the tasks that wait for load balancers or names to let go of them.
+    pub(crate) fn draining_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
+        self.found(self.task_index.draining.iter())
+    }
+
+    pub(super) fn tasks_with_token(
+        &self,
+        cluster: &ClusterName,
+        token: &str,
+    ) -> impl Iterator<Item = &Arc<Task>> {
+        let key = (cluster.clone(), token.to_owned());
+        self.found(under(&self.task_index.by_token, key))
+    }
+
+    /// Rebuilds what is not stored; to be called once after a snapshot has been read.
+    pub fn rebuild_indices(&mut self) {
+        let all = || self.tasks.values().map(|task| &**task);
+        let live = || all().filter(|task| !task.stopped());
+        let draining = all().filter(|task| task.draining_until.is_some());
+        self.task_index = TaskIndex {
+            live_by_instance: set_of(live().map(by_instance)),
+            live_by_service: set_of(live().filter_map(by_service)),
+            live_by_group: set_of(live().filter_map(by_group)),
+            by_token: set_of(all().filter_map(by_token)),
+            draining: set_of(draining.map(|task| task.id.clone())),
+        };
+    }
+
+    fn found<'a>(
+        &'a self,
+        ids: impl Iterator<Item = &'a TaskId>,
+    ) -> impl Iterator<Item = &'a Arc<Task>> {
+        ids.filter_map(|id| self.tasks.get(id))
+    }
+}
+
+fn by_instance(task: &Task) -> (ContainerInstanceId, TaskId) {
+    (task.container_instance.clone(), task.id.clone())
+}
+
+fn by_service(task: &Task) -> Option<(ServiceId, TaskId)> {
+    Some((task.service_id()?, task.id.clone()))
+}
+
+fn by_group(task: &Task) -> Option<((ClusterName, String), TaskId)> {
+    let key = || ((task.cluster.clone(), task.group.clone()), task.id.clone());
+    task.service.is_none().then(key)
+}
+
+fn by_token(task: &Task) -> Option<((ClusterName, String), TaskId)> {
+    let token = task.settings.client_token.as_ref()?.token.clone();
+    Some(((task.cluster.clone(), token), task.id.clone()))
+}
+
+fn under<K: Ord + Clone>(set: &OrdSet<(K, TaskId)>, key: K) -> impl Iterator<Item = &TaskId> {
+    set.range((key.clone(), TaskId::new(""))..)
+        .take_while(move |(own, _)| *own == key)
+        .map(|(_, task)| task)
+}
+
+fn remove<T: Ord + Clone>(set: &mut OrdSet<T>, entry: Option<T>) {
+    if let Some(entry) = entry {
+        set.remove(&entry);
+    }
+}
+
+/// Entries in order go into nodes that are still in the processor's cache.
+fn set_of<T: Ord + Clone>(entries: impl Iterator<Item = T>) -> OrdSet<T> {
+    let mut entries = Vec::from_iter(entries);
+    entries.sort_unstable();
+    entries.into_iter().collect()
+}
