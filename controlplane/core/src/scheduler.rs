@@ -274,6 +274,11 @@ impl<'a> Scratch<'a> {
         Places::new(self, demand)
     }
 
+    /// Returns the instances that do not fit, each with its reason.
+    pub(crate) fn unfit<'p>(&'p mut self, demand: &'p Demand<'p>) -> Nowhere {
+        Places::unranked(self, demand).nowhere()
+    }
+
     /// Takes room for the task of a daemon, which has no choice of instances.
     pub(crate) fn take_on(
         &mut self,

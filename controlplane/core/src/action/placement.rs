@@ -145,5 +145,5 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
 
 fn unfit(state: &ClusterState, task: &Task) -> Option<Nowhere> {
     let demand = Demand::of_task(state, task)?;
-    Some(Scratch::new(state).places(&demand).nowhere())
+    Some(Scratch::new(state).unfit(&demand))
 }

@@ -39,10 +39,11 @@ pub struct Places<'p, 'a> {
 }
 
 impl<'p, 'a> Places<'p, 'a> {
-    pub(super) fn new(scratch: &'p mut Scratch<'a>, demand: &'p Demand<'p>) -> Self {
+    /// Knows who fits, and has no place to take.
+    pub(super) fn unranked(scratch: &'p mut Scratch<'a>, demand: &'p Demand<'p>) -> Self {
         let distinct = demand.constraints.contains(&&Constraint::DistinctInstance);
-        let mut places = Self {
-            counts: demand.kind.counts(scratch.state, demand.cluster),
+        Self {
+            counts: BTreeMap::new(),
             occupied: distinct.then(|| demand.kind.occupied(scratch.state, demand.cluster)),
             group: demand.kind.group(),
             scratch,
@@ -50,6 +51,13 @@ impl<'p, 'a> Places<'p, 'a> {
             tally: Tally::default(),
             zones: Vec::new(),
             begun: None,
+        }
+    }
+
+    pub(super) fn new(scratch: &'p mut Scratch<'a>, demand: &'p Demand<'p>) -> Self {
+        let mut places = Self {
+            counts: demand.kind.counts(scratch.state, demand.cluster),
+            ..Self::unranked(scratch, demand)
         };
         let mut zones: BTreeMap<_, BinaryHeap<_>> = BTreeMap::new();
         for instance in places.members() {
