@@ -25,6 +25,7 @@ mod rebalance;
 mod resting;
 mod sides;
 pub(crate) mod steps;
+mod turns;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,6 +44,7 @@ pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{Reported, monitor};
 use pass::Pass;
 pub use resting::Resting;
+pub use turns::Turns;
 
 /// What a pass needs from outside: fresh ids and what the load balancers have counted.
 pub trait Outside {

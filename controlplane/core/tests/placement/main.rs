@@ -8,3 +8,4 @@ mod plans;
 mod prefetch;
 mod rebalancing;
 mod stories;
+mod turns;

@@ -5,7 +5,7 @@
 //! thousand quiet tasks does not look at each of them for every report.
 
 use roadstead_core::deployment::analysis::Comparison;
-use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting};
+use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting, Turns};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
@@ -19,6 +19,7 @@ use crate::{clock, id};
 #[derive(Debug, Default)]
 pub(super) struct Passes {
     resting: Resting,
+    turns: Turns,
 }
 
 impl Passes {
@@ -29,7 +30,7 @@ impl Passes {
         let mut scratch = Scratch::new(state);
         let mut outside = Edge(reign);
         let mut commands = Vec::new();
-        for service in self.resting.awake(state) {
+        for service in self.turns.choose(state, self.resting.awake(state)) {
             if let Some(prefetch) = deployment::prefetch::begin(state, service, now) {
                 commands.push(prefetch);
                 continue;
