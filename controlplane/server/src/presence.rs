@@ -39,6 +39,8 @@ struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
+    /// How many writes each agent waits for.
+    waiting: BTreeMap<ContainerInstanceId, usize>,
     windows: Windows,
     /// How many sessions load balancers have opened.
     opened: u64,
@@ -61,6 +63,21 @@ struct AgentSession {
     /// Cancelled when the same agent opens another session: this one is a connection that broke.
     superseded: CancellationToken,
     changed: Arc<Notify>,
+}
+
+/// See [`Presence::keep_waiting`].
+#[derive(Debug)]
+pub(crate) struct Waiting<'a>(&'a Presence, &'a ContainerInstanceId);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        let Self(presence, id) = *self;
+        presence.agent_heard(id);
+        let waiting = &mut presence.inner.lock().waiting;
+        if let Some(others @ 1..) = waiting.remove(id).map(|writes| writes - 1) {
+            waiting.insert(id.clone(), others);
+        }
+    }
 }
 
 /// A load balancer's session.
@@ -157,6 +174,12 @@ impl Presence {
         }
     }
 
+    /// A session reads no heartbeats while it waits for a write. Until the guard is dropped, the silence is not the agent's.
+    pub(crate) fn keep_waiting<'a>(&'a self, id: &'a ContainerInstanceId) -> Waiting<'a> {
+        *self.inner.lock().waiting.entry(id.clone()).or_default() += 1;
+        Waiting(self, id)
+    }
+
     /// An agent has said that its host is being shut down.
     pub(crate) fn agent_leaves(&self, id: &ContainerInstanceId) {
         if let Some(agent) = self.inner.lock().agents.get_mut(id) {
@@ -173,8 +196,10 @@ impl Presence {
     /// Returns for how long an agent has been silent, at most for as long as this leader leads. One that it has not heard
     /// of yet may be on its way from the leader before, and has time for that first.
     pub(crate) fn agent_silence(&self, id: &ContainerInstanceId) -> Duration {
-        match self.inner.lock().agents.get(id) {
+        let inner = self.inner.lock();
+        match inner.agents.get(id) {
             Some(agent) if agent.leaving => Duration::MAX,
+            Some(_) if inner.waiting.contains_key(id) => Duration::ZERO,
             Some(agent) => agent.heard.elapsed(),
             None => self.since.elapsed().saturating_sub(TO_FIND_THE_LEADER),
         }
@@ -313,78 +338,4 @@ fn add(sum: &mut Counts, more: Counts) {
 }
 
 #[cfg(test)]
-mod tests {
-    use roadstead_core::id::{TargetGroupName, TaskId};
-    use roadstead_core::state::task::TargetHealth;
-
-    use super::*;
-
-    #[test]
-    fn counts_outlive_the_restart_of_a_load_balancer() {
-        let presence = Presence::new();
-        let deployment = DeploymentId(7);
-        let report = |incarnation: &str, served| {
-            let counts = BTreeMap::from([(
-                deployment,
-                Counts {
-                    served,
-                    ..Counts::default()
-                },
-            )]);
-            let report = NodeReport {
-                incarnation: incarnation.to_owned(),
-                ..NodeReport::default()
-            };
-            presence.node_reported(NodeId::new("lb"), report, NodeView::new(), counts);
-        };
-        report("first", 10);
-        report("first", 15);
-        report("second", 4);
-        assert_eq!(presence.counts(deployment).served, 19);
-    }
-
-    #[test]
-    fn what_a_load_balancer_has_let_go_of_holds_for_as_long_as_its_session() {
-        let presence = Presence::new();
-        let id = NodeId::new("lb");
-        let task = |name: &str| (TargetGroupName::new("web"), TaskId::new(name));
-        let report = || {
-            let view = NodeView::from([
-                (task("old"), TargetView::Drained),
-                (task("new"), TargetView::Serving(TargetHealth::Healthy)),
-            ]);
-            let report = NodeReport::default();
-            presence.node_reported(id.clone(), report, view, BTreeMap::new());
-        };
-        let known = || presence.views()[&id].keys().cloned().collect::<Vec<_>>();
-        let first = presence.node_joined(&id);
-        report();
-        assert_eq!(known(), [task("new"), task("old")]);
-        let second = presence.node_joined(&id);
-        assert!(first.superseded.is_cancelled());
-        assert_eq!(known(), [task("new")]);
-        report();
-        presence.node_left(&id, &first);
-        assert_eq!(known(), [task("new"), task("old")]);
-        presence.node_left(&id, &second);
-        assert_eq!(known(), [task("new")]);
-    }
-
-    #[test]
-    fn a_newer_session_takes_the_place_of_one_whose_connection_broke() {
-        let presence = Presence::new();
-        let id = ContainerInstanceId::new("i");
-        let (first, second) = (mpsc::channel(1).0, mpsc::channel(1).0);
-        let (superseded, _) = presence.agent_joined(&id, first.clone());
-        presence.agent_joined(&id, second.clone());
-        assert!(superseded.is_cancelled());
-        presence.agent_left(&id, &first);
-        assert!(
-            presence
-                .agent(&id)
-                .is_some_and(|sender| sender.same_channel(&second))
-        );
-        presence.agent_left(&id, &second);
-        assert!(presence.agent(&id).is_none());
-    }
-}
+mod tests;

@@ -133,7 +133,11 @@ impl<L: Log> Agents<L> {
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
         let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
-        if let Err(refused) = self.register(instance, report.as_ref()).await {
+        let registered = {
+            let _waiting = reign.presence.keep_waiting(&id);
+            self.register(instance, report.as_ref()).await
+        };
+        if let Err(refused) = registered {
             reign.presence.agent_left(&id, &instructions);
             return Err(refused);
         }

@@ -39,27 +39,32 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
     {
         let mut servers = self.log.servers();
+        let mut is_told = false;
         loop {
             self.send_view_if_changed().await?;
-            self.send_if_changed(&mut servers).await?;
+            is_told = is_told || self.send_if_changed(&mut servers).await?;
             tokio::select! {
-                // An agent that speaks without a pause still hears what changed: every turn begins with that.
+                // An agent that speaks without a pause still hears what changed.
                 biased;
+                () = self.changed.notified() => is_told = false,
+                changed = servers.changed() => {
+                    changed.map_err(|_| Status::unavailable("the server stops"))?;
+                    is_told = false;
+                }
+                Ok(()) = self.views.changed() => self.views.mark_changed(),
                 message = messages.next() => match message.transpose()? {
                     Some(message) => self.receive(message).await?,
                     None => return Ok(()),
                 },
-                () = self.changed.notified() => {}
-                changed = servers.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
-                Ok(()) = self.views.changed() => self.views.mark_changed(),
             }
         }
     }
 
+    /// Returns whether the agent has all that there is to tell.
     async fn send_if_changed(
         &mut self,
         servers: &mut watch::Receiver<Endpoints>,
-    ) -> Result<(), Status> {
+    ) -> Result<bool, Status> {
         let state = self.log.newest();
         let Some(instance) = state.container_instances.get(&self.id) else {
             return Err(Status::not_found("the container instance is gone"));
@@ -68,7 +73,7 @@ impl<L: Log> Session<L> {
         let current = Some((instance.desired_version, Arc::clone(&named)));
         // A container that started before the first view would not know the resolver.
         if self.sent == current || (!self.has_view && state.member(&self.id).is_some()) {
-            return Ok(());
+            return Ok(self.sent == current);
         }
         let mut desired = agent_convert::desired_tasks(&state, &self.id, named.to_vec());
         let complete = match &self.sealing {
@@ -77,7 +82,8 @@ impl<L: Log> Session<L> {
         };
         // Without a secret that there is, the next turn tries again; the agent's heartbeat brings it soon.
         self.sent = current.filter(|_| complete);
-        self.send(Instruction::Desired(desired)).await
+        self.send(Instruction::Desired(desired)).await?;
+        Ok(complete)
     }
 
     async fn send_view_if_changed(&mut self) -> Result<(), Status> {
@@ -91,10 +97,9 @@ impl<L: Log> Session<L> {
     }
 
     async fn write(&self, command: Command) -> Result<(), Status> {
-        self.log
-            .write(command)
-            .await?
-            .map_err(|rejection| status::rejected(&rejection))
+        let _waiting = self.reign.presence.keep_waiting(&self.id);
+        let outcome = self.log.write(command).await?;
+        outcome.map_err(|rejection| status::rejected(&rejection))
     }
 
     async fn send(&self, instruction: Instruction) -> Result<(), Status> {
