@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use error::RaftError;
 pub(crate) use network::MAX_MESSAGE;
 pub(crate) use node::{Member, Node};
+pub(crate) use proposer::in_entries;
 pub(crate) use service::RaftService;
 
 /// One entry of the log: what a client asked for or what one pass of a loop decided.

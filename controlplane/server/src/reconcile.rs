@@ -17,18 +17,23 @@ use std::time::Duration;
 
 use roadstead_core::network::links::Judge;
 use roadstead_core::{ClusterState, Command};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::Config;
 use crate::leader::Reign;
 use crate::log::Log;
+use crate::raft::in_entries;
 
 /// A pass without a wake-up: for what only time changes.
 const TICK: Duration = Duration::from_millis(250);
 /// The same for a loop that is not woken at all.
 const SELDOM: Duration = Duration::from_secs(1);
+/// The pass after a longer one than this begins no sooner than so many times its length after it, so that a loop leaves most of
+/// a core to requests and reports.
+const LONG_PASS: Duration = Duration::from_millis(5);
+const PASS_TO_PASS: u32 = 6;
 /// The most commands in one entry of the log.
 const MOST_COMMANDS: usize = 256;
 
@@ -129,15 +134,21 @@ async fn run<L: Log>(
         }
         let snapshot = Arc::clone(&newest.borrow_and_update());
         reports.borrow_and_update();
+        let began = Instant::now();
         let commands = decide(&snapshot, &reign);
+        let length = began.elapsed();
+        drop(snapshot);
         propose(name, &*log, &commands).await;
+        if length > LONG_PASS {
+            sleep_until(began + (length * PASS_TO_PASS).min(length + TICK)).await;
+        }
     }
 }
 
 /// Writes what a pass of the loop `name` has decided.
 async fn propose(name: &'static str, log: &impl Log, commands: &[Command]) {
-    for some in commands.chunks(MOST_COMMANDS) {
-        match log.propose(some.to_vec()).await {
+    for some in commands.chunks(MOST_COMMANDS).flat_map(in_entries) {
+        match log.propose(some).await {
             Ok(results) => {
                 for rejection in results.into_iter().filter_map(Result::err) {
                     tracing::debug!(name, %rejection, "came too late; the next pass decides afresh");

@@ -69,6 +69,11 @@ impl Proposer {
     }
 }
 
+/// Parts commands that need not be written together, so that no entry is larger than it has to be.
+pub(crate) fn in_entries(commands: &[Command]) -> Vec<Vec<Command>> {
+    entries(commands.to_vec(), size)
+}
+
 /// Parts writes, in their order, into entries of at most [`ENTRY`].
 fn entries<T>(writes: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut entries: Vec<Vec<T>> = Vec::new();
