@@ -93,7 +93,8 @@ impl Node {
             election_timeout_min: (election / 2).max(2),
             election_timeout_max: (election * 3 / 4).max(3),
             heartbeat_interval: (election / 4).max(1),
-            install_snapshot_timeout: 10_000,
+            // The answer to the last part of a snapshot comes when all of it is stored and decoded.
+            install_snapshot_timeout: 60_000,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_after),
             max_in_snapshot_log_to_keep: ENTRIES_TO_KEEP,
             ..openraft::Config::default()

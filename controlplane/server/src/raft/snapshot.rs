@@ -34,6 +34,8 @@ pub(crate) enum SnapshotError {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StoredSnapshot {
     pub(crate) meta: SnapshotMeta<MemberId, BasicNode>,
+    /// Older versions write a list of numbers. Each version reads both.
+    #[serde(with = "serde_bytes")]
     pub(crate) state: Vec<u8>,
 }
 
@@ -97,6 +99,18 @@ mod tests {
         )
         .unwrap();
         assert_eq!(load(directory.path()).unwrap().unwrap().state, b"newer");
+    }
+
+    #[test]
+    fn a_state_as_bytes_and_as_a_list_of_numbers_are_the_same_to_every_version() {
+        #[derive(Serialize, Deserialize)]
+        struct Older {
+            meta: SnapshotMeta<MemberId, BasicNode>,
+            state: Vec<u8>,
+        }
+        let older: Older = decode(&encode(&sample()).unwrap()).unwrap();
+        let newer: StoredSnapshot = decode(&encode(&older).unwrap()).unwrap();
+        assert_eq!(newer.state, sample().state);
     }
 
     #[test]

@@ -10,9 +10,9 @@ use openraft::{
     SnapshotMeta, StorageError, StorageIOError, StoredMembership,
 };
 use parking_lot::Mutex;
-use roadstead_core::ClusterState;
 use roadstead_core::action::{self, Action};
 use roadstead_core::state::trust::Trust;
+use roadstead_core::{ClusterState, Event};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
@@ -53,19 +53,16 @@ impl StateMachine {
         };
         if let Some(stored) = snapshot::load(&machine.directory)? {
             machine.stored = Arc::new(Mutex::new(stored.meta.last_log_id));
-            machine.restore(&stored)?;
+            machine.restore(decode_state(&stored)?, &stored.meta);
         }
         Ok((machine, newest))
     }
 
-    fn restore(&mut self, stored: &StoredSnapshot) -> Result<(), SnapshotError> {
-        let mut state: ClusterState = decode(&stored.state)?;
-        state.rebuild_indices();
+    fn restore(&mut self, state: ClusterState, meta: &SnapshotMeta<MemberId, BasicNode>) {
         self.state = state;
-        self.applied = stored.meta.last_log_id;
-        self.membership = stored.meta.last_membership.clone();
+        self.applied = meta.last_log_id;
+        self.membership = meta.last_membership.clone();
         self.publish();
-        Ok(())
     }
 
     pub(crate) fn trust(&self) -> watch::Receiver<Arc<Trust>> {
@@ -78,41 +75,58 @@ impl StateMachine {
             self.trust.send_replace(Arc::clone(&self.state.trust));
         }
     }
+}
 
-    fn apply_proposal(&mut self, index: u64, proposal: Proposal) -> Outcome {
-        let at = proposal.at.filter(|_| self.actions.lacks(index));
-        let mut actions = Vec::new();
-        let apply = |(number, command)| {
-            let logged = at.map(|at| {
-                let author = proposal
-                    .authors
-                    .iter()
-                    .find(|(own, _)| own.contains(&number));
-                let origin = Action {
-                    at,
-                    command: action::name_of(&command),
-                    by: author.map(|(_, name)| name.clone()),
-                    ..Action::default()
-                };
-                (origin, self.state.clone())
-            });
-            let events = self
-                .state
-                .apply(command)
-                .inspect_err(|rejection| debug!(%rejection, "rejected"))?;
-            if let Some((origin, before)) = logged {
-                actions.extend(action::of(&origin, &before, &self.state, &events));
+fn apply_proposal(
+    state: &mut ClusterState,
+    log: &ActionLog,
+    index: u64,
+    proposal: Proposal,
+) -> Outcome {
+    let at = proposal.at.filter(|_| log.lacks(index));
+    let mut actions = Vec::new();
+    let apply = |(number, command)| {
+        let logged = at.map(|at| {
+            let author = proposal
+                .authors
+                .iter()
+                .find(|(own, _)| own.contains(&number));
+            let origin = Action {
+                at,
+                command: action::name_of(&command),
+                by: author.map(|(_, name)| name.clone()),
+                ..Action::default()
+            };
+            (origin, state.clone())
+        });
+        let events = state
+            .apply(command)
+            .inspect_err(|rejection| debug!(%rejection, "rejected"))?;
+        if let Some((origin, before)) = logged {
+            actions.extend(action::of(&origin, &before, state, &events));
+        }
+        for event in events {
+            let version = state.version;
+            // Thousands may come in a second, and the action log tells of each task.
+            match event {
+                Event::TaskStarted(..) | Event::TaskStatusChanged(..) | Event::TaskForgotten(_) => {
+                    debug!(?event, version, "applied");
+                }
+                _ => info!(?event, version, "applied"),
             }
-            for event in events {
-                info!(?event, version = self.state.version, "applied");
-            }
-            Ok(())
-        };
-        let commands = proposal.commands.into_iter().enumerate();
-        let results = commands.map(apply).collect();
-        self.actions.record(index, actions);
-        Outcome { results }
-    }
+        }
+        Ok(())
+    };
+    let commands = proposal.commands.into_iter().enumerate();
+    let results = commands.map(apply).collect();
+    log.record(index, actions);
+    Outcome { results }
+}
+
+fn decode_state(stored: &StoredSnapshot) -> Result<ClusterState, SnapshotError> {
+    let mut state: ClusterState = decode(&stored.state)?;
+    state.rebuild_indices();
+    Ok(state)
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
@@ -135,18 +149,26 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         I: IntoIterator<Item = Entry<TypeConfig>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let mut outcomes = Vec::new();
-        for entry in entries {
+        let entries = Vec::from_iter(entries);
+        for entry in &entries {
             self.applied = Some(entry.log_id);
-            outcomes.push(match entry.payload {
-                EntryPayload::Blank => Outcome::default(),
-                EntryPayload::Normal(proposal) => self.apply_proposal(entry.log_id.index, proposal),
-                EntryPayload::Membership(membership) => {
-                    self.membership = StoredMembership::new(Some(entry.log_id), membership);
-                    Outcome::default()
-                }
-            });
+            if let EntryPayload::Membership(membership) = &entry.payload {
+                self.membership = StoredMembership::new(self.applied, membership.clone());
+            }
         }
+        let (mut state, actions) = (self.state.clone(), self.actions.clone());
+        // An entry may start thousands of tasks, and heartbeats must not wait for that.
+        let applied = blocking(move || {
+            let apply = |entry: Entry<TypeConfig>| match entry.payload {
+                EntryPayload::Normal(proposal) => {
+                    apply_proposal(&mut state, &actions, entry.log_id.index, proposal)
+                }
+                EntryPayload::Blank | EntryPayload::Membership(_) => Outcome::default(),
+            };
+            (entries.into_iter().map(apply).collect(), state)
+        });
+        let outcomes;
+        (outcomes, self.state) = applied.await;
         self.publish();
         Ok(outcomes)
     }
@@ -183,11 +205,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             state: snapshot.into_inner(),
         };
         let (directory, newest) = (self.directory.clone(), Arc::clone(&self.stored));
-        let stored =
-            blocking(move || store_newest(&directory, &newest, &stored).map(|()| stored)).await;
-        let restored = stored.and_then(|stored| self.restore(&stored));
-        restored
-            .map_err(|error| StorageIOError::write_snapshot(Some(meta.signature()), &error).into())
+        let state = blocking(move || {
+            store_newest(&directory, &newest, &stored)?;
+            decode_state(&stored)
+        });
+        let state = state
+            .await
+            .map_err(|error| StorageIOError::write_snapshot(Some(meta.signature()), &error))?;
+        self.restore(state, meta);
+        Ok(())
     }
 
     async fn get_current_snapshot(
@@ -222,7 +248,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
                 state: encode(&state)?,
             };
             store_newest(&directory, &newest, &stored)?;
-            Ok(stored)
+            Ok::<_, SnapshotError>(stored)
         });
         let signature = Some(self.meta.signature());
         let stored = built
@@ -249,9 +275,7 @@ fn store_newest(
     Ok(())
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, SnapshotError> + Send + 'static,
-) -> Result<T, SnapshotError> {
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let done = tokio::task::spawn_blocking(work).await;
-    done.expect("reading and writing a snapshot does not panic")
+    done.expect("the state machine does not panic")
 }
