@@ -121,10 +121,9 @@ fn write(mut writer: Writer, mut queue: mpsc::Receiver<Message>) {
     while let Some(message) = queue.blocking_recv() {
         match message {
             Message::Actions(actions) => {
-                let append = |action: &Action| {
-                    writer.append(action.position, &serde_json::to_string(action)?)
-                };
-                let written = actions.iter().try_for_each(append);
+                let line = |action: &Action| Ok((action.position, serde_json::to_string(action)?));
+                let lines: io::Result<Vec<_>> = actions.iter().map(line).collect();
+                let written = lines.and_then(|lines| writer.append_all(lines));
                 if let (Err(error), false) = (&written, is_failing) {
                     warn!(%error, "cannot write the action log; it loses actions until that works again");
                 }

@@ -3,8 +3,9 @@
 //! One writer appends, and readers need no lock. After a restart or a failed write the writer begins a new segment, so a torn line is
 //! always the last of its file, and readers leave it out.
 
+use std::fmt::Display;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,7 +20,7 @@ pub struct Writer {
     most_bytes: u64,
     retention: Duration,
     /// The open segment and its size.
-    segment: Option<(File, u64)>,
+    segment: Option<(BufWriter<File>, u64)>,
 }
 
 impl Writer {
@@ -38,22 +39,43 @@ impl Writer {
     /// # Errors
     /// Fails as the disk does; the next call tries again.
     pub fn append(&mut self, position: u64, text: &str) -> io::Result<()> {
-        let line = format!("{position} {text}\n");
-        let length = line.len() as u64;
-        let (mut file, size) = match self.segment.take() {
-            Some((file, size)) if size + length <= self.most_bytes / SEGMENTS => (file, size),
-            Some(_) | None => {
-                fs::create_dir_all(&self.directory)?;
-                self.make_room()?;
-                (
-                    File::create(self.directory.join(format!("{position:020}.log")))?,
-                    0,
-                )
-            }
-        };
-        file.write_all(line.as_bytes())?;
-        self.segment = Some((file, size + length));
+        self.append_all([(position, text)])
+    }
+
+    /// Appends several texts, with fewer writes than one by one.
+    ///
+    /// # Errors
+    /// Fails as the disk does; the next call tries again.
+    pub fn append_all(
+        &mut self,
+        texts: impl IntoIterator<Item = (u64, impl Display)>,
+    ) -> io::Result<()> {
+        let mut segment = self.segment.take();
+        for (position, text) in texts {
+            let line = format!("{position} {text}\n");
+            let length = line.len() as u64;
+            let (mut file, size) = match segment {
+                Some((file, size)) if size + length <= self.most_bytes / SEGMENTS => (file, size),
+                Some((mut full, _)) => {
+                    full.flush()?;
+                    (self.begin_segment(position)?, 0)
+                }
+                None => (self.begin_segment(position)?, 0),
+            };
+            file.write_all(line.as_bytes())?;
+            segment = Some((file, size + length));
+        }
+        if let Some((file, _)) = &mut segment {
+            file.flush()?;
+        }
+        self.segment = segment;
         Ok(())
+    }
+
+    fn begin_segment(&self, position: u64) -> io::Result<BufWriter<File>> {
+        fs::create_dir_all(&self.directory)?;
+        self.make_room()?;
+        File::create(self.directory.join(format!("{position:020}.log"))).map(BufWriter::new)
     }
 
     fn make_room(&self) -> io::Result<()> {
@@ -146,9 +168,11 @@ mod tests {
     fn the_oldest_lines_make_room() {
         let directory = tempfile::tempdir().unwrap();
         let mut writer = writer(directory.path());
-        for position in 1000..3000 {
+        for position in 1000..2500 {
             writer.append(position, "text").unwrap();
         }
+        let together = (2500..3000).map(|position| (position, "text"));
+        writer.append_all(together).unwrap();
         // Each line has ten bytes.
         assert_eq!(
             positions(directory.path()),
