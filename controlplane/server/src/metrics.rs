@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
 use roadstead_store::metrics::{Batch, MetricStore, MetricsError, Point, Series, Tier};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -29,6 +29,11 @@ use sample::Sampler;
 
 /// Seconds between two samples.
 pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;
+/// A sample costs as much as there are tasks. With more than these, samples are further apart, and no task has series of its own.
+const MANY_TASKS: usize = 100_000;
+const INTERVAL_OF_MANY_TASKS: u64 = 60;
+/// The answers of more agents at once would hold up their heartbeats.
+const ASKED_AT_ONCE: usize = 256;
 /// Seconds after which the samples in memory are filed.
 const BETWEEN_SETTLINGS: u64 = 600;
 /// The oldest points make room beyond this.
@@ -105,7 +110,13 @@ impl Metrics {
             let mut sampler = Sampler::default();
             while !reign.ended.is_cancelled() {
                 sampler = self.sample_once(&reign, sampler, at).await;
-                at = next_multiple(INTERVAL).await;
+                let has_many = self.node.newest().tasks.len() > MANY_TASKS;
+                at = next_multiple(if has_many {
+                    INTERVAL_OF_MANY_TASKS
+                } else {
+                    INTERVAL
+                })
+                .await;
             }
         }
     }
@@ -127,7 +138,8 @@ impl Metrics {
             let usage = usage.inspect_err(|reason| debug!(%instance, reason, "no sample"));
             Some((instance, usage.ok()?))
         });
-        let hosts = join_all(asked).await.into_iter().flatten().collect();
+        let answers = stream::iter(asked).buffer_unordered(ASKED_AT_ONCE);
+        let hosts = answers.filter_map(std::future::ready).collect().await;
         let sampled = self.write(move |_| {
             (
                 Batch::of(&sampler.sample(at, &state, hosts, reports)),

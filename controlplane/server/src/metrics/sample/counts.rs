@@ -44,7 +44,7 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
     {
         let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
         *instances += 1;
-        *tasks += state.live_tasks_on(&instance.id).count();
+        *tasks += state.count_live_tasks_on(&instance.id);
     }
     for (cluster, counts) in clusters {
         for (name, count) in ["cluster_services", "cluster_instances", "cluster_tasks"]

@@ -10,6 +10,7 @@ use roadstead_proto::console::{ContainerUsage, InstanceUsage};
 use roadstead_store::metrics::Point;
 
 use super::{INTERVAL, Labels, Round};
+use crate::metrics::MANY_TASKS;
 
 const UNITS_PER_CORE: f64 = 1024.0;
 const MEBIBYTE: f64 = 1_048_576.0;
@@ -65,7 +66,7 @@ impl Growth {
 }
 
 /// Metrics with one sample for each task, by cluster, service and name. Standalone tasks are a service without a name.
-type Services<'a> = BTreeMap<(&'a str, &'a str, String), Point>;
+type Services<'a> = BTreeMap<(&'a str, &'a str), BTreeMap<&'static str, Point>>;
 /// An amount and what the hosts have of it, by cluster and name.
 type Shares<'a> = BTreeMap<(&'a str, &'static str), (f64, f64)>;
 
@@ -103,7 +104,10 @@ pub(super) fn sample(
             if let Some(own) = own {
                 cpu += used.cpu_units().unwrap_or(0.0);
                 memory += used.memory_bytes / MEBIBYTE;
-                task(round, &mut services, instance, own, &used);
+                if state.tasks.len() <= MANY_TASKS {
+                    task(round, instance, own, &used);
+                }
+                add_to_service(&mut services, round.at, own, &used);
             }
         }
         let (has, reserved) = (&instance.registered, &instance.reserved);
@@ -127,14 +131,22 @@ pub(super) fn sample(
             }
         }
     }
-    for ((cluster, service, name), point) in services {
+    let points = services
+        .into_iter()
+        .flat_map(|(owners, points)| points.into_iter().map(move |point| (owners, point)));
+    for ((cluster, service), (name, point)) in points {
+        let rate = if FLOWS.contains(&name) {
+            "_per_second"
+        } else {
+            ""
+        };
         let value = if name.ends_with("percent") {
             point.mean()
         } else {
             point.sum
         };
         round.point(
-            &name,
+            &format!("service_{name}{rate}"),
             &[("cluster", cluster), ("service", service)],
             Point { value, ..point },
         );
@@ -234,19 +246,14 @@ fn tasks<'a>(
     tasks
 }
 
-fn task<'a>(
-    round: &mut Round<'_>,
-    services: &mut Services<'a>,
-    instance: &ContainerInstance,
-    task: &'a Task,
-    used: &Used,
-) {
-    let (cluster, service) = (
-        task.cluster.as_str(),
-        task.service
-            .as_ref()
-            .map_or("", |service| service.name.as_str()),
-    );
+/// Returns the cluster and the service of a task.
+fn owners(task: &Task) -> (&str, &str) {
+    let service = task.service.as_ref().map(|of| of.name.as_str());
+    (task.cluster.as_str(), service.unwrap_or_default())
+}
+
+fn task(round: &mut Round<'_>, instance: &ContainerInstance, task: &Task, used: &Used) {
+    let (cluster, service) = owners(task);
     let labels = [
         ("cluster", cluster),
         ("service", service),
@@ -256,15 +263,20 @@ fn task<'a>(
     ];
     used.growth.record(round, "task", &labels);
     round.gauge("task_memory_bytes", &labels, used.memory_bytes);
+}
+
+fn add_to_service<'a>(services: &mut Services<'a>, at: u64, task: &'a Task, used: &Used) {
+    let (cluster, service) = owners(task);
     // A task that drains gets no requests: it would make its service look idler than it is.
     if task.last_status != LastStatus::Running {
         return;
     }
-    let mut add = |name: &str, value| {
-        let point = services
-            .entry((cluster, service, format!("service_{name}")))
-            .or_default();
-        point.add(&Point::of(round.at, value));
+    let of_service = services.entry((cluster, service)).or_default();
+    let mut add = |name, value| {
+        of_service
+            .entry(name)
+            .or_default()
+            .add(&Point::of(at, value));
     };
     let (cpu, memory) = (
         f64::from(task.reserved.cpu_units),
@@ -285,10 +297,7 @@ fn task<'a>(
         add("cpu_utilization_percent", units / whole * 100.0);
     }
     for (name, bytes) in used.growth.flows() {
-        add(
-            &format!("{name}_per_second"),
-            (bytes / used.growth.seconds).round(),
-        );
+        add(name, (bytes / used.growth.seconds).round());
     }
 }
 
