@@ -1,5 +1,6 @@
 //! Live views and logs, served by the leader: it has the counts and the agents' sessions.
 
+mod service_views;
 pub(super) mod session;
 mod streams;
 mod task_logs;
@@ -9,8 +10,8 @@ mod volumes;
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use roadstead_core::id::ServiceId;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp, arn};
 use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::console::console_server::Console as Wire;
@@ -28,14 +29,13 @@ use roadstead_proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinition
 use roadstead_proto::lb::NodeReport;
 use roadstead_proto::stream::{ToAgent, ToClient};
 use tokio::sync::mpsc;
-use tokio::time::{Duration, MissedTickBehavior, interval};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::api::convert::{self, name, service::view};
+use crate::api::convert::{self, name};
 use crate::api::status::Refusal;
 use crate::api::{
     Api, drill,
@@ -46,7 +46,7 @@ use crate::api::{
 use crate::backup::resume::Resumption;
 use crate::backup::schedule;
 use crate::container_logs::ContainerLogs;
-use crate::leader::{Reign, Reigns};
+use crate::leader::Reigns;
 use crate::raft::{Member, Node};
 use crate::registry::Registry;
 use crate::session::{Half, LogRelay, StreamRelay, UsageRelay};
@@ -58,8 +58,6 @@ const QUEUE: usize = 8;
 const DEFAULT_PAUSE_SECONDS: i32 = 60;
 /// A caller opens all of them at once.
 const MOST_LOG_STREAMS: usize = 500;
-/// Counts change without a write: a view is looked at again so often.
-const REFRESH: Duration = Duration::from_millis(250);
 /// More than the reports of all load balancers.
 const MOST_BYTES: usize = 64 << 20;
 
@@ -154,7 +152,7 @@ impl Wire for Console {
             let moved = tokio::select! {
                 () = stop.cancelled() => true,
                 () = ended.cancelled() => true,
-                () = watch(&node, &reign, &id, &views) => false,
+                () = service_views::watch(&node, &reign, &id, &views) => false,
             };
             if moved {
                 let moved = Status::unavailable("this server no longer leads; watch again");
@@ -411,48 +409,4 @@ fn describe_member((member, progress): (Member, Result<u64, String>)) -> Control
             .and_then(|index| i64::try_from(*index).ok()),
         trouble: progress.err(),
     }
-}
-
-/// Sends a view at once and after every change, until the caller hangs up.
-async fn watch(
-    node: &Node,
-    reign: &Reign,
-    id: &ServiceId,
-    views: &mpsc::Sender<Result<ServiceView, Status>>,
-) {
-    let mut newest = node.watch();
-    let mut refresh = interval(REFRESH);
-    refresh.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut sent = None;
-    loop {
-        tokio::select! {
-            () = views.closed() => return,
-            changed = newest.changed() => if changed.is_err() { return },
-            _ = refresh.tick() => {}
-        }
-        let state = Arc::clone(&newest.borrow_and_update());
-        match view(&state, id, clock::now(), &reign.presence) {
-            Ok(view) => {
-                // The duration moves with every look and is no news by itself.
-                let news = without_durations(view.clone());
-                if sent.as_ref() != Some(&news) {
-                    sent = Some(news);
-                    if views.send(Ok(view)).await.is_err() {
-                        return;
-                    }
-                }
-            }
-            Err(rejection) => {
-                drop(views.send(Err(Refusal::from(rejection).into())).await);
-                return;
-            }
-        }
-    }
-}
-
-fn without_durations(mut view: ServiceView) -> ServiceView {
-    for receipt in &mut view.receipts {
-        receipt.duration_ms = None;
-    }
-    view
 }

@@ -118,12 +118,11 @@ pub(super) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role
 /// Names a container, or its whole task, as nobody else can: other containers ask the same address.
 fn endpoint_id(state: &ClusterState, task: &TaskId, container: &str) -> Option<String> {
     let tag = hmac::sign(&key(state)?, format!("{task}/{container}").as_bytes());
-    let tag: String = tag
-        .as_ref()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
-    Some(format!("{task}-{tag}"))
+    let (halves, _) = tag.as_ref().as_chunks();
+    let [high, low] = <[[u8; 16]; 2]>::try_from(halves)
+        .ok()?
+        .map(u128::from_be_bytes);
+    Some(format!("{task}-{high:032x}{low:032x}"))
 }
 
 fn key(state: &ClusterState) -> Option<hmac::Key> {
