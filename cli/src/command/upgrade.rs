@@ -13,6 +13,7 @@ use roadstead_client::proto::console::{InspectHostsRequest, RoleFacts, RoleRepor
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
 use serde_json::json;
+use tokio::time::{Instant, sleep};
 
 use super::hosts::{self, name};
 use crate::config;
@@ -24,6 +25,8 @@ use crate::output::progress::Progress;
 const PART: u64 = 1 << 20;
 /// A role goes back by itself so long after this command would have given it up.
 const MARGIN: Duration = Duration::from_secs(15);
+/// A role that has not answered by then is taken for one of an older version.
+const FIRST_ANSWER: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -66,14 +69,7 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             "--patience is 30m at most, and --settle 25m".to_owned(),
         ));
     }
-    let roles = hosts::inspect(
-        connection,
-        InspectHostsRequest {
-            program: Some(true),
-            ..Default::default()
-        },
-    )
-    .await?;
+    let roles = Box::pin(inspect(connection, run.patience)).await?;
     let planned = plan(&roles, &run.digest)
         .map_err(|why| Error::Unfit(format!("nothing was upgraded: {why}")))?;
     let names = Vec::from_iter(planned.iter().copied().map(name));
@@ -102,6 +98,26 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             names.len()
         )
     })
+}
+
+/// Looks at all roles. One that is connected and does not answer is waited for: on a slow host, its first digest takes long.
+async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<RoleReport>, Error> {
+    let request = InspectHostsRequest {
+        program: Some(true),
+        ..Default::default()
+    };
+    let (deadline, mut has_said) = (Instant::now() + patience.min(FIRST_ANSWER), false);
+    loop {
+        let roles = hosts::inspect(connection, request.clone()).await?;
+        let may_wait = Instant::now() < deadline && roles.iter().all(|one| one.trouble.is_none());
+        match roles.iter().find_map(hosts::trouble).filter(|_| may_wait) {
+            None => return Ok(roles),
+            Some(_) if has_said => {}
+            Some(silent) => eprintln!("waiting for {silent}"),
+        }
+        has_said = true;
+        sleep(hosts::BETWEEN_LOOKS).await;
+    }
 }
 
 /// Returns the roles that lack the program, in the order in which they get it.

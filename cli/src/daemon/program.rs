@@ -8,19 +8,22 @@
 //!
 //! A trial is started once. Whatever ends it, a crash too, the next start runs the program that is kept.
 
+mod draft;
+
 use std::convert::Infallible;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::{CommandExt as _, parent_id};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ring::digest::{Context, SHA256};
+use parking_lot::Mutex;
 use roadstead_client::durable;
 use roadstead_server::FORMAT;
 use serde::{Deserialize, Serialize};
@@ -30,12 +33,13 @@ use tracing::{info, warn};
 use super::stop;
 use crate::error::Error;
 use crate::{config, runtime};
+use draft::Draft;
+pub(crate) use draft::digest_of;
 
 /// Seconds that the next start waits, after the crash of a drill.
 const PAUSE: &str = "ROADSTEAD_PAUSE_AT_START";
 /// The id of the process that watches a trial.
 const WATCHER: &str = "ROADSTEAD_TRIAL_WATCHER";
-const LARGEST: u64 = 1 << 30;
 /// A program on trial ends by itself when its time is over; one that is stuck is killed so much later.
 const LAST_WORDS: Duration = Duration::from_secs(10);
 
@@ -79,6 +83,8 @@ pub(super) struct Programs {
     directory: PathBuf,
     /// The digest of the one that runs, if it was sent.
     running: Option<String>,
+    installed_digest: Arc<Mutex<Option<String>>>,
+    draft: Arc<Draft>,
 }
 
 impl Programs {
@@ -102,8 +108,10 @@ impl Programs {
             )
         });
         let programs = Self {
+            draft: Arc::new(Draft::new(directory.join("draft"))),
             directory,
             running: within,
+            installed_digest: Arc::default(),
         };
         if programs.running.is_none() && programs.choice_file().exists() {
             programs.hand_on(&own)?;
@@ -142,49 +150,35 @@ impl Programs {
         (Some(&trial.digest) == self.running.as_ref()).then(|| Duration::from_secs(trial.seconds))
     }
 
-    /// Returns the digest of the program that runs; that of the installed one takes a moment.
+    /// Returns the digest of the program that runs. That of the installed one takes a while, once.
     pub(super) fn digest(&self) -> io::Result<String> {
-        self.running
-            .clone()
-            .map_or_else(|| digest_of(Path::new("/proc/self/exe")), Ok)
+        if let Some(digest) = &self.running {
+            return Ok(digest.clone());
+        }
+        let mut known = self.installed_digest.lock();
+        let digest = match known.take() {
+            Some(digest) => digest,
+            None => digest_of(Path::new("/proc/self/exe"))?,
+        };
+        Ok(known.insert(digest).clone())
     }
 
     /// Takes a part of a program. One that has come already is a success, because an order may be repeated.
     pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
-        ensure!(
-            offset.saturating_add(data.len() as u64) <= LARGEST,
-            "a program has at most {} MiB",
-            LARGEST >> 20
-        );
         fs::create_dir_all(&self.directory)?;
-        let mut file = OpenOptions::new()
-            .append(true)
-            .create(true)
-            .mode(0o755)
-            .open(self.directory.join("draft"))?;
-        ensure!(
-            offset <= file.metadata()?.len(),
-            "the parts before byte {offset} have not come"
-        );
-        file.set_len(offset)?;
-        let written = file.write_all(data);
-        // A disk that it has filled is free again.
-        written
-            .or_else(|error| file.set_len(0).and(Err(error)))
-            .context("the program cannot be written")
+        self.draft.receive(offset, data)
     }
 
     /// Makes what was received the program of the next start, for so long.
     pub(super) fn begin_trial(&self, digest: &str, seconds: u64) -> anyhow::Result<()> {
-        let draft = self.directory.join("draft");
+        let draft = self.draft.path();
         ensure!(
-            digest_of(&draft).context("no program was sent")? == digest,
+            self.draft.digest().context("no program was sent")? == digest,
             "the program has not come whole"
         );
-        File::open(&draft)?.sync_all()?;
         let asked = Command::new("timeout")
             .arg("10")
-            .arg(&draft)
+            .arg(draft)
             .arg("format")
             .output()?;
         let format: Option<u32> = String::from_utf8_lossy(&asked.stdout).trim().parse().ok();
@@ -342,28 +336,6 @@ fn as_started(program: &Path) -> Command {
         .args(std::env::args_os().skip(1))
         .env_remove(PAUSE);
     command
-}
-
-/// Returns the SHA-256 of a file, in hex digits.
-///
-/// # Errors
-/// Fails when it cannot be read.
-pub(crate) fn digest_of(path: &Path) -> io::Result<String> {
-    let (mut file, mut digest, mut chunk) =
-        (File::open(path)?, Context::new(&SHA256), vec![0; 1 << 20]);
-    loop {
-        match file.read(&mut chunk)? {
-            0 => {
-                return Ok(digest
-                    .finish()
-                    .as_ref()
-                    .iter()
-                    .map(|byte| format!("{byte:02x}"))
-                    .collect());
-            }
-            read => digest.update(&chunk[..read]),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,124 @@
+//! A program that comes in parts. Each part is hashed and synced as it comes, so that on a slow host no order takes long.
+
+use std::fmt;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use parking_lot::Mutex;
+use ring::digest::{Context, SHA256};
+
+const LARGEST: u64 = 1 << 30;
+
+pub(super) struct Draft {
+    path: PathBuf,
+    /// The length of the file and its hash, while the parts have come in order.
+    hashed: Mutex<Option<(u64, Context)>>,
+}
+
+impl fmt::Debug for Draft {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.fmt(formatter)
+    }
+}
+
+impl Draft {
+    pub(super) fn new(path: PathBuf) -> Self {
+        let hashed = Mutex::default();
+        Self { path, hashed }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Writes a part in the place of all that is at `offset` and behind it.
+    pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
+        let end = offset.saturating_add(data.len() as u64);
+        ensure!(
+            end <= LARGEST,
+            "a program has at most {} MiB",
+            LARGEST >> 20
+        );
+        let mut hashed = self.hashed.lock();
+        let before = match hashed.take() {
+            _ if offset == 0 => Some(Context::new(&SHA256)),
+            Some((length, hash)) if length == offset => Some(hash),
+            Some(_) | None => None,
+        };
+        let mut file = OpenOptions::new()
+            .append(true)
+            .create(true)
+            .mode(0o755)
+            .open(&self.path)?;
+        ensure!(
+            offset <= file.metadata()?.len(),
+            "the parts before byte {offset} have not come"
+        );
+        file.set_len(offset)?;
+        let written = file.write_all(data).and_then(|()| file.sync_data());
+        // A disk that it has filled is free again.
+        written
+            .or_else(|error| file.set_len(0).and(Err(error)))
+            .context("the program cannot be written")?;
+        *hashed = before.map(|mut hash| {
+            hash.update(data);
+            (end, hash)
+        });
+        Ok(())
+    }
+
+    /// Returns the digest of what has come.
+    pub(super) fn digest(&self) -> io::Result<String> {
+        match self.hashed.lock().take() {
+            Some((_, hash)) => Ok(hex(hash)),
+            None => digest_of(&self.path),
+        }
+    }
+}
+
+/// Returns the SHA-256 of a file, in hex digits.
+///
+/// # Errors
+/// Fails when it cannot be read.
+pub(crate) fn digest_of(path: &Path) -> io::Result<String> {
+    let (mut file, mut hash, mut chunk) =
+        (File::open(path)?, Context::new(&SHA256), vec![0; 1 << 20]);
+    loop {
+        match file.read(&mut chunk)? {
+            0 => return Ok(hex(hash)),
+            read => hash.update(&chunk[..read]),
+        }
+    }
+}
+
+fn hex(hash: Context) -> String {
+    let digest = hash.finish();
+    let bytes = digest.as_ref().iter();
+    bytes.map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_digest_is_that_of_the_file_in_whatever_order_the_parts_come() {
+        let directory = tempfile::tempdir().unwrap();
+        let draft = Draft::new(directory.path().join("draft"));
+        let in_order: &[(u64, &str)] = &[(0, "ab"), (2, "cd")];
+        let repeated = &[(0, "ab"), (2, "xx"), (2, "c"), (3, "d")];
+        let begun_anew = &[(0, "other"), (0, "a"), (1, "bcd")];
+        for parts in [in_order, repeated, begun_anew] {
+            for (offset, part) in parts {
+                draft.receive(*offset, part.as_bytes()).unwrap();
+            }
+            assert_eq!(std::fs::read(draft.path()).unwrap(), b"abcd");
+            assert_eq!(draft.digest().unwrap(), digest_of(draft.path()).unwrap());
+        }
+        let gap = draft.receive(5, b"f").unwrap_err();
+        assert_eq!(gap.to_string(), "the parts before byte 5 have not come");
+    }
+}
