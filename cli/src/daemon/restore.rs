@@ -146,9 +146,9 @@ fn fill(
             directory.display()
         )));
     }
-    // Before anything is moved.
-    backup.read(backup::verify)?;
     if !before.is_empty() {
+        // Before anything is moved.
+        backup.read(backup::verify)?;
         let aside = directory.join(format!(
             "before-restore-{}",
             humantime::format_rfc3339_seconds(SystemTime::now())
