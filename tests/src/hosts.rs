@@ -115,13 +115,26 @@ impl Hosts {
     /// # Errors
     /// Fails when a server does not become a member.
     pub async fn add_servers(&mut self, first: usize, others: &[usize]) -> anyhow::Result<()> {
+        self.add_servers_within(START_DEADLINE, first, others).await
+    }
+
+    /// The same, with so much time for each: a large state takes longer to copy.
+    ///
+    /// # Errors
+    /// Fails when a server does not become a member.
+    pub async fn add_servers_within(
+        &mut self,
+        deadline: Duration,
+        first: usize,
+        others: &[usize],
+    ) -> anyhow::Result<()> {
         let endpoint = self.hosts[first].endpoint();
         for host in others {
             let token = self.hosts[first].token("server")?;
             self.hosts[*host].join_as_server(&endpoint, &token)?;
             let expected = self.servers().len();
             let client = self.client()?;
-            eventually(START_DEADLINE, "the new member", async || {
+            eventually(deadline, "the new member", async || {
                 let members = client.members().await?.into_iter();
                 let voters = members.filter(|member| member.voter == Some(true));
                 Ok((voters.count() == expected).then_some(()))

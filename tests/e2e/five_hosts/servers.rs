@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use roadstead_tests::cluster::Role;
-use roadstead_tests::web::Web;
+use roadstead_tests::web::{self, Web};
 use roadstead_tests::{Client, Host, Hosts, eventually, http};
 use tokio::time::Instant;
 
@@ -93,6 +93,46 @@ async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> an
     assert_eq!(http::get(&url, DEADLINE).await?.status, 200);
     hosts.host(FIRST).role(Role::Server)?.start_again()?;
     write(&hosts.client_of(FIRST)?, "with-the-first").await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_new_server_that_nobody_reaches_gets_no_vote() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(2)?;
+    hosts.start_control_plane(&[0]).await?;
+    let closed = "type filter hook input priority 0; tcp dport 7443 drop;";
+    let firewall = format!("table inet closed {{ chain input {{ {closed} }}; }}");
+    hosts.host(1).change_firewall(&firewall)?;
+    let joined = hosts.add_servers_within(LONG, 0, &[1]).await;
+    joined.expect_err("its port is closed");
+    let client = hosts.client_of(0)?;
+    let votes = async || {
+        let members = client.members().await?;
+        anyhow::Ok(Vec::from_iter(members.iter().map(|member| member.voter())))
+    };
+    assert_eq!(votes().await?, [true, false]);
+    write(&client, "without-it").await?;
+
+    hosts.host(1).change_firewall("delete table inet closed")?;
+    eventually(DEADLINE, "its vote", async || {
+        Ok((votes().await? == [true, true]).then_some(()))
+    })
+    .await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn an_entry_that_takes_longer_than_a_heartbeat_arrives() -> anyhow::Result<()> {
+    let (mut hosts, client) = three().await?;
+    for server in SERVERS {
+        hosts.host(server).throttle(5)?;
+    }
+    // To two followers that takes 200 ms, and a heartbeat 75.
+    let value = "x".repeat(60_000);
+    let large = web::container("sample:v1", &[("LARGE", &value)]);
+    let leader = hosts.client_of(hosts.leader().await?)?;
+    leader.register(web::definition(&[large])).await?;
+    write(&client, "behind-it").await?;
     hosts.finish().await
 }
 

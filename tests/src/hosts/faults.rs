@@ -65,6 +65,16 @@ impl Host {
         network::drop_packets(self.namespace(), "input", &format!("ip saddr {other}"))
     }
 
+    /// Lets the host send no more than so many megabits a second.
+    ///
+    /// # Errors
+    /// Fails when the kernel has no token bucket filter.
+    pub fn throttle(&self, megabits: u32) -> anyhow::Result<()> {
+        let filter = format!("tbf rate {megabits}mbit burst 8k latency 1s");
+        self.shell(&format!("tc qdisc add dev eth0 root {filter}"))?;
+        Ok(())
+    }
+
     /// Undoes [`Host::cut_off`], [`Host::deafen`], [`Host::ignore`] and [`Host::mute`].
     ///
     /// # Errors

@@ -102,8 +102,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             .map_err(|error| StorageIOError::read_logs(&error).into())
     }
 
-    /// A member has to write and answer what it gets between two heartbeats, or it is sent again, for ever: one that was away for
-    /// long would never catch up. A larger entry goes alone.
+    /// A member hears no heartbeat while entries are on their way to it, so few go together. A larger entry goes alone.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,

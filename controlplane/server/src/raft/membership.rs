@@ -26,6 +26,7 @@ const CATCH_UP: Duration = Duration::from_secs(60);
 const SURVEY: Duration = Duration::from_secs(1);
 /// Elections take less than a second.
 const HANDOVER: Duration = Duration::from_secs(5);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
@@ -48,13 +49,35 @@ impl Node {
         if admitted != Some(endpoint.as_str()) || members.iter().any(taken) {
             return Err(RaftError::NotAdmitted { id, endpoint });
         }
-        let node = BasicNode::new(endpoint);
         let change = async {
-            self.raft.add_learner(id, node, true).await?;
+            if !members.iter().any(|member| member.id == id) {
+                let node = BasicNode::new(&endpoint);
+                self.raft.add_learner(id, node, false).await?;
+            }
+            self.until_caught_up(id, &endpoint).await;
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
             self.raft.change_membership(voter, false).await
         };
         outcome(timeout(CATCH_UP, change).await)
+    }
+
+    /// Waits until a member has applied what this server had at the look before. A voter that is behind, or that nobody reaches,
+    /// would count in every majority and help in none.
+    async fn until_caught_up(&self, id: MemberId, endpoint: &str) {
+        let (mut wanted, mut has_warned) = (self.progress().1, false);
+        loop {
+            let own = self.progress().1;
+            match self.ask_progress(endpoint).await {
+                Ok(applied) if applied >= wanted => return,
+                Err(reason) if !std::mem::replace(&mut has_warned, true) => warn!(
+                    member = id,
+                    endpoint, reason, "a new server is not reached, and gets no vote until it is"
+                ),
+                Ok(_) | Err(_) => {}
+            }
+            wanted = own;
+            sleep(BETWEEN_LOOKS).await;
+        }
     }
 
     /// Takes a server out of the membership, as the leader; the inner error names the leader when it is another one. A
@@ -152,15 +175,15 @@ impl Node {
             let progress = if member.id == self.id() {
                 Ok(self.progress().1)
             } else {
-                self.ask_progress(&member).await
+                self.ask_progress(&member.endpoint).await
             };
             (member, progress)
         });
         futures_util::future::join_all(asked).await
     }
 
-    async fn ask_progress(&self, member: &Member) -> Result<u64, String> {
-        let endpoint = member.endpoint.parse();
+    async fn ask_progress(&self, endpoint: &str) -> Result<u64, String> {
+        let endpoint = endpoint.parse();
         let endpoint = endpoint.map_err(|error: EndpointError| error.to_string())?;
         let mut client = self.client(&endpoint).map_err(|error| error.to_string())?;
         match timeout(SURVEY, client.progress(ProgressRequest {})).await {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use openraft::BasicNode;
 use openraft::error::{
     InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError, Unreachable,
 };
@@ -12,6 +12,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
+use openraft::{BasicNode, LogId, Vote};
 use parking_lot::Mutex;
 use roadstead_client::{Credentials, Endpoint, EndpointError, ReachError};
 use roadstead_proto::raft::Payload;
@@ -19,15 +20,19 @@ use roadstead_proto::raft::raft_client::RaftClient;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 use tracing::warn;
 
 use super::hearing::Hearing;
-use super::{MemberId, Node, TypeConfig, decode, encode};
+use super::{MemberId, Node, TypeConfig, decode, encode, size};
 
 /// The largest message between members: a chunk of a snapshot or a batch of entries.
 pub(crate) const MAX_MESSAGE: usize = 64 << 20;
+/// Entries of so many bytes may take longer than openraft waits for an answer, which is one heartbeat.
+const LARGE_APPEND: usize = 8 << 10;
+const LARGE_APPEND_DEADLINE: Duration = Duration::from_secs(30);
 
 /// The channels to the members, made when first needed. Clones share them.
 #[derive(Debug, Clone, Default)]
@@ -105,6 +110,7 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
             hearing: Hearing::of(target),
             endpoint: node.addr.parse(),
             peers: self.clone(),
+            large: None,
         }
     }
 }
@@ -116,7 +122,19 @@ pub(crate) struct Peer {
     endpoint: Result<Endpoint, EndpointError>,
     peers: Peers,
     hearing: Hearing,
+    large: Option<LargeAppend>,
 }
+
+/// A call that goes on when openraft gives it up. openraft then sends the same entries again, and waits for this call in its
+/// place. Begun anew each time, they would never arrive.
+#[derive(Debug)]
+struct LargeAppend {
+    entries: Appended,
+    call: AbortOnDropHandle<Result<Response<Payload>, Status>>,
+}
+
+/// The vote of the leader, the entry before the first one, and the last one: the same three mean the same entries.
+type Appended = (Vote<MemberId>, Option<LogId<MemberId>>, LogId<MemberId>);
 
 /// Why a member could not be asked.
 #[derive(Debug, thiserror::Error)]
@@ -159,6 +177,35 @@ impl Peer {
             Ok::<Result<T, E>, PeerError>(decode(&answer.body)?)
         };
         let answered = asked.await;
+        self.conclude(answered)
+    }
+
+    async fn append_large(
+        &mut self,
+        entries: Appended,
+        rpc: &AppendEntriesRequest<TypeConfig>,
+    ) -> Result<Payload, PeerError> {
+        let large = match &mut self.large {
+            Some(large) => large,
+            None => {
+                let (mut client, body) = (self.client()?, encode(rpc)?);
+                let mut request = Request::new(Payload { body });
+                request.set_timeout(LARGE_APPEND_DEADLINE);
+                let call = tokio::spawn(async move { client.append(request).await });
+                let call = AbortOnDropHandle::new(call);
+                self.large.insert(LargeAppend { entries, call })
+            }
+        };
+        let answer = (&mut large.call).await;
+        self.large = None;
+        let answer = answer.map_err(|ended| Status::cancelled(ended.to_string()))?;
+        Ok(answer?.into_inner())
+    }
+
+    fn conclude<T, E: std::error::Error>(
+        &mut self,
+        answered: Result<Result<T, E>, PeerError>,
+    ) -> Answer<T, E> {
         match &answered {
             Ok(_) => self.hearing.heard(Instant::now()),
             Err(error) => drop(self.hearing.missed(&error.to_string(), Instant::now())),
@@ -183,6 +230,15 @@ impl RaftNetwork<TypeConfig> for Peer {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Answer<AppendEntriesResponse<MemberId>, RaftError<MemberId>> {
+        if let Some(last) = rpc.entries.last() {
+            let entries = (rpc.vote, rpc.prev_log_id, last.log_id);
+            self.large.take_if(|large| large.entries != entries);
+            if self.large.is_some() || size(&rpc.entries) > LARGE_APPEND {
+                self.hearing.asks(Instant::now());
+                let answer = self.append_large(entries, &rpc).await;
+                return self.conclude(answer.and_then(|answer| Ok(decode(&answer.body)?)));
+            }
+        }
         self.ask(&rpc, &option, async |mut client, request| {
             client.append(request).await
         })
