@@ -1,9 +1,9 @@
 //! The console in Chromium, with 2,000 services and 20,000 tasks on simulated agents.
 
 use roadstead_tests::{Cluster, browser, web};
-use tokio::task::JoinSet;
 
-use crate::placements::{connect_agents, create};
+use crate::agents::Agents;
+use crate::placements::create;
 
 const SERVICES: usize = 2_000;
 const TASKS_EACH: usize = 10;
@@ -12,8 +12,7 @@ const ROOM_EACH: u32 = 200;
 
 pub(crate) async fn measure() -> anyhow::Result<()> {
     let cluster = Cluster::control_plane_alone().await?;
-    let mut sessions = JoinSet::new();
-    connect_agents(&cluster, AGENTS, ROOM_EACH, &mut sessions).await?;
+    let agents = Agents::connect(&[cluster.socket()], AGENTS, ROOM_EACH).await?;
     let definition = web::definition(&[web::container("sample:v1", &[])]);
     let revision = cluster.client.register(definition).await?;
     for service in 0..SERVICES {
@@ -30,6 +29,6 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
         SERVICES * TASKS_EACH
     );
     browser::run("bench", &cluster.socket(), &[]).await?;
-    sessions.shutdown().await;
+    drop(agents);
     cluster.finish().await
 }

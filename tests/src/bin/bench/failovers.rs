@@ -9,7 +9,7 @@ use roadstead_tests::{Client, Hosts, eventually};
 
 use crate::samples::{Samples, millis};
 
-const DEADLINE: Duration = Duration::from_secs(60);
+const DEADLINE: Duration = Duration::from_secs(300);
 
 pub(crate) async fn measure(kills: usize) -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
@@ -41,7 +41,7 @@ pub(crate) async fn measure(kills: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn write(client: &Client, name: &str) -> anyhow::Result<()> {
+pub(crate) async fn write(client: &Client, name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "a write", async || {
         let request = CreateClusterRequest {
             cluster_name: Some(name.to_owned()),
@@ -55,7 +55,7 @@ async fn write(client: &Client, name: &str) -> anyhow::Result<()> {
 }
 
 /// Waits until one server by itself answers with what was written last.
-async fn caught_up(server: &Client, name: &str) -> anyhow::Result<()> {
+pub(crate) async fn caught_up(server: &Client, name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "the killed server", async || {
         Ok(server.clusters().await?.contains(name).then_some(()))
     })

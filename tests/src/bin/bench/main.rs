@@ -3,6 +3,7 @@
 //! Each comparison is one interleaved run against the same containerd, so that whatever else the machine does falls
 //! on both sides. A figure is a median with the least and the most.
 
+mod agents;
 mod bare;
 mod commits;
 mod console;
@@ -135,7 +136,7 @@ async fn measure(args: Args) -> anyhow::Result<()> {
         memory::apart().await?;
     }
     if wanted(Part::Rest) {
-        placements::at_rest(100).await?;
+        memory::with_agents(100).await?;
     }
     if wanted(Part::Metrics) {
         metrics::measure(args.metric_seconds).await?;

@@ -10,9 +10,10 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::leftovers::processes;
-use roadstead_tests::{Client, Hosts, Process, binaries, eventually};
+use roadstead_tests::{Client, Cluster, Hosts, Process, binaries, eventually};
 
-use crate::process::{mebibytes, proportional, resident};
+use crate::agents::Agents;
+use crate::process::{anonymous, cpu, mebibytes, proportional, resident};
 
 const NAME: &str = "rsbench";
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -84,4 +85,22 @@ async fn at_rest(data: &str) -> anyhow::Result<(u64, u64)> {
     let (own, containerd) = found.await?;
     tokio::time::sleep(REST).await;
     Ok((proportional(own)?, proportional(containerd)?))
+}
+
+/// Measures a server whose agents have nothing to do.
+pub(crate) async fn with_agents(count: usize) -> anyhow::Result<()> {
+    const MEASURED: Duration = Duration::from_secs(60);
+    let mut cluster = Cluster::control_plane_alone().await?;
+    let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
+    let agents = Agents::connect(&[cluster.socket()], count, 1).await?;
+    let worked = cpu(server)?;
+    tokio::time::sleep(MEASURED).await;
+    let percent = (cpu(server)? - worked).as_secs_f64() / MEASURED.as_secs_f64() * 100.0;
+    println!("\n| a server at rest with {count} agents | |\n|---|---|");
+    println!("| CPU | {percent:.2} % of a core |");
+    println!("| memory, RSS | {:.1} MiB |", mebibytes(resident(server)?));
+    let own = mebibytes(anonymous(server)?);
+    println!("| of that, not the program's file | {own:.1} MiB |");
+    drop(agents);
+    cluster.finish().await
 }

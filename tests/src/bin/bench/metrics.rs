@@ -6,9 +6,9 @@ use anyhow::ensure;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::proto::console::{ContainerUsage, InstanceUsage};
 use roadstead_tests::{Cluster, eventually, web};
-use tokio::task::JoinSet;
 
-use crate::placements::{connect_agents, create};
+use crate::agents::Agents;
+use crate::placements::create;
 use crate::process::{cpu, mebibytes, resident};
 
 const AGENTS: usize = 20;
@@ -18,8 +18,7 @@ const TASKS: usize = 1000;
 pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
-    let mut sessions = JoinSet::new();
-    connect_agents(&cluster, AGENTS, 100, &mut sessions).await?;
+    let agents = Agents::connect(&[cluster.socket()], AGENTS, 100).await?;
     let revision = cluster
         .client
         .register(web::definition(&[web::container("sample:v1", &[])]))
@@ -61,7 +60,7 @@ pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
         mebibytes(most),
         mebibytes(empty)
     );
-    sessions.shutdown().await;
+    drop(agents);
     cluster.finish().await
 }
 

@@ -16,6 +16,11 @@ pub(crate) fn resident(pid: i32) -> anyhow::Result<u64> {
     amount(pid, "Rss:")
 }
 
+/// Returns the KiB of a process that no file backs, so that the kernel cannot take them back.
+pub(crate) fn anonymous(pid: i32) -> anyhow::Result<u64> {
+    amount(pid, "Anonymous:")
+}
+
 /// Returns the CPU time of a process up to now, of user and system.
 pub(crate) fn cpu(pid: i32) -> anyhow::Result<Duration> {
     let path = format!("/proc/{pid}/stat");

@@ -16,9 +16,8 @@ use roadstead_tests::{Cluster, web};
 use roadstead_wire::signature::{Credentials, sign};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
 
-use crate::placements;
+use crate::agents::Agents;
 use crate::process::cpu;
 
 const SERVICES: usize = 1_000;
@@ -95,8 +94,7 @@ impl Json {
 pub(crate) async fn measure() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
-    let mut agents = JoinSet::new();
-    placements::connect_agents(&cluster, AGENTS, 1_000, &mut agents).await?;
+    let agents = Agents::connect(&[cluster.socket()], AGENTS, 1_000).await?;
     let definition = web::definition(&[web::container("sample:v1", &[])]);
     let revision = cluster.client.register(definition).await?;
     let mut ecs = cluster.client.ecs().await?;
@@ -174,7 +172,7 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
         }
     }
     row("RunTask", RUNS, by_grpc, by_json);
-    agents.abort_all();
+    drop(agents);
     cluster.finish().await
 }
 

@@ -1,0 +1,207 @@
+//! Simulated agents. Each has a session of its own, sends its heartbeats, says at once that what it is told to run is RUNNING,
+//! and looks for the leader when its session ends.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Context;
+use roadstead_client::proto::agent::agent_instruction::Instruction;
+use roadstead_client::proto::agent::agent_message::Message;
+use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
+use roadstead_client::proto::agent::{
+    AgentMessage, DesiredTask, Heartbeat, ObservedTask, Register, ReportUsageRequest, TaskReport,
+};
+use roadstead_client::{Backoff, Endpoint};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+
+/// What a server sees as one connection.
+const SESSIONS_PER_CHANNEL: usize = 50;
+const HEARTBEAT: Duration = Duration::from_millis(500);
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const DEADLINE: Duration = Duration::from_secs(600);
+/// Of the sample service.
+const MEMORY_MIB: u32 = 32;
+
+/// What all agents together have seen.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Counts {
+    /// Agents that were told their tasks in a session that still lasts.
+    pub(crate) connected: usize,
+    /// Sessions that have ended after that.
+    pub(crate) ended: usize,
+    pub(crate) tasks: usize,
+}
+
+/// The agents live as long as this.
+pub(crate) struct Agents {
+    _sessions: JoinSet<()>,
+    counts: watch::Receiver<Counts>,
+}
+
+impl Agents {
+    /// Connects so many agents, each with room for so many tasks, to the servers that have these sockets.
+    pub(crate) async fn connect(
+        sockets: &[PathBuf],
+        agents: usize,
+        room: u32,
+    ) -> anyhow::Result<Self> {
+        let (counting, counts) = watch::channel(Counts::default());
+        let (mut sessions, mut servers) = (JoinSet::new(), Vec::new());
+        for agent in 0..agents {
+            if agent % SESSIONS_PER_CHANNEL == 0 {
+                let channel =
+                    |socket: &PathBuf| Endpoint::Unix(socket.clone()).connect_when_needed(None);
+                servers = sockets.iter().map(channel).collect::<Result<_, _>>()?;
+            }
+            let agent = Agent {
+                register: register(agent, room),
+                counts: counting.clone(),
+                is_connected: false,
+                tasks: Vec::new(),
+            };
+            sessions.spawn(agent.run(servers.clone()));
+        }
+        let mut all = Self {
+            _sessions: sessions,
+            counts,
+        };
+        all.until("the agents", |counts| counts.connected == agents)
+            .await?;
+        Ok(all)
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        *self.counts.borrow()
+    }
+
+    pub(crate) async fn until(
+        &mut self,
+        what: &str,
+        condition: impl FnMut(&Counts) -> bool,
+    ) -> anyhow::Result<()> {
+        let met = timeout(DEADLINE, self.counts.wait_for(condition)).await;
+        let met = met.map(|counts| counts.map(drop));
+        Ok(met.with_context(|| format!("gave up on {what}: {:?}", self.counts()))??)
+    }
+}
+
+struct Agent {
+    register: Register,
+    counts: watch::Sender<Counts>,
+    is_connected: bool,
+    tasks: Vec<String>,
+}
+
+impl Agent {
+    async fn run(mut self, servers: Vec<Channel>) {
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        loop {
+            for server in &servers {
+                // A server that does not lead refuses; the counts show a session that was lost.
+                drop(self.session(server.clone()).await);
+                if std::mem::take(&mut self.is_connected) {
+                    backoff.reset();
+                    self.counts.send_modify(|counts| {
+                        counts.connected -= 1;
+                        counts.ended += 1;
+                    });
+                    break;
+                }
+            }
+            sleep(backoff.pause()).await;
+        }
+    }
+
+    async fn session(&mut self, channel: Channel) -> anyhow::Result<()> {
+        let (sender, said) = mpsc::channel(16);
+        let say = |message| {
+            sender.send(AgentMessage {
+                message: Some(message),
+            })
+        };
+        say(Message::Register(self.register.clone())).await?;
+        let mut client = AgentSessionClient::new(channel);
+        let opened = client.session(ReceiverStream::new(said)).await?;
+        let mut instructions = opened.into_inner();
+        let mut heartbeat = interval(HEARTBEAT);
+        heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let instruction = tokio::select! {
+                _ = heartbeat.tick() => {
+                    say(Message::Heartbeat(Heartbeat::default())).await?;
+                    continue;
+                }
+                instruction = instructions.message() => instruction?.context("the session has ended")?,
+            };
+            match instruction.instruction {
+                Some(Instruction::Desired(desired)) => {
+                    if let Some(report) = self.take(desired.tasks) {
+                        say(Message::Report(report)).await?;
+                    }
+                }
+                Some(Instruction::SampleUsage(asked)) => {
+                    let request = ReportUsageRequest {
+                        request_id: asked.request_id,
+                        usage: Some(crate::metrics::usage(&self.tasks)?),
+                    };
+                    client.report_usage(request).await?;
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns a report of all tasks when a real agent sends one: as a session begins, and when a task has changed.
+    fn take(&mut self, desired: Vec<DesiredTask>) -> Option<TaskReport> {
+        let is_first = !std::mem::replace(&mut self.is_connected, true);
+        self.counts.send_modify(|counts| {
+            counts.connected += usize::from(is_first);
+            counts.tasks = counts.tasks + desired.len() - self.tasks.len();
+        });
+        self.tasks = desired.iter().map(|task| task.task_id.clone()).collect();
+        let changes = |task: &DesiredTask| task.known_status != task.desired_status;
+        (is_first || desired.iter().any(changes)).then(|| TaskReport {
+            tasks: desired.into_iter().map(observe).collect(),
+        })
+    }
+}
+
+/// Real ids have nothing in common; those of a counter would share their first digits.
+fn scattered_id(agent: usize) -> String {
+    format!(
+        "{:032x}",
+        (agent as u128 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)
+    )
+}
+
+fn register(agent: usize, tasks: u32) -> Register {
+    Register {
+        network: None,
+        cluster: "default".to_owned(),
+        container_instance_id: scattered_id(agent),
+        agent_version: "bench".to_owned(),
+        host_name: format!("host-{agent}"),
+        address: "127.0.0.1".to_owned(),
+        cpu_units: 4096,
+        memory_mib: tasks * MEMORY_MIB,
+        reserved_ports: Vec::new(),
+        attributes: BTreeMap::new(),
+        network_namespace: String::new(),
+    }
+}
+
+fn observe(task: DesiredTask) -> ObservedTask {
+    let stopped = task.desired_status == "STOPPED";
+    ObservedTask {
+        task_id: task.task_id,
+        last_status: if stopped { "STOPPED" } else { "RUNNING" }.to_owned(),
+        started_at: 1,
+        ..ObservedTask::default()
+    }
+}
