@@ -14,8 +14,10 @@ pub(crate) mod offline;
 mod proposer;
 mod read;
 mod service;
+mod settings;
 mod snapshot;
 mod state_machine;
+mod thread;
 
 use std::io::Cursor;
 use std::ops::Range;

@@ -14,9 +14,9 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{
     Entry, LogId, LogState, OptionalSend, RaftLogReader, StorageError, StorageIOError, Vote,
 };
-use tokio::task::spawn_blocking;
 
 use super::proposer::ENTRY;
+use super::thread::blocking;
 use super::{MemberId, TypeConfig, decode, encode};
 use file::{Change, Entries, LogFile};
 
@@ -72,8 +72,7 @@ impl LogStore {
     /// Makes the changes in one transaction; they are on disk when this returns.
     async fn commit(&self, changes: Vec<Change>) -> Result<(), LogError> {
         let file = Arc::clone(&self.0);
-        let done = spawn_blocking(move || file.commit(&changes)).await;
-        done.expect("writing the log does not panic")
+        blocking(move || file.commit(&changes)).await
     }
 }
 

@@ -19,6 +19,7 @@ use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::Channel;
@@ -35,19 +36,30 @@ const LARGE_APPEND: usize = 8 << 10;
 const LARGE_APPEND_DEADLINE: Duration = Duration::from_secs(30);
 
 /// The channels to the members, made when first needed. Clones share them.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct Peers {
+    /// Where the connections live.
+    thread: Handle,
     channels: Arc<Mutex<BTreeMap<Endpoint, Channel>>>,
     /// The first server of all has none until raft runs.
     credentials: Arc<Mutex<Option<Arc<Credentials>>>>,
 }
 
 impl Peers {
+    pub(super) fn on(thread: Handle) -> Self {
+        Self {
+            thread,
+            channels: Arc::default(),
+            credentials: Arc::default(),
+        }
+    }
+
     fn channel(&self, endpoint: &Endpoint) -> Result<Channel, ReachError> {
         let mut channels = self.channels.lock();
         if let Some(channel) = channels.get(endpoint) {
             return Ok(channel.clone());
         }
+        let _there = self.thread.enter();
         let channel = endpoint.connect_when_needed(self.credentials.lock().as_deref())?;
         channels.insert(endpoint.clone(), channel.clone());
         Ok(channel)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::error::{ForwardToLeader, InitializeError};
-use openraft::{BasicNode, LogId, Raft, SnapshotPolicy};
+use openraft::{BasicNode, LogId, Raft};
 use roadstead_client::{Backoff, Endpoint};
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -21,12 +21,13 @@ use tonic::{Request, Status};
 use super::election::{Elections, quorum_silence};
 use super::formats::Formats;
 use super::log_store::{LogError, LogStore};
-use super::membership;
 use super::network::Peers;
 use super::proposer::{Answer, Proposer, Written};
 use super::snapshot::SnapshotError;
 use super::state_machine::StateMachine;
+use super::thread::Thread;
 use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, encode};
+use super::{membership, settings};
 use crate::Config;
 use crate::actions::{ActionLog, author};
 use crate::log::{Endpoints, Leadership};
@@ -36,8 +37,6 @@ pub(super) const DEADLINE: Duration = Duration::from_secs(5);
 /// While no leader is known, one is looked for this often, and then less often.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
-/// Entries kept behind a snapshot, so that a member that was away briefly needs no snapshot.
-const ENTRIES_TO_KEEP: u64 = 1_000;
 
 /// A server of the control plane.
 #[derive(Debug, Clone)]
@@ -64,6 +63,7 @@ pub(crate) struct Node {
     /// Where the log ended when this process started.
     pub(super) end_at_start: Option<LogId<MemberId>>,
     patience: Duration,
+    _thread: Thread,
 }
 
 impl std::fmt::Debug for Node {
@@ -85,44 +85,35 @@ impl Node {
         let (machine, newest) = StateMachine::open(directory.clone(), actions.clone())
             .map_err(|error: SnapshotError| log_error(directory, error))?;
         let trust = machine.trust();
-        let election = u64::try_from(config.election_timeout.as_millis()).unwrap_or(u64::MAX / 4);
-        let settings = openraft::Config {
-            cluster_name: "roadstead".to_owned(),
-            // `Elections` decides. What is left of these is the lease: for so long after a leader's word a vote is refused.
-            enable_elect: false,
-            election_timeout_min: (election / 2).max(2),
-            election_timeout_max: (election * 3 / 4).max(3),
-            heartbeat_interval: (election / 4).max(1),
-            // The answer to the last part of a snapshot comes when all of it is stored and decoded.
-            install_snapshot_timeout: 60_000,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_after),
-            max_in_snapshot_log_to_keep: ENTRIES_TO_KEEP,
-            ..openraft::Config::default()
-        };
-        let settings = settings
-            .validate()
-            .map_err(|error| RaftError::Start(error.into()))?;
-        let peers = Peers::default();
+        let settings = Arc::new(settings::of(config)?);
+        let thread = Thread::start().map_err(|error| RaftError::Start(error.into()))?;
+        let peers = Peers::on(thread.handle.clone());
         let end = log.end();
         let end_at_start = end.last_log_id();
         let end_at_start = end_at_start.map_err(|error| log_error(directory, error))?;
-        let raft = Raft::new(config.id, Arc::new(settings), peers.clone(), log, machine)
-            .await
-            .map_err(|error| RaftError::Start(error.into()))?;
-        let proposer = Proposer::start(raft.clone());
-        let servers = membership::follow(raft.metrics());
-        tokio::spawn(membership::finish_changes(raft.clone()));
+        let raft = Raft::new(config.id, settings, peers.clone(), log, machine);
+        let raft = thread.handle.spawn(raft).await;
+        let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
+        let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
         let patience = config.election_timeout;
-        let formats = Formats::start(&raft, peers.clone(), servers.clone());
-        let elections = Elections::start(
-            config.id,
-            raft.clone(),
-            end,
-            peers.clone(),
-            formats.clone(),
-            patience,
-        );
+        let (proposer, servers, formats, elections) = {
+            let _there = thread.handle.enter();
+            let proposer = Proposer::start(raft.clone());
+            let servers = membership::follow(raft.metrics());
+            tokio::spawn(membership::finish_changes(raft.clone()));
+            let formats = Formats::start(&raft, peers.clone(), servers.clone());
+            let elections = Elections::start(
+                config.id,
+                raft.clone(),
+                end,
+                peers.clone(),
+                formats.clone(),
+                patience,
+            );
+            (proposer, servers, formats, elections)
+        };
         let node = Self {
+            _thread: thread,
             id: config.id,
             raft,
             proposer,

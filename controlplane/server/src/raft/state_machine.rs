@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tracing::{debug, info};
 
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
+use super::thread::blocking;
 use super::{MemberId, Outcome, Proposal, TypeConfig, decode, encode};
 use crate::actions::ActionLog;
 
@@ -273,9 +274,4 @@ fn store_newest(
         *newest = snapshot.meta.last_log_id;
     }
     Ok(())
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.expect("the state machine does not panic")
 }
