@@ -4,6 +4,7 @@
 //! report. Only a changed verdict becomes a command.
 
 mod answers;
+mod queue;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clock;
 use answers::Windows;
+use queue::Queue;
 
 /// A host without power tells nobody: an agent that had its session there notices after its keepalive, and may then try
 /// a server or two that cannot be reached.
@@ -32,6 +34,7 @@ const TO_FIND_THE_LEADER: Duration = Duration::from_secs(15);
 pub(crate) struct Presence {
     since: Instant,
     inner: Mutex<Inner>,
+    pub(crate) turn_asked: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +42,8 @@ struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
-    /// How many writes each agent waits for.
+    to_tell: Queue,
+    /// For how many things the sessions of each agent wait.
     waiting: BTreeMap<ContainerInstanceId, usize>,
     windows: Windows,
     /// How many sessions load balancers have opened.
@@ -74,7 +78,7 @@ impl Drop for Waiting<'_> {
         let Self(presence, id) = *self;
         presence.agent_heard(id);
         let waiting = &mut presence.inner.lock().waiting;
-        if let Some(others @ 1..) = waiting.remove(id).map(|writes| writes - 1) {
+        if let Some(others @ 1..) = waiting.remove(id).map(|all| all - 1) {
             waiting.insert(id.clone(), others);
         }
     }
@@ -104,6 +108,7 @@ impl Presence {
         Self {
             since: Instant::now(),
             inner: Mutex::default(),
+            turn_asked: Notify::new(),
         }
     }
 
@@ -115,7 +120,7 @@ impl Presence {
     }
 
     /// An agent has opened its session; instructions to it go through `instructions`. Returns the
-    /// token that is cancelled when a newer session takes its place, and what wakes the session when its instance changes.
+    /// token that is cancelled when a newer session takes its place, and what wakes the session in its turn.
     pub(crate) fn agent_joined(
         &self,
         id: &ContainerInstanceId,
@@ -139,16 +144,21 @@ impl Presence {
         (superseded, changed)
     }
 
-    /// Wakes the session of an agent, if it has one.
-    pub(crate) fn wake_agent(&self, id: &ContainerInstanceId) {
-        let inner = self.inner.lock();
-        if let Some(session) = inner
-            .agents
-            .get(id)
-            .and_then(|agent| agent.session.as_ref())
-        {
+    /// An agent is to be told its tasks; its session is woken when the agents before it have been.
+    pub(crate) fn ask_turn(&self, id: &ContainerInstanceId) {
+        self.inner.lock().to_tell.push(id);
+        self.turn_asked.notify_one();
+    }
+
+    /// Returns the agent whose turn it is, and wakes its session if it has one.
+    pub(crate) fn wake_next_agent(&self) -> Option<ContainerInstanceId> {
+        let mut inner = self.inner.lock();
+        let id = inner.to_tell.pop()?;
+        let agent = inner.agents.get(&id);
+        if let Some(session) = agent.and_then(|agent| agent.session.as_ref()) {
             session.changed.notify_one();
         }
+        Some(id)
     }
 
     /// A session has ended. The agent counts as present for a while: it may be on its way back.
@@ -174,7 +184,7 @@ impl Presence {
         }
     }
 
-    /// A session reads no heartbeats while it waits for a write. Until the guard is dropped, the silence is not the agent's.
+    /// A session reads no heartbeats while it waits for a write, or for its first turn. Until the guard is dropped, the silence is not the agent's.
     pub(crate) fn keep_waiting<'a>(&'a self, id: &'a ContainerInstanceId) -> Waiting<'a> {
         *self.inner.lock().waiting.entry(id.clone()).or_default() += 1;
         Waiting(self, id)

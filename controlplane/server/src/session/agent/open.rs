@@ -39,6 +39,11 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
     {
         let mut servers = self.log.servers();
+        // All agents come to a new leader at once, each with a report of all its tasks.
+        self.reign.presence.ask_turn(&self.id);
+        let waiting = self.reign.presence.keep_waiting(&self.id);
+        self.changed.notified().await;
+        drop(waiting);
         let mut is_told = false;
         loop {
             self.send_view_if_changed().await?;
@@ -49,7 +54,7 @@ impl<L: Log> Session<L> {
                 () = self.changed.notified() => is_told = false,
                 changed = servers.changed() => {
                     changed.map_err(|_| Status::unavailable("the server stops"))?;
-                    is_told = false;
+                    self.reign.presence.ask_turn(&self.id);
                 }
                 Ok(()) = self.views.changed() => self.views.mark_changed(),
                 message = messages.next() => match message.transpose()? {
