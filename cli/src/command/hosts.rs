@@ -13,7 +13,7 @@ use crate::connection::{Connection, MOST_BYTES};
 use crate::error::Error;
 use crate::output::terminal;
 
-pub(super) const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
 
 pub(super) async fn inspect(
     connection: &Connection,

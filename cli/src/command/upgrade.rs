@@ -25,8 +25,7 @@ use crate::output::progress::Progress;
 const PART: u64 = 1 << 20;
 /// A role goes back by itself so long after this command would have given it up.
 const MARGIN: Duration = Duration::from_secs(15);
-/// A role that has not answered by then is taken for one of an older version.
-const FIRST_ANSWER: Duration = Duration::from_secs(30);
+const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -100,23 +99,25 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     })
 }
 
-/// Looks at all roles. One that is connected and does not answer is waited for: on a slow host, its first digest takes long.
+/// Looks at all roles, and at their programs if all are well. On a slow host the first digest takes longer than one look.
 async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<RoleReport>, Error> {
+    let is_unwell = |role: &RoleReport| hosts::trouble(role).is_some();
+    let roles = hosts::inspect(connection, InspectHostsRequest::default()).await?;
+    if roles.iter().any(is_unwell) {
+        return Ok(roles);
+    }
     let request = InspectHostsRequest {
         program: Some(true),
         ..Default::default()
     };
-    let (deadline, mut has_said) = (Instant::now() + patience.min(FIRST_ANSWER), false);
+    let deadline = Instant::now() + patience;
     loop {
         let roles = hosts::inspect(connection, request.clone()).await?;
-        let may_wait = Instant::now() < deadline && roles.iter().all(|one| one.trouble.is_none());
-        match roles.iter().find_map(hosts::trouble).filter(|_| may_wait) {
-            None => return Ok(roles),
-            Some(_) if has_said => {}
-            Some(silent) => eprintln!("waiting for {silent}"),
+        match roles.iter().find(|role| is_unwell(role)) {
+            Some(role) if Instant::now() < deadline => eprintln!("waiting for {}", name(role)),
+            Some(_) | None => return Ok(roles),
         }
-        has_said = true;
-        sleep(hosts::BETWEEN_LOOKS).await;
+        sleep(BETWEEN_LOOKS).await;
     }
 }
 

@@ -159,7 +159,7 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
     assert!(
         refused(
             &hosts[2],
-            &format!("upgrade --binary {} --patience 1s", released.display())
+            &format!("upgrade --binary {}", released.display())
         )?
         .contains("of an older version")
     );
