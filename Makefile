@@ -62,8 +62,8 @@ test-systemd:
 	$(MAKE) build
 	tests/systemd.sh "$(binaries)"
 
-# Three virtual machines by `vagrant up`, as users have them: limits, kills, adoption, a rollout, a reboot, a loss.
-# Some 20 minutes on two cores without KVM. `tests/vagrant.sh` says how to keep the machines and run single steps.
+# Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
+# Some 40 minutes on two cores without KVM. `tests/vagrant.sh` says how to keep the machines and run single steps.
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build

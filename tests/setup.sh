@@ -133,6 +133,8 @@ for_mode() {
             need_command ssh-keygen openssh-client "makes the key to them"
             need_command mkfs.ext4 e2fsprogs "makes a file system of a directory"
             need_command curl curl "asks their load balancers"
+            need_command python3 python3 "is their identity provider"
+            need_command openssl openssl "signs its tokens"
             ;;
         check)
             need_tool cargo-deny "checks licences and sources of the dependencies"
