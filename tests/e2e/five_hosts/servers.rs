@@ -108,7 +108,9 @@ async fn a_new_server_that_nobody_reaches_gets_no_vote() -> anyhow::Result<()> {
     let client = hosts.client_of(0)?;
     let votes = async || {
         let members = client.members().await?;
-        anyhow::Ok(Vec::from_iter(members.iter().map(|member| member.voter())))
+        anyhow::Ok(Vec::from_iter(
+            members.iter().map(|member| member.voter == Some(true)),
+        ))
     };
     assert_eq!(votes().await?, [true, false]);
     write(&client, "without-it").await?;
