@@ -19,6 +19,8 @@ use crate::volumes::{Volumes, is_name};
 
 /// This part of the disk stays free: databases run there too.
 const RESERVE: u64 = 20;
+/// Of a large disk no more stays free than this, or one with gigabytes left would take no file.
+const LARGEST_RESERVE: u64 = 1 << 30;
 
 /// Sends all files of a volume.
 pub(super) async fn read(
@@ -97,12 +99,18 @@ fn keep(draft: &Path, directory: &Path) -> io::Result<()> {
 fn check_room(directory: &Path, size: u64) -> io::Result<()> {
     let disk = statvfs(directory)?;
     let bytes = |blocks| blocks * disk.fragment_size();
-    if bytes(disk.blocks_available()) < size.saturating_add(bytes(disk.blocks()) / RESERVE) {
-        return Err(io::Error::other(format!(
-            "less than 1/{RESERVE} of the disk of its host would be free"
-        )));
+    fits(size, bytes(disk.blocks_available()), bytes(disk.blocks()))
+}
+
+fn fits(size: u64, free: u64, whole: u64) -> io::Result<()> {
+    let reserve = (whole / RESERVE).min(LARGEST_RESERVE);
+    if free >= size.saturating_add(reserve) {
+        return Ok(());
     }
-    Ok(())
+    let (size, free, reserve) = (size.div_ceil(1 << 20), free >> 20, reserve >> 20);
+    Err(io::Error::other(format!(
+        "the disk of its host has {free} MiB free, the next file takes {size} MiB, and {reserve} MiB must stay; make room there"
+    )))
 }
 
 /// Unpacks an archive with owners and permissions, and waits until it is on the disk.
@@ -164,4 +172,23 @@ fn add(mut entry: Entry<'_, impl Read>, directory: &Path) -> io::Result<()> {
 fn is_top(path: &Path) -> bool {
     path.components()
         .all(|part| matches!(part, Component::CurDir | Component::RootDir))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn a_twentieth_of_a_small_disk_stays_free_and_a_gibibyte_of_a_large_one() {
+        fits(50 * MIB, 150 * MIB, 2000 * MIB).unwrap();
+        let refused = fits(51 * MIB, 150 * MIB, 2000 * MIB).unwrap_err();
+        let expected = "has 150 MiB free, the next file takes 51 MiB, and 100 MiB must stay";
+        assert!(refused.to_string().contains(expected), "{refused}");
+        fits(GIB, 2 * GIB, 1000 * GIB).unwrap();
+        fits(GIB + 1, 2 * GIB, 1000 * GIB).unwrap_err();
+        fits(u64::MAX, 2 * GIB, 1000 * GIB).unwrap_err();
+    }
 }
