@@ -108,6 +108,7 @@ def daemons():
     user.describe_daemon(daemonArn=arn)
     refused("explicit deny", user.delete_daemon, daemonArn=arn)
     refused("roadstead:UseHost", user.register_daemon_task_definition, **content)
+    refused("roadstead:UseHost", user.update_daemon, daemonArn=arn, **wanted)
 
     ecs.delete_daemon_task_definition(daemonTaskDefinition=first)
     assert len(ecs.list_daemon_task_definitions()["daemonTaskDefinitions"]) == 1

@@ -1,6 +1,6 @@
 //! What a task gets, which who starts it must have or be allowed to pass on: roles, secrets, and the host itself.
 
-use roadstead_core::id::{SecretName, TaskId};
+use roadstead_core::id::{SecretName, ServiceId, TaskDefinitionId, TaskId};
 use roadstead_core::policy::{self, Context, Decision, Policy, Request};
 use roadstead_core::state::secret::Source;
 use roadstead_core::state::task_definition::{
@@ -13,7 +13,8 @@ use roadstead_wire::request;
 
 use super::resource::{Members, registered};
 use super::task_endpoint::{role, role_arn};
-use crate::api::{convert, daemon_definition, policies_of_role};
+use crate::api::convert::{self, name};
+use crate::api::{daemon_definition, policies_of_role};
 
 const PASS_ROLE: &str = "iam:PassRole";
 /// Not one of AWS's actions: their hosts are the caller's own account, and here the control plane may be on them.
@@ -54,6 +55,15 @@ pub(super) fn needed(state: &ClusterState, call: &Call, members: &Members<'_>) -
             content.execution_role_arn = execution_role_arn.or(content.execution_role_arn);
             of(state, &content)
         }
+        (Service::Ecs, "CreateService" | "UpdateService" | "CreateDaemon" | "UpdateDaemon") => {
+            let named = members.texts(&["taskDefinition", "daemonTaskDefinitionArn"]);
+            let definitions = named.into_iter().filter_map(|name| registered(state, name));
+            let is_update = call.operation == "UpdateService";
+            definitions
+                .filter(|one| !(is_update && has_run(state, members, &one.id)))
+                .flat_map(|one| of(state, &one.content))
+                .collect()
+        }
         // Its value is sent to a host that the caller names.
         (Service::Ecr, "CreatePullThroughCacheRule" | "UpdatePullThroughCacheRule") => {
             let secret = members
@@ -82,6 +92,17 @@ pub(super) fn needed(state: &ClusterState, call: &Call, members: &Members<'_>) -
         }
         _ => Vec::new(),
     }
+}
+
+/// Returns whether the service of a request has a revision, or has had it. Who may update the service may go back to it.
+fn has_run(state: &ClusterState, members: &Members<'_>, revision: &TaskDefinitionId) -> bool {
+    let id = name::service(members.text(&["service"])).map(|service| ServiceId {
+        cluster: name::cluster(members.text(&["cluster"])),
+        service,
+    });
+    id.and_then(|id| state.service(&id)).is_ok_and(|service| {
+        service.primary().task_definition == *revision || service.completed.contains(revision)
+    })
 }
 
 fn use_host() -> Right {
