@@ -55,7 +55,7 @@ class Plugin:
         self.message(b"input_stream_data", self.sent, payload_type, payload)
         self.sent += 1
 
-    def run(self):
+    def run(self, after_first_output=lambda: None):
         """Returns what the command has written, and what people are told at the end."""
         written = b""
         while True:
@@ -76,4 +76,6 @@ class Plugin:
                 self.say(HANDSHAKE_RESPONSE, json.dumps({"ClientVersion": "1.2.0.0", "ProcessedClientActions": [], "Errors": []}).encode())
                 self.say(SIZE, b'{"cols": 4000, "rows": 24}')
             elif payload_type == OUTPUT:
+                if not written:
+                    after_first_output()
                 written += payload

@@ -42,6 +42,24 @@ own = boto3.client(
 )
 assert own.get_caller_identity()["Arn"].endswith(f":assumed-role/worker/{task.rsplit('/')[-1]}")
 
+# The shell of a user ends with the user, and so does a token that is not used yet.
+guest = {"UserName": "shell"}
+iam.create_user(**guest)
+iam.put_user_policy(**guest, PolicyName="own", PolicyDocument=json.dumps({"Statement": [{"Effect": "Allow", "Action": "ecs:*", "Resource": "*"}]}))
+key = iam.create_access_key(**guest)["AccessKey"]
+as_guest = boto3.client("ecs", endpoint_url=server, aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"])
+shell, unused = (as_guest.execute_command(task=task, command="echo in; sleep 600", interactive=True)["session"] for _ in range(2))
+
+
+def remove_guest():
+    iam.delete_access_key(**guest, AccessKeyId=key["AccessKeyId"])
+    iam.delete_user_policy(**guest, PolicyName="own")
+    iam.delete_user(**guest)
+
+
+assert Plugin(shell).run(remove_guest)[1].endswith("user/shell was removed.")
+assert "not valid any more" in Plugin(unused).run()[1]
+
 # A task where a user wants it, with another role than its definition says.
 other = iam.create_role(RoleName="other", AssumeRolePolicyDocument=json.dumps({"Statement": [trust]}))["Role"]["Arn"]
 instance = ecs.list_container_instances()["containerInstanceArns"][0]

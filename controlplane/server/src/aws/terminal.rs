@@ -175,11 +175,12 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         return speaker.close(id, text).await;
     };
     speaker.shake_hands(&mut plugin).await?;
-    let output = match open(socket, allowed).await {
+    let output = match open(socket, allowed.clone()).await {
         // Each direction goes on while the other one waits: a command that reads nothing still writes.
         Ok((there, from_there)) => tokio::select! {
             output = pass_input(&speaker, &mut plugin, there) => output?,
             output = pass_output(&speaker, from_there) => output?,
+            output = until_withdrawn(api, &allowed) => output,
             error = keep_awake(&speaker) => return Err(error),
         },
         Err(status) => status.message().to_owned(),
@@ -191,6 +192,15 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     // One that stays has been told everything.
     let _ = timeout(DEADLINE, gone).await;
     Ok(())
+}
+
+/// Waits until the user of a session is removed. Returns what people are told.
+async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
+    let mut states = api.node.watch();
+    match states.wait_for(|state| allowed.is_withdrawn(state)).await {
+        Ok(_) => format!("{} was removed.", allowed.caller),
+        Err(_) => "The server stops.".to_owned(),
+    }
 }
 
 /// A plugin that is there answers, so that one that has vanished is noticed.

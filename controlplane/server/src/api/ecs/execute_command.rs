@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use roadstead_core::{Rejection, Timestamp};
+use roadstead_core::{ClusterState, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::task;
 use crate::api::console::container_of;
 use crate::api::given;
 use crate::api::status::Refusal;
-use crate::api::{Api, calls};
+use crate::api::{Api, Principal, calls, unique_user_id};
 use crate::{clock, id};
 
 calls! {
@@ -60,7 +60,7 @@ struct ExecuteCommandResponse {
 }
 
 /// What a token allows.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Allowed {
     pub(crate) cluster: String,
     pub(crate) task: String,
@@ -68,7 +68,17 @@ pub(crate) struct Allowed {
     pub(crate) command: Vec<String>,
     /// Who asked.
     pub(crate) caller: String,
+    /// The name and the unique id of who asked, if that is a user.
+    user: Option<(String, String)>,
     until: Timestamp,
+}
+
+impl Allowed {
+    /// Returns whether the user who asked is gone.
+    pub(crate) fn is_withdrawn(&self, state: &ClusterState) -> bool {
+        let user = self.user.as_ref();
+        user.is_some_and(|(name, id)| unique_user_id(state, name).as_ref() != Some(id))
+    }
 }
 
 async fn execute(
@@ -93,6 +103,10 @@ async fn execute(
         container: container.clone(),
         command: arguments(command),
         caller: api.caller.arn(&state),
+        user: match &*api.caller {
+            Principal::User(name) => unique_user_id(&state, name).map(|id| (name.clone(), id)),
+            Principal::Operator(_) | Principal::Session(_) => None,
+        },
         until: clock::now().after(VALID),
     };
     let content = rmp_serde::to_vec_named(&allowed).expect("a token can be written");
@@ -132,7 +146,7 @@ pub(crate) async fn allowed(api: &Api, token: &str) -> Option<Allowed> {
     }
     let content = api.unseal(NAME, &bytes, with).await.ok()?;
     let allowed: Allowed = rmp_serde::from_slice(&content).ok()?;
-    (clock::now() < allowed.until).then_some(allowed)
+    (clock::now() < allowed.until && !allowed.is_withdrawn(&api.newest())).then_some(allowed)
 }
 
 #[cfg(test)]
