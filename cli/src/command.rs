@@ -242,8 +242,13 @@ pub(crate) fn run(
     if let Command::Operator(_) = &command {
         connection.cluster.clone_from(&globals.cluster);
     }
+    // Who retires an authority must have left it.
+    let retires = matches!(
+        command,
+        Command::Authority(authority::Command::Retire { .. })
+    );
     runtime::block_on(async {
-        Box::pin(join::renew_if_due(&connection, environment)).await;
+        Box::pin(join::renew(&connection, environment, retires)).await;
         dispatch(command, &connection).await
     })
 }

@@ -111,8 +111,8 @@ fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Err
     Ok(file.endpoints.join(", "))
 }
 
-/// Renews this person's certificate before a command, now and then. The command is tried whatever comes of it.
-pub(super) async fn renew_if_due(connection: &Connection, environment: &Environment) {
+/// Renews this person's certificate before a command: now and then, or `in_any_case`. The command is tried whatever comes of it.
+pub(super) async fn renew(connection: &Connection, environment: &Environment, in_any_case: bool) {
     let (Some(_), Ok((path, _))) = (
         connection.control_plane.credentials(),
         context::file_path(environment),
@@ -123,7 +123,7 @@ pub(super) async fn renew_if_due(connection: &Connection, environment: &Environm
     let due = std::fs::read_to_string(directory.join(NEXT_RENEWAL))
         .ok()
         .and_then(|text| humantime::parse_rfc3339(&text).ok());
-    if due.is_some_and(|due| (now..now + Duration::from_hours(24)).contains(&due)) {
+    if !in_any_case && due.is_some_and(|due| (now..now + Duration::from_hours(24)).contains(&due)) {
         return;
     }
     match renewal::once(&connection.control_plane, &directory).await {
