@@ -41,6 +41,8 @@ const MOST_PERCENT: u8 = 2;
 const QUEUE: usize = 65_536;
 const MOST_RESOURCES: usize = 100;
 const LONGEST_TEXT: usize = 512;
+/// Of the resources of an event as JSON, so that all of it fits a datagram of syslog.
+const MOST_RESOURCE_BYTES: usize = 48 << 10;
 /// Events that come within this are written and copied together.
 const GATHER: Duration = Duration::from_millis(50);
 const COPY_DEADLINE: Duration = Duration::from_secs(1);
@@ -147,18 +149,13 @@ impl Audit {
         action: String,
         resources: Vec<String>,
     ) -> Entry {
-        let bounded = |text: String| format!("{text:.LONGEST_TEXT$}");
         let event = AuditEvent {
             id: Some(id::hex32()),
             at: Some(seconds(clock::now())),
             who: Some(bounded(who)),
             from: Some(from.map_or_else(|| "socket".to_owned(), |from| from.to_string())),
             action: Some(bounded(action)),
-            resources: resources
-                .into_iter()
-                .take(MOST_RESOURCES)
-                .map(bounded)
-                .collect(),
+            resources: first_resources(resources),
             outcome: Some("unknown".to_owned()),
             server: Some(self.node.id()),
         };
@@ -228,6 +225,23 @@ impl Audit {
     }
 }
 
+fn bounded(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(LONGEST_TEXT));
+    text
+}
+
+fn first_resources(resources: Vec<String>) -> Vec<String> {
+    let mut bytes = 0;
+    let first = resources.into_iter().take(MOST_RESOURCES);
+    first
+        .map(bounded)
+        .take_while(|resource| {
+            bytes += serde_json::json!(resource).to_string().len();
+            bytes <= MOST_RESOURCE_BYTES
+        })
+        .collect()
+}
+
 /// A folder of events. Their positions are the microseconds at which they were written, made to grow where the clock does not.
 #[derive(Debug)]
 struct Segments {
@@ -279,6 +293,16 @@ fn newest_position(directory: &Path) -> io::Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_resources_of_an_event_fit_a_datagram() {
+        assert_eq!(first_resources(vec!["a".repeat(200); 101]).len(), 100);
+        for letter in ["\u{1}", "€", "a"] {
+            let kept = first_resources(vec![letter.repeat(600); 100]);
+            let bytes = serde_json::to_string(&kept).unwrap().len();
+            assert!((40_000..50_000).contains(&bytes), "{letter}: {bytes}");
+        }
+    }
 
     #[test]
     fn writes_and_reads_of_secrets_are_audited() {

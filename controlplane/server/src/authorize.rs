@@ -37,6 +37,10 @@ impl Caller {
         matches!(self, Self::Holder(holder) if holder.role == Role::Server)
     }
 
+    pub(crate) fn is_person(&self) -> bool {
+        matches!(self, Self::Holder(holder) if matches!(holder.role, Role::Operator | Role::User))
+    }
+
     /// Names it for logs: by the certificate, or by the user on this host.
     pub(crate) fn name(&self) -> String {
         match self {

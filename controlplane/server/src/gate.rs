@@ -6,6 +6,7 @@
 mod right;
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
-use http::{Request, Response};
+use http::{Extensions, Request, Response};
 use http_body_util::{BodyExt as _, BodyStream, StreamBody};
 use hyper::body::Frame;
 use roadstead_client::LEADER_METADATA;
@@ -71,7 +72,16 @@ where
         let caller = Caller::of(request.extensions());
         let user = match caller.admit(&self.node.newest(), self.roles) {
             Ok(user) => user,
-            Err(refusal) => return Box::pin(std::future::ready(Ok(refusal.into_http()))),
+            Err(refusal) => {
+                if caller.is_person() {
+                    let action =
+                        Asked::of(&self.node.newest(), request.uri().path(), &[], None).action();
+                    let from = address(request.extensions());
+                    let entry = self.audit.begin(caller.name(), from, action, Vec::new());
+                    entry.end(audit::DENIED);
+                }
+                return Box::pin(std::future::ready(Ok(refusal.into_http())));
+            }
         };
         if !self.roles.contains(&Role::Operator) {
             return Box::pin(self.service.call(request));
@@ -110,8 +120,7 @@ async fn checked(
     let begun = timeout(READ_TIMEOUT, first_message(&mut body)).await;
     let (begun, length) =
         begun.map_err(|_| Status::deadline_exceeded("the request does not come"))??;
-    let remote = head.extensions.get::<TlsConnectInfo<TcpConnectInfo>>();
-    let from = remote.and_then(|remote| remote.get_ref().remote_addr());
+    let from = address(&head.extensions);
     let state = node.newest();
     let asked = Asked::of(
         &state,
@@ -154,6 +163,12 @@ async fn checked(
         (None, _) => {}
     }
     Ok(response)
+}
+
+/// Returns where a call comes from, unless it came by the socket.
+fn address(connection: &Extensions) -> Option<SocketAddr> {
+    let remote = connection.get::<TlsConnectInfo<TcpConnectInfo>>()?;
+    remote.get_ref().remote_addr()
 }
 
 /// Reads until the first message is whole, and returns what was read with that message's length.

@@ -45,6 +45,12 @@ def roles():
         refused(line, "is not authorized", **operator)
     on_the_host = DEFINITION | {"volumes": [{"name": "all", "host": {"sourcePath": "/"}}]}
     refused("task-definition register --file -", "roadstead:UseHost", json.dumps(on_the_host), **operator)
+    # Nor by a revision that an admin has registered, unless the service has it.
+    ctl("task-definition register --file -", json.dumps(on_the_host))
+    for line in "create own --desired-count 0", "update web":
+        refused(f"service {line} --cluster prod --task-definition web:3", "roadstead:UseHost", **operator)
+    ctl("service update web --cluster prod --task-definition web:3")
+    ctl("service update web --cluster prod --task-definition web:3", **operator)
     ctl("operator grant vera --role viewer --cluster prod", **add("ada", "--role admin"))
     return operator
 
@@ -99,6 +105,11 @@ def logins():
     refused("cluster create leas", "is not authorized", **person("lea"))
 
 
+def who_retires_an_authority_stays_in():
+    for line in "authority rotate", "authority retire --force", "cluster list":
+        ctl(line, **person("ada"))
+
+
 def audit():
     """Returns the ids of all events."""
     events = told("audit --since 1h")["events"]
@@ -108,6 +119,8 @@ def audit():
         ("otto", "ecs:UpdateService", "127.0.0.1", "done"),
         ("otto", "ecs:UpdateService", "127.0.0.1", "AccessDeniedException"),
         ("bob.operator.roadstead", "ecs:CreateCluster", "127.0.0.1", "done"),
+        ("bob.operator.roadstead", "ecs:ListClusters", "127.0.0.1", "AccessDeniedException"),
+        ("ada", "roadstead:RenewCertificate", "127.0.0.1", "done"),
         ("eve@example.com", "roadstead:Login", "127.0.0.1", "AccessDeniedException"),
         ("user 0 of this host", "ecs:DeleteCluster", "socket", "ClusterNotFoundException"),
     ]:
@@ -155,6 +168,7 @@ syslog.settimeout(60)
 with running("controlplane --data-dir server --aws-bind 0.0.0.0:7480 --audit-url syslog+tcp://127.0.0.1:6514"):
     the_same_policies_hold_by_aws(roles())
     logins()
+    who_retires_an_authority_stays_in()
     refused("cluster delete none", "ClusterNotFound")
     shipped_by_syslog(syslog, audit())
 shipped_by_http()

@@ -68,6 +68,7 @@ impl join_server::Join for Join {
         &self,
         request: Request<RenewRequest>,
     ) -> Result<Response<RenewResponse>, Status> {
+        let from = request.remote_addr();
         let RenewRequest {
             certificate,
             certificate_signing_request,
@@ -90,11 +91,18 @@ impl join_server::Join for Join {
                 Some(Shown::check(&state, &certificate)?).filter(|shown| shown.is_for(&key));
             let shown = shown.ok_or(Refused::Foreign)?;
             shown.check_time(&state, now)?;
-            Ok::<_, Refused>(shown.renewed(&state, lifetime, now)?)
+            Ok::<_, Refused>((shown.renewed(&state, lifetime, now)?, shown.holder))
         };
+        let (renewed, holder) =
+            renewed().map_err(|refused| Status::permission_denied(refused.to_string()))?;
+        if renewed != certificate {
+            let who = holder.user.clone().unwrap_or_else(|| holder.name());
+            let action = "roadstead:RenewCertificate".to_owned();
+            let entry = self.api.audit.begin(who, from, action, Vec::new());
+            entry.end(audit::DONE);
+        }
         Ok(Response::new(RenewResponse {
-            certificate: renewed()
-                .map_err(|refused| Status::permission_denied(refused.to_string()))?,
+            certificate: renewed,
             authority: state.trusted_authorities().unwrap_or_default(),
             ask_again_seconds: renewal::pause(lifetime).as_secs(),
         }))
