@@ -7,9 +7,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use roadstead_client::proto::console::{
     ControlPlaneMember, DescribeControlPlaneRequest, InspectHostsRequest,
 };
+use roadstead_client::proto::elb::DescribeLoadBalancersRequest;
 use serde_json::json;
 
-use super::hosts;
+use super::{hosts, name};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::grid::grid;
@@ -36,10 +37,11 @@ pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
     } else {
         Vec::new()
     };
+    let has_listeners = !roles.is_empty() && has_listeners(connection).await?;
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
-    let findings = findings::of(&status, &roles, now.as_secs_f64());
+    let findings = findings::of(&status, &roles, has_listeners, now.as_secs_f64());
     connection.show(&json!({"findings": findings, "roles": roles}), |_| {
         page(&findings, roles.len())
     })?;
@@ -53,6 +55,18 @@ pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
         });
     }
     Ok(())
+}
+
+async fn has_listeners(connection: &Connection) -> Result<bool, Error> {
+    let request = DescribeLoadBalancersRequest::default;
+    let described = connection.elb(async |mut elb| elb.describe_load_balancers(request()).await);
+    for one in described.await?.load_balancers {
+        let described = name::listeners(connection, one.load_balancer_arn().to_owned()).await?;
+        if !described.listeners.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn page(findings: &[Finding], roles: usize) -> String {

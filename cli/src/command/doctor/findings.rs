@@ -87,10 +87,17 @@ impl Findings {
 pub(super) fn of(
     status: &DescribeControlPlaneResponse,
     roles: &[RoleReport],
+    has_listeners: bool,
     now: f64,
 ) -> Vec<Finding> {
     let mut findings = Findings(Vec::new(), "control plane".to_owned());
     of_control_plane(&mut findings, status, now);
+    // One that is silent is soon forgotten.
+    if has_listeners && roles.iter().all(|role| role.role() != "load-balancer") {
+        let found = "there are listeners, and no load balancer is connected";
+        let advice = "Start one, or read the journal of roadstead-lb on its host.";
+        findings.add(Severity::Problem, "roles", found, advice);
+    }
     let facts = || roles.iter().filter_map(|role| role.facts.as_ref());
     let (largest_mtu, newest) = (
         facts().filter_map(|facts| facts.mtu).max(),
@@ -324,7 +331,13 @@ mod tests {
             facts: Some(facts),
             ..Default::default()
         };
-        assert!(of(&status, std::slice::from_ref(&sound), 0.0).is_empty());
+        let alone = std::slice::from_ref(&sound);
+        assert!(of(&status, alone, false, 0.0).is_empty());
+        assert!(
+            of(&status, alone, true, 0.0)[0]
+                .found
+                .contains("no load balancer")
+        );
         let facts = RoleFacts {
             mtu: Some(1400),
             format: Some(11),
@@ -349,7 +362,7 @@ mod tests {
             backup_schedule: None,
             ..status
         };
-        let found = of(&status, &[sound, sick], 0.0);
+        let found = of(&status, &[sound, sick], false, 0.0);
         for check in CHECKS {
             assert_eq!(
                 found.iter().filter(|one| one.check == check).count(),

@@ -141,7 +141,10 @@ fn unknown_tasks(state: &ClusterState, agent: &RoleReport) -> Vec<String> {
             task.id(),
             task.task_definition(),
             facts.host_name(),
-            agent.address()
+            agent
+                .address
+                .as_deref()
+                .unwrap_or("joined after the backup")
         )
     });
     named.collect()

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use roadstead_core::ClusterState;
+use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
 use roadstead_proto::console::hosts_client::HostsClient;
@@ -59,6 +60,9 @@ impl Hosts {
         let state = self.node.read().await?;
         let mut roles = self.servers().await;
         roles.extend(self.others(&state));
+        if state.is_being_restored() {
+            roles.extend(self.newer_agents(&state));
+        }
         roles.retain(|role| request.id.is_none() || role.id == request.id);
         let members = self
             .node
@@ -138,6 +142,18 @@ impl Hosts {
         load_balancers.chain(agents).collect()
     }
 
+    /// Returns the agents that have joined after the backup of a restored state.
+    fn newer_agents(&self, state: &ClusterState) -> Vec<RoleReport> {
+        let attending = self.attending.lock();
+        let newer = attending.keys().filter(|(role, id)| {
+            let id = ContainerInstanceId::new(id);
+            role == Role::Agent.name() && !state.container_instances.contains_key(&id)
+        });
+        newer
+            .map(|(_, id)| report(Role::Agent, id, None, None))
+            .collect()
+    }
+
     async fn with_facts(
         &self,
         state: &ClusterState,
@@ -152,8 +168,14 @@ impl Hosts {
         let answer = self
             .ask(role.role(), role.id(), Kind::Inspect(inspect), deadline)
             .await;
-        let Some(mut facts) = answer.ok().and_then(|answer| answer.facts) else {
-            return role;
+        let mut facts = match answer.map(|answer| answer.facts) {
+            Ok(Some(facts)) => facts,
+            Err(failure) if self.attending(role.role(), role.id()).is_some() => {
+                role.trouble.get_or_insert(failure.message().to_owned());
+                return role;
+            }
+            // It is starting, or of a version that takes no orders.
+            Ok(None) | Err(_) => return role,
         };
         let now = clock::now();
         role.clock_offset_seconds = Some(facts.now() - seconds(now));
