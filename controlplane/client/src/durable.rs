@@ -40,8 +40,11 @@ pub fn replace_with(
         .open(&draft)?;
     // A draft that a crash has left may be open to others.
     file.set_permissions(Permissions::from_mode(OWNER_ONLY))?;
-    write(&mut file)?;
-    file.sync_all()?;
+    if let Err(error) = write(&mut file).and_then(|()| file.sync_all()) {
+        // It may be what fills the disk. The error of the write says more than one of this would.
+        drop(fs::remove_file(&draft));
+        return Err(error);
+    }
     fs::rename(&draft, path)?;
     // The new name is on the disk only with its directory.
     File::open(directory)?.sync_all()
@@ -64,5 +67,16 @@ mod tests {
         let mode = fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, OWNER_ONLY);
         assert!(!directory.path().join("deep/record.new").exists());
+    }
+
+    #[test]
+    fn a_write_that_fails_leaves_the_old_file_and_no_draft() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("record.json");
+        replace(&path, b"old").unwrap();
+        let failed = replace_with(&path, |_| Err(io::ErrorKind::StorageFull.into()));
+        assert_eq!(failed.unwrap_err().kind(), io::ErrorKind::StorageFull);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "old");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 }

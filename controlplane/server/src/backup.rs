@@ -19,12 +19,14 @@ use std::sync::Arc;
 use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use prost::Message as _;
 use roadstead_core::format::FORMAT;
+use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::console::{BackupPart, CreateBackupRequest, backup_files_server};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use tracing::warn;
 
 use crate::api::Api;
 use crate::registry::blocking;
@@ -134,9 +136,16 @@ async fn send_all(
     if wanted.logs() {
         send_logs(api, &state, to).await?;
     }
+    let members = api.node.members().into_iter();
+    let servers = Vec::from_iter(members.map(|member| Location::Server(member.id)));
     let blobs = state.registry.blobs.iter().filter(|_| wanted.registry());
     // A bucket outlives the servers.
     for (digest, blob) in blobs.filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket()) {
+        // It was lost with its servers. The rest is still worth a backup, whose summary counts what it lacks.
+        if !servers.iter().any(|server| blob.copies.contains(server)) {
+            warn!(%digest, "the backup lacks a blob that no server has");
+            continue;
+        }
         let name = format!("registry/{}", blob.id(digest));
         let mut chunks = api.registry.read(digest, blob, 0..blob.size);
         while let Some(chunk) = chunks.try_next().await.map_err(|error| failed(&error))? {

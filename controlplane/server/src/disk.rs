@@ -15,6 +15,8 @@ const ENOUGH: u64 = 32 << 20;
 const ENOUGH_FOR_LOGS: u64 = 256 << 20;
 /// Nor must images, and they leave room for logs.
 pub(crate) const ENOUGH_FOR_IMAGES: u64 = 512 << 20;
+/// Nor must a backup, but it gets room that logs do not.
+const ENOUGH_FOR_BACKUPS: u64 = 64 << 20;
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// A disk that is full.
@@ -38,6 +40,11 @@ pub(crate) fn has_room_for_logs(directory: &Path, more: u64) -> bool {
 /// Says whether so many bytes of images fit.
 pub(crate) fn has_room_for_images(directory: &Path, bytes: u64) -> bool {
     check_for(directory, ENOUGH_FOR_IMAGES.saturating_add(bytes)).is_ok()
+}
+
+/// Says whether a backup may grow.
+pub(crate) fn has_room_for_backups(directory: &Path) -> bool {
+    check_for(directory, ENOUGH_FOR_BACKUPS).is_ok()
 }
 
 /// Returns so many percent of the disk in bytes; of one that cannot be seen, no limit.

@@ -105,8 +105,19 @@ try:
         eventually("ctl dev", is_up)
         assert "written" in ctl("logs write")
         instance = open("second/agent/container-instance-id").read().strip()
-        ctl(f"restore all.backup --volumes --instance {instance}")
+        volumes = f"restore all.backup --volumes --instance {instance}"
+        refused(volumes, "default/data\nerror: nothing was done")
+        refused(f"{volumes} --only default/other --yes", "has no volume default/other")
+        ctl(f"{volumes} --only default/data --yes")
         assert "hunter2 kept" in output_of("read")
+        ctl("backup bare.backup")
+    ctl("dev down --data-dir second")
+
+    ctl("restore bare.backup --data-dir third")
+    with dev("third"):
+        eventually("ctl dev", is_up)
+        eventually("a backup without the lost images", lambda: attempt("backup rest.backup --registry").returncode == 0)
+        assert told("backup verify rest.backup")["missingBlobs"] > 0
 finally:
-    for directory in "first", "second":
+    for directory in "first", "second", "third":
         attempt(f"dev down --data-dir {directory}")

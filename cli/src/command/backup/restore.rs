@@ -8,7 +8,7 @@ use roadstead_client::proto::console::backups_client::BackupsClient;
 use tempfile::NamedTempFile;
 
 use super::{KeyArgs, Opened};
-use crate::command::volume;
+use crate::command::{confirm, volume};
 use crate::connection::Connection;
 use crate::daemon::restore;
 use crate::error::Error;
@@ -37,6 +37,12 @@ pub(crate) struct Restore {
     /// With --volumes: the host of all of them from now on, by its container instance.
     #[arg(long, requires = "volumes")]
     instance: Option<String>,
+    /// With --volumes: only this one; may be repeated.
+    #[arg(long, requires = "volumes", value_name = "CLUSTER/NAME")]
+    only: Vec<String>,
+    /// With --volumes: replace their files without asking.
+    #[arg(long, requires = "volumes")]
+    yes: bool,
 }
 
 impl Restore {
@@ -65,7 +71,10 @@ pub(in crate::command) async fn run(connection: &Connection, args: Restore) -> R
     let mut archives: Vec<(String, NamedTempFile)> = Vec::new();
     args.open()?.read(|file, key| {
         roadstead_store::backup::read(file, key, |name, data| {
-            let Some(volume) = name.strip_prefix("volumes/") else {
+            let volume = name.strip_prefix("volumes/");
+            let is_wanted =
+                |volume: &&str| args.only.is_empty() || args.only.iter().any(|one| one == volume);
+            let Some(volume) = volume.filter(is_wanted) else {
                 return Ok(());
             };
             if archives.last().is_none_or(|(last, _)| last != volume) {
@@ -76,11 +85,22 @@ pub(in crate::command) async fn run(connection: &Connection, args: Restore) -> R
                 .map_or(Ok(()), |(_, archive)| archive.write_all(data))
         })
     })?;
+    let names = Vec::from_iter(archives.iter().map(|(name, _)| name.as_str()));
+    if let Some(lacking) = args.only.iter().find(|one| !names.contains(&one.as_str())) {
+        return Err(Error::Unfit(format!(
+            "the backup has no volume {lacking}; `ctl backup verify` lists those that it has"
+        )));
+    }
     if archives.is_empty() {
         return Err(Error::Unfit(
             "the backup has no volumes; `ctl backup --volumes` adds them".to_owned(),
         ));
     }
+    eprintln!(
+        "These volumes lose the files that they have, and get those of the backup; --only chooses among them:\n  {}",
+        names.join("\n  ")
+    );
+    confirm::ask("Replace", args.yes)?;
     for (volume, archive) in archives {
         let (cluster, name) = volume.split_once('/').unwrap_or_default();
         let connection = connection.to_cluster(Some(cluster.to_owned()));

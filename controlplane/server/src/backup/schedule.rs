@@ -24,14 +24,15 @@ use crate::api::Api;
 use crate::api::convert::seconds;
 use crate::api::document::{self, Document};
 use crate::api::status::Refusal;
-use crate::clock;
 use crate::log::Leadership;
+use crate::{clock, disk};
 
 /// There is one schedule.
 pub(crate) const NAME: &str = "backup-schedule";
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 const AFTER_FAILURE: Duration = Duration::from_mins(5);
 const EXTENSION: &str = ".tar.age";
+const DRAFT: &str = ".tar.new";
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -216,10 +217,14 @@ async fn write_file(api: &Api, schedule: &Schedule, path: PathBuf) -> Result<(),
         registry: Some(schedule.registry),
     };
     let mut parts = super::parts(api, wanted).await?;
+    let folder = path.parent().unwrap_or(Path::new("/")).to_owned();
     let write = move |file: &mut File| {
         let mut writer = Writer::new(file, &key)?;
         while let Some(part) = parts.blocking_recv() {
             let part = part.map_err(|status| io::Error::other(status.message().to_owned()))?;
+            if !disk::has_room_for_backups(&folder) {
+                return Err(io::Error::other("its disk is nearly full"));
+            }
             writer.add(part.name(), part.data())?;
         }
         writer.finish().map(drop)
@@ -234,12 +239,14 @@ fn failed(path: &Path, error: &io::Error) -> String {
     format!("cannot write {}: {error}", path.display())
 }
 
-/// Returns the backups that are older than the newest `keep`.
-fn surplus(mut names: Vec<String>, prefix: &str, keep: u32) -> Vec<String> {
-    names.retain(|name| name.starts_with(prefix) && name.ends_with(EXTENSION));
-    names.sort();
-    names.truncate(names.len().saturating_sub(keep as usize));
-    names
+/// Returns the backups that are older than the newest `keep`, and the drafts that a crash has left.
+fn surplus(names: Vec<String>, prefix: &str, keep: u32) -> Vec<String> {
+    let own = names.into_iter().filter(|name| name.starts_with(prefix));
+    let (drafts, mut backups): (Vec<_>, Vec<_>) = own.partition(|name| name.ends_with(DRAFT));
+    backups.retain(|name| name.ends_with(EXTENSION));
+    backups.sort();
+    backups.truncate(backups.len().saturating_sub(keep as usize));
+    [backups, drafts].concat()
 }
 
 #[cfg(test)]
@@ -253,11 +260,12 @@ mod tests {
             "a-1.tar.age",
             "b-0.tar.age",
             "a-0.txt",
+            "a-4.tar.new",
             "a-2.tar.age",
         ];
         assert_eq!(
             surplus(names.map(str::to_owned).into(), "a-", 2),
-            ["a-1.tar.age"]
+            ["a-1.tar.age", "a-4.tar.new"]
         );
     }
 }
