@@ -152,6 +152,14 @@ fn plan<'a>(roles: &'a [RoleReport], digest: &str) -> Result<Vec<&'a RoleReport>
     Ok(planned)
 }
 
+/// Returns whether a server can read the log with the program that it had `before`: some server has no newer format `now`.
+/// Once all have a newer one, they may have written it.
+fn may_go_back(before: &RoleReport, now: &[RoleReport]) -> bool {
+    let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
+    let mut servers = now.iter().filter(|role| role.role() == "server");
+    servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before)))
+}
+
 fn has(role: &RoleReport, fact: impl Fn(&RoleFacts) -> bool) -> bool {
     role.facts.as_ref().is_some_and(fact)
 }
@@ -267,24 +275,22 @@ impl Run<'_> {
 
     /// Takes roles back to the programs that they had, the last first, and says where that has left them.
     async fn go_back(&self, touched: &[&RoleReport]) -> String {
-        let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
+        // Without an answer no server is known to be of the older format, and none goes back.
         let now = hosts::inspect(self.connection, InspectHostsRequest::default())
             .await
             .unwrap_or_default();
-        let newest = now
-            .iter()
-            .filter(|role| role.role() == "server")
-            .map(format)
-            .min()
-            .flatten();
-        let mut left = Vec::new();
+        let (mut left, mut is_server_away) = (Vec::new(), false);
         for role in touched.iter().rev() {
-            // Once all servers have a newer format, they may have written it.
-            let outcome = if role.role() == "server" && newest > format(role) {
-                Err("all servers have the newer format".to_owned())
+            let is_server = role.role() == "server";
+            let outcome = if is_server && !may_go_back(role, &now) {
+                Err("all servers that answer have the newer format".to_owned())
+            } else if is_server && is_server_away {
+                Err("a second server must not restart while one is away".to_owned())
             } else {
                 eprintln!("going back: {}", name(role));
-                Box::pin(self.undo(role)).await
+                let outcome = Box::pin(self.undo(role)).await;
+                is_server_away |= is_server && outcome.is_err();
+                outcome
             };
             left.extend(outcome.err().map(|why| format!("{} ({why})", name(role))));
         }
@@ -340,6 +346,22 @@ mod tests {
             facts: Some(facts),
             ..RoleReport::default()
         }
+    }
+
+    #[test]
+    fn a_server_goes_back_only_while_one_is_known_to_have_the_older_format() {
+        let server = |format: Option<u32>| RoleReport {
+            facts: format.map(|format| RoleFacts {
+                format: Some(format),
+                ..RoleFacts::default()
+            }),
+            ..role("server", "2", "any")
+        };
+        let goes_back = |now: [_; 3]| may_go_back(&server(Some(12)), &now.map(server));
+        assert!(goes_back([None, Some(13), Some(12)]));
+        assert!(!goes_back([Some(13); 3]));
+        assert!(!goes_back([None, Some(13), Some(13)]));
+        assert!(!goes_back([None; 3]));
     }
 
     #[test]

@@ -176,13 +176,7 @@ impl Programs {
             self.draft.digest().context("no program was sent")? == digest,
             "the program has not come whole"
         );
-        let asked = Command::new("timeout")
-            .arg("10")
-            .arg(draft)
-            .arg("format")
-            .output()?;
-        let format: Option<u32> = String::from_utf8_lossy(&asked.stdout).trim().parse().ok();
-        let format = format
+        let format = format_of(draft)?
             .context("the program does not run on this host, or is too old for `ctl upgrade`")?;
         ensure!(
             format >= FORMAT,
@@ -276,6 +270,38 @@ impl Programs {
     fn path(&self, digest: &str) -> PathBuf {
         self.directory.join(digest).join("ctl")
     }
+}
+
+/// Becomes the program that is kept in a data directory if that writes a newer format, which this one would damage.
+///
+/// # Errors
+/// Fails when the choice cannot be read, or that program cannot be run.
+pub(super) fn become_newest(data_dir: &Path) -> anyhow::Result<()> {
+    let directory = data_dir.join("program");
+    let choice: Choice = config::read_file_if_any(&directory.join("choice.toml"))?;
+    let Some(kept) = choice.kept.map(|kept| directory.join(kept).join("ctl")) else {
+        return Ok(());
+    };
+    let format = format_of(&kept)?;
+    let format = format.with_context(|| {
+        format!(
+            "{} does not say its format; if this program is as new, remove {}",
+            kept.display(),
+            directory.display()
+        )
+    })?;
+    if format <= FORMAT {
+        return Ok(());
+    }
+    Err(as_started(&kept).exec())
+        .with_context(|| format!("cannot run {}, which wrote this data", kept.display()))
+}
+
+/// Returns the format that a program writes, if it runs here and says it.
+fn format_of(program: &Path) -> io::Result<Option<u32>> {
+    let mut command = Command::new("timeout");
+    let asked = command.arg("10").arg(program).arg("format").output()?;
+    Ok(String::from_utf8_lossy(&asked.stdout).trim().parse().ok())
 }
 
 #[derive(PartialEq)]

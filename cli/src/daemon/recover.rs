@@ -7,7 +7,7 @@ use roadstead_client::Endpoint;
 use roadstead_server::backup::Recovery;
 
 use super::controlplane::DEFAULT_DATA_DIR;
-use super::{absolute, data_dir};
+use super::{absolute, data_dir, program};
 use crate::command::confirm;
 use crate::error::Error;
 use crate::join::{self, Record};
@@ -48,6 +48,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
         ))
     })?;
     data_dir::become_owner(&directory)?;
+    program::become_newest(&directory)?;
     let _claim = data_dir::claim(&directory)
         .context("stop this server first: `systemctl stop roadstead-controlplane`")?;
     let recovery = Recovery::read(&directory, member.id)

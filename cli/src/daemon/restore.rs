@@ -16,7 +16,7 @@ use crate::join::{Member, Record};
 use crate::{config, output};
 
 /// These say nothing of a control plane, and stay where they are.
-const KEPT: [&str; 4] = ["ctl.pid", "lost+found", "program", "before-restore-"];
+const KEPT: [&str; 3] = ["ctl.pid", "lost+found", "before-restore-"];
 
 /// Where a backup is restored to.
 #[derive(Debug, clap::Args)]

@@ -1,5 +1,8 @@
 //! All servers are lost, or most of them, while containers serve on.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::WEB;
 use roadstead_tests::{Hosts, eventually};
@@ -107,6 +110,22 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
         hosts.host(host).role(Role::Server)?.kill()?;
     }
     assert!(refused(&hosts[survivor], &recover)?.contains("nothing was done"));
+    // After an upgrade to a newer format, the program that wrote the data recovers it.
+    let programs = hosts[survivor]
+        .data_directory("controlplane")
+        .join("program");
+    fs::create_dir_all(programs.join("newer"))?;
+    fs::write(programs.join("choice.toml"), "kept = 'newer'")?;
+    fs::write(
+        programs.join("newer/ctl"),
+        "#!/bin/sh\n[ $1 = format ] && echo 999 || echo newer $1 $2",
+    )?;
+    fs::set_permissions(programs.join("newer/ctl"), Permissions::from_mode(0o755))?;
+    assert_eq!(
+        ctl(&hosts[survivor], &recover)?.trim(),
+        "newer server recover"
+    );
+    fs::remove_dir_all(programs)?;
     assert!(ctl(&hosts[survivor], &format!("{recover} --yes"))?.contains("What may be lost"));
     hosts.host(survivor).start_server()?;
     until_well(&hosts[survivor], 4).await?;
@@ -117,7 +136,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     returned.start_again()?;
     let log = returned.log().to_owned();
     load.wait_for_answers(600).await?;
-    assert!(!std::fs::read_to_string(log)?.contains("RestoreFinished"));
+    assert!(!fs::read_to_string(log)?.contains("RestoreFinished"));
     ctl(&hosts[survivor], "cluster create afterwards")?;
     hosts.host(lost[1]).role(Role::Server)?.start_again()?;
     for host in lost {
