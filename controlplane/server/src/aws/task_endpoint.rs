@@ -32,38 +32,48 @@ const TASKS: &str = "ecs-tasks.amazonaws.com";
 /// What an agent says of itself that answers containers.
 const CAPABILITY: &str = "roadstead.capability.task-endpoint";
 
-/// Returns the variables by which a container finds all this.
-pub(crate) fn variables(
-    state: &ClusterState,
-    task: &Task,
-    definition: &TaskDefinition,
-    container: &ContainerDefinition,
-) -> Vec<(&'static str, String)> {
-    let is_alone = definition.content.network_mode == NetworkMode::None
-        || container.advanced.disable_networking == Some(true);
-    let instance = state.container_instances.get(&task.container_instance);
-    let is_answered = instance.is_some_and(|one| one.attribute(CAPABILITY).is_some());
-    let own = endpoint_id(state, &task.id, &container.name);
-    let Some(own) = own.filter(|_| is_answered && !is_alone) else {
-        return Vec::new();
-    };
-    let mut variables = vec![
-        ("ECS_CONTAINER_METADATA_URI", format!("{ADDRESS}/v3/{own}")),
-        (
-            "ECS_CONTAINER_METADATA_URI_V4",
-            format!("{ADDRESS}/v4/{own}"),
-        ),
-        ("ECS_AGENT_URI", format!("{ADDRESS}/api/{own}")),
-    ];
-    if role_of(state, task, definition).is_some()
-        && let Some(whole) = endpoint_id(state, &task.id, WHOLE_TASK)
-    {
-        let path = format!("/v2/credentials/{whole}");
-        variables.push(("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path));
-        variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
-        variables.push(("AWS_REGION", state.identity.region.clone()));
+/// Makes the variables by which the containers of one instance find all this.
+pub(crate) struct Variables<'a> {
+    state: &'a ClusterState,
+    key: hmac::Key,
+}
+
+impl<'a> Variables<'a> {
+    /// Returns nothing for an instance whose agent answers no containers.
+    pub(crate) fn on(state: &'a ClusterState, instance: &ContainerInstanceId) -> Option<Self> {
+        let instance = state.container_instances.get(instance)?;
+        instance.attribute(CAPABILITY)?;
+        let key = key(state)?;
+        Some(Self { state, key })
     }
-    variables
+
+    pub(crate) fn of(
+        &self,
+        task: &Task,
+        definition: &TaskDefinition,
+        container: &ContainerDefinition,
+    ) -> Vec<(&'static str, String)> {
+        let is_alone = definition.content.network_mode == NetworkMode::None
+            || container.advanced.disable_networking == Some(true);
+        if is_alone {
+            return Vec::new();
+        }
+        let own = endpoint_id(&self.key, &task.id, &container.name);
+        let address = |version| [ADDRESS, version, &own].concat();
+        let mut variables = vec![
+            ("ECS_CONTAINER_METADATA_URI", address("/v3/")),
+            ("ECS_CONTAINER_METADATA_URI_V4", address("/v4/")),
+            ("ECS_AGENT_URI", address("/api/")),
+        ];
+        if role_of(self.state, task, definition).is_some() {
+            let whole = endpoint_id(&self.key, &task.id, WHOLE_TASK);
+            let path = format!("/v2/credentials/{whole}");
+            variables.push(("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path));
+            variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
+            variables.push(("AWS_REGION", self.state.identity.region.clone()));
+        }
+        variables
+    }
 }
 
 fn role_of<'a>(
@@ -116,13 +126,12 @@ pub(super) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role
 }
 
 /// Names a container, or its whole task, as nobody else can: other containers ask the same address.
-fn endpoint_id(state: &ClusterState, task: &TaskId, container: &str) -> Option<String> {
-    let tag = hmac::sign(&key(state)?, format!("{task}/{container}").as_bytes());
+fn endpoint_id(key: &hmac::Key, task: &TaskId, container: &str) -> String {
+    let task = task.as_str();
+    let tag = hmac::sign(key, [task, "/", container].concat().as_bytes());
     let (halves, _) = tag.as_ref().as_chunks();
-    let [high, low] = <[[u8; 16]; 2]>::try_from(halves)
-        .ok()?
-        .map(u128::from_be_bytes);
-    Some(format!("{task}-{high:032x}{low:032x}"))
+    let [high, low] = [halves[0], halves[1]].map(u128::from_be_bytes);
+    format!("{task}-{high:032x}{low:032x}")
 }
 
 fn key(state: &ClusterState) -> Option<hmac::Key> {
@@ -152,7 +161,7 @@ impl<'a> Asking<'a> {
     }
 
     fn is(&self, state: &ClusterState, container: &str) -> bool {
-        endpoint_id(state, &self.task.id, container).is_some_and(|own| own == self.id)
+        key(state).is_some_and(|key| endpoint_id(&key, &self.task.id, container) == self.id)
     }
 
     fn container(&self, state: &ClusterState) -> Option<&'a ContainerDefinition> {

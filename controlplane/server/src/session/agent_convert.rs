@@ -19,7 +19,7 @@ use crate::api::convert;
 use crate::api::convert::task_definition::{
     ipc_mode_name, network_mode, pid_mode_name, volume_to_proto,
 };
-use crate::aws::task_endpoint;
+use crate::aws::task_endpoint::Variables;
 
 /// The longest text that an agent may report as a reason.
 const LONGEST_REASON: usize = 1024;
@@ -74,9 +74,10 @@ pub(super) fn desired_tasks(
         .container_instances
         .get(id)
         .map_or(0, |instance| instance.desired_version);
+    let variables = Variables::on(state, id);
     let tasks = state.live_tasks_on(id).filter_map(|task| {
         let definition = state.task_definitions.get(&task.task_definition)?;
-        Some(desired_task(state, task, definition))
+        Some(desired_task(state, task, definition, variables.as_ref()))
     });
     let removed = state.removed_volumes.keys();
     let removed = removed.filter(|volume| volume.container_instance == *id);
@@ -98,6 +99,7 @@ fn desired_task(
     state: &ClusterState,
     task: &Task,
     definition: &TaskDefinition,
+    variables: Option<&Variables<'_>>,
 ) -> agent::DesiredTask {
     let definition = task.sized(definition);
     let content = &definition.content;
@@ -112,7 +114,8 @@ fn desired_task(
         if let Some(changes) = changes {
             merge(&mut container, &changes.command, &changes.environment);
         }
-        for (name, value) in task_endpoint::variables(state, task, &definition, own) {
+        let variables = variables.map(|variables| variables.of(task, &definition, own));
+        for (name, value) in variables.unwrap_or_default() {
             let is_own = |pair: &ecs::KeyValuePair| pair.name.as_deref() == Some(name);
             if !container.environment.iter().any(is_own) {
                 container.environment.push(ecs::KeyValuePair {
