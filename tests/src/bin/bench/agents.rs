@@ -27,6 +27,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(600);
 /// Of the sample service.
 const MEMORY_MIB: u32 = 32;
+/// With this attribute of real agents, the server signs an address for each container.
+const ANSWERS_CONTAINERS: &str = "roadstead.capability.task-endpoint";
 
 /// What all agents together have seen.
 #[derive(Debug, Clone, Copy, Default)]
@@ -191,7 +193,7 @@ fn register(agent: usize, tasks: u32) -> Register {
         cpu_units: 4096,
         memory_mib: tasks * MEMORY_MIB,
         reserved_ports: Vec::new(),
-        attributes: BTreeMap::new(),
+        attributes: BTreeMap::from([(ANSWERS_CONTAINERS.to_owned(), String::new())]),
         network_namespace: String::new(),
     }
 }

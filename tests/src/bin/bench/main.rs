@@ -25,6 +25,10 @@ use roadstead_tests::{Cluster, Hosts};
 
 use crate::bare::Ctr;
 
+/// As in `ctl`: the simulated agents share the cores with the server that is measured.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// What can be measured by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
