@@ -14,6 +14,7 @@ mod audit;
 mod authorize;
 mod aws;
 pub mod backup;
+mod blocking;
 mod certificate;
 mod clock;
 mod config;

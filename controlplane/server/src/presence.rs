@@ -4,6 +4,7 @@
 //! report. Only a changed verdict becomes a command.
 
 mod answers;
+mod clock;
 mod queue;
 
 use std::collections::BTreeMap;
@@ -17,28 +18,33 @@ use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;
 use roadstead_proto::lb::NodeReport;
-use tokio::sync::{Notify, mpsc, watch};
-use tokio::time::Instant;
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
+use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
 
-use crate::clock;
 use answers::Windows;
+use clock::Clock;
 use queue::Queue;
 
 /// A host without power tells nobody: an agent that had its session there notices after its keepalive, and may then try
 /// a server or two that cannot be reached.
 const TO_FIND_THE_LEADER: Duration = Duration::from_secs(15);
 
+/// So many sessions of agents write at once. Requests and the leader's loops wait behind no more of them, and no session's write
+/// runs out of time behind thousands.
+const WRITERS: usize = 256;
+
 /// The presence of everyone, for the length of one leadership.
 #[derive(Debug)]
 pub(crate) struct Presence {
-    since: Instant,
     inner: Mutex<Inner>,
     pub(crate) turn_asked: Notify,
+    writers: Semaphore,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
+    clock: Clock,
     agents: BTreeMap<ContainerInstanceId, Agent>,
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
@@ -55,7 +61,7 @@ struct Inner {
 
 #[derive(Debug)]
 struct Agent {
-    heard: Instant,
+    heard: Duration,
     /// Its host is being shut down: it counts as silent until its next session, whatever it says.
     leaving: bool,
     session: Option<AgentSession>,
@@ -94,7 +100,7 @@ pub(crate) struct NodeSession {
 
 #[derive(Debug)]
 struct Node {
-    heard: Instant,
+    heard: Duration,
     view: Arc<NodeView>,
     /// As it came.
     report: Arc<NodeReport>,
@@ -106,9 +112,17 @@ struct Node {
 impl Presence {
     pub(crate) fn new() -> Self {
         Self {
-            since: Instant::now(),
             inner: Mutex::default(),
             turn_asked: Notify::new(),
+            writers: Semaphore::new(WRITERS),
+        }
+    }
+
+    /// Keeps the clock of silence right for as long as it is polled, which must be on the thread of the sessions.
+    pub(crate) async fn keep_time(&self) {
+        loop {
+            let next = self.inner.lock().clock.tick();
+            sleep_until(next).await;
         }
     }
 
@@ -132,12 +146,13 @@ impl Presence {
             superseded: superseded.clone(),
             changed: Arc::clone(&changed),
         };
+        let mut inner = self.inner.lock();
         let agent = Agent {
-            heard: Instant::now(),
+            heard: inner.clock.now(),
             leaving: false,
             session: Some(session),
         };
-        let before = self.inner.lock().agents.insert(id.clone(), agent);
+        let before = inner.agents.insert(id.clone(), agent);
         if let Some(session) = before.and_then(|before| before.session) {
             session.superseded.cancel();
         }
@@ -179,8 +194,9 @@ impl Presence {
 
     /// An agent has said anything.
     pub(crate) fn agent_heard(&self, id: &ContainerInstanceId) {
-        if let Some(agent) = self.inner.lock().agents.get_mut(id) {
-            agent.heard = Instant::now();
+        let inner = &mut *self.inner.lock();
+        if let Some(agent) = inner.agents.get_mut(id) {
+            agent.heard = inner.clock.now();
         }
     }
 
@@ -188,6 +204,18 @@ impl Presence {
     pub(crate) fn keep_waiting<'a>(&'a self, id: &'a ContainerInstanceId) -> Waiting<'a> {
         *self.inner.lock().waiting.entry(id.clone()).or_default() += 1;
         Waiting(self, id)
+    }
+
+    /// Carries out a write of an agent's session when it is its turn.
+    pub(crate) async fn write<T>(
+        &self,
+        id: &ContainerInstanceId,
+        write: impl Future<Output = T>,
+    ) -> T {
+        let _waiting = self.keep_waiting(id);
+        // Nobody closes the semaphore.
+        let _turn = self.writers.acquire().await;
+        write.await
     }
 
     /// An agent has said that its host is being shut down.
@@ -210,8 +238,8 @@ impl Presence {
         match inner.agents.get(id) {
             Some(agent) if agent.leaving => Duration::MAX,
             Some(_) if inner.waiting.contains_key(id) => Duration::ZERO,
-            Some(agent) => agent.heard.elapsed(),
-            None => self.since.elapsed().saturating_sub(TO_FIND_THE_LEADER),
+            Some(agent) => inner.clock.since(agent.heard),
+            None => inner.clock.since(TO_FIND_THE_LEADER),
         }
     }
 
@@ -252,7 +280,7 @@ impl Presence {
         let mut before = BTreeMap::new();
         let known = inner.nodes.remove(&id);
         let last = known.as_ref().map(|known| &*known.report);
-        inner.windows.add(last, &report, clock::now());
+        inner.windows.add(last, &report, crate::clock::now());
         if let Some(known) = known {
             before = known.before;
             if known.report.incarnation != report.incarnation {
@@ -261,10 +289,11 @@ impl Presence {
                 }
             }
         }
+        let heard = inner.clock.now();
         inner.nodes.insert(
             id,
             Node {
-                heard: Instant::now(),
+                heard,
                 view: Arc::new(view),
                 report: Arc::new(report),
                 before,
@@ -278,12 +307,9 @@ impl Presence {
 
     /// Returns for how long a load balancer has been silent.
     pub(crate) fn node_silence(&self, id: &NodeId) -> Duration {
-        self.inner
-            .lock()
-            .nodes
-            .get(id)
-            .map_or(self.since, |node| node.heard)
-            .elapsed()
+        let inner = self.inner.lock();
+        let heard = inner.nodes.get(id).map(|node| node.heard);
+        inner.clock.since(heard.unwrap_or_default())
     }
 
     /// Returns the last report of each load balancer.

@@ -22,6 +22,7 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::Config;
+use crate::blocking::blocking;
 use crate::leader::Reign;
 use crate::log::Log;
 use crate::raft::in_entries;
@@ -34,6 +35,8 @@ const SELDOM: Duration = Duration::from_secs(1);
 /// a core to requests and reports.
 const LONG_PASS: Duration = Duration::from_millis(5);
 const PASS_TO_PASS: u32 = 6;
+/// With more tasks than this, passes run on another thread, so that requests and heartbeats do not wait for them.
+const MANY_TASKS: usize = 10_000;
 /// The most commands in one entry of the log.
 const MOST_COMMANDS: usize = 256;
 
@@ -94,6 +97,12 @@ pub(crate) fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(move |state, reign| network::decide(state, reign, &mut links)),
     );
+    let own = Arc::clone(reign);
+    loops.spawn(async move {
+        own.ended
+            .run_until_cancelled(own.presence.keep_time())
+            .await
+    });
     loops.spawn(sessions::wake(Arc::clone(log), Arc::clone(reign)));
     loops.spawn(network::issue_views(Arc::clone(log), Arc::clone(reign)));
 }
@@ -135,9 +144,15 @@ async fn run<L: Log>(
         let snapshot = Arc::clone(&newest.borrow_and_update());
         reports.borrow_and_update();
         let began = Instant::now();
-        let commands = decide(&snapshot, &reign);
+        let (is_large, own) = (snapshot.tasks.len() > MANY_TASKS, Arc::clone(&reign));
+        let pass = move || (decide(&snapshot, &own), decide);
+        let commands;
+        (commands, decide) = if is_large {
+            blocking(pass).await
+        } else {
+            pass()
+        };
         let length = began.elapsed();
-        drop(snapshot);
         propose(name, &*log, &commands).await;
         if length > LONG_PASS {
             sleep_until(began + (length * PASS_TO_PASS).min(length + TICK)).await;

@@ -1,5 +1,7 @@
+use futures_util::future::join_all;
 use roadstead_core::id::{TargetGroupName, TaskId};
 use roadstead_core::state::task::TargetHealth;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
 
@@ -66,6 +68,33 @@ async fn an_agent_that_waits_for_a_write_is_not_silent() {
     drop(new_session);
     tokio::time::advance(slow_write).await;
     assert_eq!(presence.agent_silence(&id), slow_write);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_time_in_which_a_server_is_behind_is_nobodys_silence() {
+    let (presence, id) = (Presence::new(), ContainerInstanceId::new("i"));
+    let silences = || {
+        [
+            presence.agent_silence(&id),
+            presence.node_silence(&NodeId::new("lb")),
+        ]
+    };
+    let listen = async |time| timeout(time, presence.keep_time()).await.unwrap_err();
+    presence.agent_joined(&id, mpsc::channel(1).0);
+    listen(Duration::from_millis(900)).await;
+    tokio::time::advance(Duration::from_secs(10)).await;
+    assert_eq!(silences(), [Duration::from_secs(1); 2]);
+    listen(Duration::from_secs(2)).await;
+    assert_eq!(silences(), [Duration::from_secs(3); 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn sessions_write_in_turns() {
+    let (presence, id) = (Presence::new(), ContainerInstanceId::new("i"));
+    let (began, one_write) = (Instant::now(), Duration::from_secs(1));
+    let write = |_| presence.write(&id, async { sleep(one_write).await });
+    join_all((0..=WRITERS).map(write)).await;
+    assert_eq!(began.elapsed(), 2 * one_write);
 }
 
 #[test]

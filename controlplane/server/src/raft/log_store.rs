@@ -16,8 +16,8 @@ use openraft::{
 };
 
 use super::proposer::ENTRY;
-use super::thread::blocking;
 use super::{MemberId, TypeConfig, decode, encode};
+use crate::blocking::blocking;
 use file::{Change, Entries, LogFile};
 
 pub(crate) use file::LogError;

@@ -17,9 +17,9 @@ use tokio::sync::watch;
 use tracing::{debug, info};
 
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
-use super::thread::blocking;
 use super::{MemberId, Outcome, Proposal, TypeConfig, decode, encode};
 use crate::actions::ActionLog;
+use crate::blocking::blocking;
 
 /// The applied state. Readers see it through the `watch` channel, whole and immutable.
 #[derive(Debug)]

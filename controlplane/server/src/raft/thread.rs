@@ -38,13 +38,3 @@ impl Drop for Thread {
         }
     }
 }
-
-/// Does long work beside the thread.
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(done) => done,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The runtime ends, and the caller with it.
-        Err(_) => std::future::pending().await,
-    }
-}

@@ -6,14 +6,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep};
 
 use crate::leader::Reign;
 use crate::log::Log;
 
-/// When sessions with so many tasks are woken, the next ones wait for the pause: at most 40,000 tasks are told in a second.
+/// When sessions with so many tasks are woken, the next ones wait for a pause.
 const TASKS_AT_ONCE: usize = 2_000;
-const PAUSE: Duration = Duration::from_millis(50);
+/// A message and its answer cost as much as so many tasks in them.
+const TASKS_PER_MESSAGE: usize = 10;
+/// The pause is twice as long as those sessions have kept the server's thread, within these bounds. So reports, heartbeats and
+/// requests have most of it, on a slow host too.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
 
 pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
     let (mut newest, presence) = (log.watch(), &reign.presence);
@@ -29,11 +34,13 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
             while tasks < TASKS_AT_ONCE
                 && let Some(instance) = presence.wake_next_agent()
             {
-                tasks += state.count_live_tasks_on(&instance).max(1);
+                tasks += state.count_live_tasks_on(&instance) + TASKS_PER_MESSAGE;
             }
             before = state;
             if tasks >= TASKS_AT_ONCE {
-                sleep(PAUSE).await;
+                let woken = Instant::now();
+                yield_now().await;
+                sleep((2 * woken.elapsed()).clamp(PAUSES.0, PAUSES.1)).await;
                 continue;
             }
             tokio::select! {

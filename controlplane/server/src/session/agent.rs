@@ -133,11 +133,8 @@ impl<L: Log> Agents<L> {
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
         let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
-        let registered = {
-            let _waiting = reign.presence.keep_waiting(&id);
-            self.register(instance, report.as_ref()).await
-        };
-        if let Err(refused) = registered {
+        let register = Box::pin(self.register(instance, report.as_ref()));
+        if let Err(refused) = reign.presence.write(&id, register).await {
             reign.presence.agent_left(&id, &instructions);
             return Err(refused);
         }

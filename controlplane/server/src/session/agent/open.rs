@@ -102,8 +102,8 @@ impl<L: Log> Session<L> {
     }
 
     async fn write(&self, command: Command) -> Result<(), Status> {
-        let _waiting = self.reign.presence.keep_waiting(&self.id);
-        let outcome = self.log.write(command).await?;
+        let write = Box::pin(self.log.write(command));
+        let outcome = self.reign.presence.write(&self.id, write).await?;
         outcome.map_err(|rejection| status::rejected(&rejection))
     }
 
@@ -173,6 +173,8 @@ impl<L: Log> Session<L> {
                 changes.push(change);
             }
         }
+        // It would keep what has been replaced since, for as long as the write waits.
+        drop(state);
         if changes.is_empty() {
             return Ok(());
         }
