@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use roadstead_tests::cluster::Role;
-use roadstead_tests::web::WEB;
+use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, eventually};
 
 use crate::story::{
@@ -89,6 +89,41 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
         &format!("service update {WEB} --force-new-deployment"),
     )?;
     hosts.add_servers(NEW, &[OLD]).await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_restore_lists_the_tasks_of_a_host_that_has_joined_after_the_backup() -> anyhow::Result<()>
+{
+    const SERVER: usize = 0;
+    const KNOWN: usize = 1;
+    let mut hosts = Hosts::new(3)?;
+    hosts.start_control_plane(&[SERVER]).await?;
+    hosts.start_agent(KNOWN).await?;
+    hosts.start_load_balancer(0).await?;
+    let [key, file, directory] = ["key", "backup", "controlplane"]
+        .map(|name| hosts[SERVER].data_directory(name).display().to_string());
+    ctl(&hosts[SERVER], &format!("backup key {key}"))?;
+    ctl(&hosts[SERVER], &format!("backup {file} --key-file {key}"))?;
+    hosts.start_agent(2).await?;
+    Web::start(&hosts.client()?, 4).await?;
+    // The restore waits for this one, and meanwhile the newer one comes.
+    hosts.host(KNOWN).role(Role::Agent)?.kill()?;
+    hosts.host(SERVER).lose_server()?;
+
+    let address = hosts[SERVER].address();
+    let restore =
+        format!("restore {file} --key-file {key} --address {address} --data-dir {directory}");
+    ctl(&hosts[SERVER], &restore)?;
+    hosts.host(SERVER).start_server()?;
+    eventually(DEADLINE, "the newer host in the status", async || {
+        let status = ctl(&hosts[SERVER], "status")?;
+        Ok(status.contains("(joined after the backup)").then_some(()))
+    })
+    .await?;
+    hosts.host(KNOWN).role(Role::Agent)?.start_again()?;
+    ctl(&hosts[SERVER], "restore --finish")?;
+    until_well(&hosts[SERVER], 4).await?;
     hosts.finish().await
 }
 
