@@ -6,7 +6,9 @@
 use crate::Command;
 use crate::action::name_of;
 use crate::state::join::Role;
+use crate::state::load_balancer::ListenerAttribute;
 use crate::state::service::{RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate};
+use crate::state::target_group::Elsewhere;
 use crate::state::task_definition::NewTaskDefinition;
 
 /// The format that this version writes.
@@ -40,6 +42,8 @@ pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
         of_service(spec)
     } else if let Command::UpdateService { update, .. } = command {
         of_update(update)
+    } else if let Some(part) = of_load_balancing(command) {
+        Some(part)
     } else {
         let is_known = COMMANDS_OF_FORMAT_1.split(' ').any(|known| known == name);
         return (!is_known).then_some(name);
@@ -140,9 +144,67 @@ fn of_update(update: &ServiceUpdate) -> Option<&'static str> {
     ])
 }
 
+fn of_load_balancing(command: &Command) -> Option<&'static str> {
+    let has_ssl_policy = |attributes: &[ListenerAttribute]| {
+        let mut attributes = attributes.iter();
+        attributes.any(|one| matches!(one, ListenerAttribute::SslPolicy(_)))
+    };
+    let new_listener = matches!(command,
+        Command::CreateListener { attributes, .. } | Command::ModifyListener { attributes, .. } if has_ssl_policy(attributes));
+    let new_group = matches!(command,
+        Command::CreateTargetGroup { spec, .. } | Command::ModifyTargetGroup { spec, .. } if spec.elsewhere != Elsewhere::default());
+    let is_forced = matches!(
+        command,
+        Command::DeleteLoadBalancer { force: true, .. }
+            | Command::ModifyListener { force: true, .. }
+            | Command::DeleteListener { force: true, .. }
+            | Command::ModifyRule { force: true, .. }
+            | Command::DeleteRule { force: true, .. }
+    );
+    first([
+        (new_listener, "SslPolicy"),
+        (new_group, "remote targets or a failover"),
+        (
+            matches!(command, Command::ModifyListener { port: Some(_), .. }),
+            "Port",
+        ),
+        (
+            matches!(command, Command::CreateRule { rule, .. } if !rule.tags.is_empty()),
+            "Tags",
+        ),
+        (is_forced, "AWS's API"),
+    ])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::{ListenerId, ListenerRef, LoadBalancerName};
+
+    #[test]
+    fn a_listener_changes_only_as_an_older_server_would_change_it() {
+        let unknown = |attribute, port, force| {
+            let id = ListenerRef {
+                load_balancer: LoadBalancerName::new("web"),
+                listener: ListenerId::new("1"),
+            };
+            let command = Command::ModifyListener {
+                id,
+                protocol: None,
+                attributes: vec![attribute],
+                default: None,
+                port,
+                force,
+            };
+            unknown_to(1, &command).unwrap_or_default()
+        };
+        let old = || ListenerAttribute::ProxyProtocol(true);
+        assert_eq!(unknown(old(), None, false), "");
+        assert_eq!(unknown(old(), Some(81), false), "ModifyListener with Port");
+        assert_eq!(unknown(old(), None, true), "ModifyListener with AWS's API");
+        let new = ListenerAttribute::SslPolicy("any".to_owned());
+        assert_eq!(unknown(new, None, false), "ModifyListener with SslPolicy");
+    }
 
     #[test]
     fn only_what_an_older_server_does_not_know_is_named() {
