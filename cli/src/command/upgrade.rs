@@ -152,12 +152,22 @@ fn plan<'a>(roles: &'a [RoleReport], digest: &str) -> Result<Vec<&'a RoleReport>
     Ok(planned)
 }
 
-/// Returns whether a server can read the log with the program that it had `before`: some server has no newer format `now`.
-/// Once all have a newer one, they may have written it.
-fn may_go_back(before: &RoleReport, now: &[RoleReport]) -> bool {
+/// Returns why a role must not go back to the program that it had `before`.
+fn why_it_stays(
+    before: &RoleReport,
+    now: &[RoleReport],
+    is_server_away: bool,
+) -> Option<&'static str> {
+    if before.role() != "server" {
+        return None;
+    }
     let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
     let mut servers = now.iter().filter(|role| role.role() == "server");
-    servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before)))
+    // Once all have a newer format, they may have written it to the log.
+    if !servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before))) {
+        return Some("all servers that answer have the newer format");
+    }
+    is_server_away.then_some("a second server must not restart while one is away")
 }
 
 fn has(role: &RoleReport, fact: impl Fn(&RoleFacts) -> bool) -> bool {
@@ -281,15 +291,12 @@ impl Run<'_> {
             .unwrap_or_default();
         let (mut left, mut is_server_away) = (Vec::new(), false);
         for role in touched.iter().rev() {
-            let is_server = role.role() == "server";
-            let outcome = if is_server && !may_go_back(role, &now) {
-                Err("all servers that answer have the newer format".to_owned())
-            } else if is_server && is_server_away {
-                Err("a second server must not restart while one is away".to_owned())
+            let outcome = if let Some(why) = why_it_stays(role, &now, is_server_away) {
+                Err(why.to_owned())
             } else {
                 eprintln!("going back: {}", name(role));
                 let outcome = Box::pin(self.undo(role)).await;
-                is_server_away |= is_server && outcome.is_err();
+                is_server_away |= role.role() == "server" && outcome.is_err();
                 outcome
             };
             left.extend(outcome.err().map(|why| format!("{} ({why})", name(role))));
@@ -357,11 +364,24 @@ mod tests {
             }),
             ..role("server", "2", "any")
         };
-        let goes_back = |now: [_; 3]| may_go_back(&server(Some(12)), &now.map(server));
+        let goes_back =
+            |now: [_; 3]| why_it_stays(&server(Some(12)), &now.map(server), false).is_none();
         assert!(goes_back([None, Some(13), Some(12)]));
         assert!(!goes_back([Some(13); 3]));
         assert!(!goes_back([None, Some(13), Some(13)]));
         assert!(!goes_back([None; 3]));
+    }
+
+    #[test]
+    fn only_servers_wait_for_a_server_that_has_not_come_back() {
+        let now = [role("server", "1", "new"), role("agent", "a", "new")];
+        assert_eq!(why_it_stays(&now[0], &now, false), None);
+        assert!(
+            why_it_stays(&now[0], &now, true)
+                .unwrap()
+                .contains("one is away")
+        );
+        assert_eq!(why_it_stays(&now[1], &now, true), None);
     }
 
     #[test]
