@@ -1,6 +1,7 @@
 //! `ctl drill` causes its four faults for real, and `ctl doctor` finds what was done to a host.
 
 use roadstead_tests::Hosts;
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::story::{AGENTS, ctl, json, refused, tasks, under_load, until_well};
 
@@ -69,13 +70,23 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     sick.change_firewall(&format!(
         "table inet own {{ chain input {{ type filter hook input priority 0; policy drop; ip saddr {server} drop; meta l4proto tcp accept; }}; }}"
     ))?;
+    // A role that cannot look at its host is no role of an older version.
+    let (data, moved) = (
+        hosts[0].data_directory("lb"),
+        hosts[0].data_directory("moved"),
+    );
+    std::os::unix::fs::symlink(&data, &moved)?;
+    let exchange = || renameat_with(CWD, &data, CWD, &moved, RenameFlags::EXCHANGE);
+    exchange()?;
     let socket = hosts[0].data_directory("controlplane").join("server.sock");
     let told = hosts[0].shell(&format!(
         "! {} doctor --endpoint unix:{}",
         hosts[0].program.display(),
         socket.display()
     ))?;
+    exchange()?;
     for found in [
+        &format!("cannot read {}", data.display()),
         "an MTU of 1400",
         "forwards no packets",
         "chain inet own input drops",

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
 use nix::sys::statvfs::statvfs;
 use roadstead_client::Endpoint;
@@ -31,7 +31,9 @@ impl Maintenance {
         let servers = inspect.servers.iter().take(MOST_SERVERS);
         let tried =
             join_all(servers.map(async |server| (server.clone(), reach(server).await))).await;
-        let (disk, system) = (statvfs(&self.data_dir)?, rustix::system::uname());
+        let disk = statvfs(&self.data_dir)
+            .with_context(|| format!("cannot read {}", self.data_dir.display()))?;
+        let system = rustix::system::uname();
         let seconds = |time: SystemTime| {
             Some(
                 time.duration_since(UNIX_EPOCH)
