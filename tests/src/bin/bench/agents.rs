@@ -1,7 +1,7 @@
 //! Simulated agents. Each has a session of its own, sends its heartbeats, says at once that what it is told to run is RUNNING,
 //! and looks for the leader when its session ends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ pub(crate) struct Counts {
     /// Sessions that have ended after that.
     pub(crate) ended: usize,
     pub(crate) tasks: usize,
+    /// Tasks that an agent had, and was told to stop or no longer told of.
+    pub(crate) gone: usize,
 }
 
 /// The agents live as long as this.
@@ -162,7 +164,13 @@ impl Agent {
     /// Returns a report of all tasks when a real agent sends one: as a session begins, and when a task has changed.
     fn take(&mut self, desired: Vec<DesiredTask>) -> Option<TaskReport> {
         let is_first = !std::mem::replace(&mut self.is_connected, true);
+        let staying = desired
+            .iter()
+            .filter(|task| task.desired_status != "STOPPED");
+        let staying: HashSet<_> = staying.map(|task| &task.task_id).collect();
+        let gone = self.tasks.iter().filter(|id| !staying.contains(id)).count();
         self.counts.send_modify(|counts| {
+            counts.gone += gone;
             counts.connected += usize::from(is_first);
             counts.tasks = counts.tasks + desired.len() - self.tasks.len();
         });

@@ -223,6 +223,7 @@ async fn lose_the_leader(
         "| tasks before and after | {}, {} |",
         before.tasks, after.tasks
     );
+    ensure!(after.gone == 0, "agents have lost tasks: {after:?}");
     hosts.host(leader).role(Role::Server)?.start_again()?;
     failovers::caught_up(&hosts.client_of(leader)?, "after-the-kill").await
 }
