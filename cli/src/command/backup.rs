@@ -10,21 +10,17 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Subcommand;
+use roadstead_client::proto::console::CreateBackupRequest;
 use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
-use roadstead_client::proto::console::{CreateBackupRequest, ListVolumesRequest};
-use roadstead_client::proto::ecs::ListClustersRequest;
-use roadstead_client::proto::stream::ReadVolume;
-use roadstead_client::proto::stream::purpose::Purpose;
-use roadstead_store::backup::{Key, PART, Writer};
+use roadstead_store::backup::{Key, Writer};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use crate::connection::{Connection, every_page};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::input;
 use crate::output::progress::Progress;
-use crate::output::{self, Format, arn::last_part};
-use crate::stream::{self, archive};
+use crate::output::{self, Format};
 
 const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
 
@@ -49,9 +45,6 @@ pub(crate) struct Backup {
     key: KeyArgs,
     #[command(flatten)]
     content: Content,
-    /// Also the volumes that outlive their tasks, as they are while tasks write to them.
-    #[arg(long)]
-    volumes: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -80,6 +73,9 @@ pub(crate) struct Content {
     /// Also the images of the registry, unless they are in a bucket.
     #[arg(long)]
     registry: bool,
+    /// Also the volumes that outlive their tasks, as they are while tasks write to them. A database needs a dump of its own.
+    #[arg(long)]
+    volumes: bool,
 }
 
 impl Content {
@@ -87,6 +83,7 @@ impl Content {
         CreateBackupRequest {
             logs: Some(self.logs),
             registry: Some(self.registry),
+            volumes: Some(self.volumes),
         }
     }
 }
@@ -241,6 +238,11 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let draft = NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot)?;
     let mut writer = Writer::new(draft, &key).with_context(cannot)?;
     let request = backup.content.request();
+    if request.volumes() {
+        eprintln!(
+            "warning: a database may not open a copy of its volume that was made while it wrote"
+        );
+    }
     let mut parts = connection
         .call(async |to| BackupFilesClient::new(to).create_backup(request).await)
         .await?;
@@ -250,9 +252,6 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         progress.add(part.data().len());
     }
     drop(progress);
-    if backup.volumes {
-        writer = Box::pin(add_volumes(connection, writer)).await?;
-    }
     let draft = writer.finish().with_context(cannot)?;
     let bytes = draft
         .as_file()
@@ -267,55 +266,4 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
             output::registry::size(bytes)
         )
     })
-}
-
-async fn add_volumes(
-    connection: &Connection,
-    mut writer: Writer<NamedTempFile>,
-) -> Result<Writer<NamedTempFile>, Error> {
-    let clusters = every_page(async |next_token| {
-        let request = ListClustersRequest {
-            next_token,
-            ..ListClustersRequest::default()
-        };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
-            .await?;
-        Ok((page.cluster_arns, page.next_token))
-    });
-    for arn in clusters.await? {
-        let connection = connection.to_cluster(Some(last_part(&arn).to_owned()));
-        let request = ListVolumesRequest {
-            cluster: connection.cluster.clone(),
-        };
-        for volume in connection
-            .console(async |mut console| console.list_volumes(request.clone()).await)
-            .await?
-            .volumes
-        {
-            let name = format!("volumes/{}/{}", last_part(&arn), volume.name());
-            if !volume.task_arns.is_empty() {
-                eprintln!(
-                    "warning: a task has volume {}; a database may not open a copy that was made while it wrote",
-                    volume.name()
-                );
-            }
-            let read = ReadVolume {
-                name: volume.name().to_owned(),
-                in_use: true,
-                generation: 0,
-            };
-            let opened = stream::open_volume(&connection, Purpose::ReadVolume(read)).await?;
-            writer = archive::take(opened, move |archive| {
-                let (mut archive, mut part) =
-                    (Progress::new("read").into_count(archive), Vec::new());
-                while archive.by_ref().take(PART as u64).read_to_end(&mut part)? > 0 {
-                    writer.add(&name, &std::mem::take(&mut part))?;
-                }
-                Ok(writer)
-            })
-            .await?;
-        }
-    }
-    Ok(writer)
 }

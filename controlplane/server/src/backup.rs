@@ -5,7 +5,7 @@
 //!     sealing/FINGERPRINT    the keys to secrets
 //!     logs/NUMBER            lines of containers, each part with whose they are
 //!     registry/BLOB          layers and manifests
-//!     volumes/CLUSTER/NAME   tar archives, which `ctl` adds
+//!     volumes/CLUSTER/NAME   tar archives
 //!
 //! `schedule` writes backups by itself, `restore` and `recover` make a data directory, and `resume` brings the hosts back to it.
 
@@ -13,12 +13,14 @@ mod recover;
 mod restore;
 pub(crate) mod resume;
 pub(crate) mod schedule;
+mod volumes;
 
 use std::sync::Arc;
 
 use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use prost::Message as _;
 use roadstead_core::format::FORMAT;
+use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::console::{BackupPart, CreateBackupRequest, backup_files_server};
@@ -60,9 +62,8 @@ impl backup_files_server::BackupFiles for BackupFiles {
         &self,
         request: Request<CreateBackupRequest>,
     ) -> Result<Response<Self::CreateBackupStream>, Status> {
-        Ok(Response::new(
-            ReceiverStream::new(parts(&self.0, request.into_inner()).await?).boxed(),
-        ))
+        let parts = parts(&self.0, request.into_inner(), Vec::new()).await?;
+        Ok(Response::new(ReceiverStream::new(parts).boxed()))
     }
 }
 
@@ -70,12 +71,13 @@ impl backup_files_server::BackupFiles for BackupFiles {
 async fn parts(
     api: &Api,
     wanted: CreateBackupRequest,
+    left_out: Vec<VolumeId>,
 ) -> Result<mpsc::Receiver<Result<BackupPart, Status>>, Status> {
     let (state, api) = (api.read().await?, api.clone());
     let (sender, parts) = mpsc::channel(QUEUE);
     tokio::spawn(async move {
         let to = Parts(sender);
-        if let Err(status) = Box::pin(send_all(&api, state, wanted, &to)).await {
+        if let Err(status) = Box::pin(send_all(&api, state, wanted, &left_out, &to)).await {
             // A caller that has hung up needs no answer.
             drop(to.0.send(Err(status)).await);
         }
@@ -105,6 +107,7 @@ async fn send_all(
     api: &Api,
     state: Arc<ClusterState>,
     wanted: CreateBackupRequest,
+    left_out: &[VolumeId],
     to: &Parts,
 ) -> Result<(), Status> {
     let failed = |error: &dyn std::fmt::Display| {
@@ -150,6 +153,11 @@ async fn send_all(
         let mut chunks = api.registry.read(digest, blob, 0..blob.size);
         while let Some(chunk) = chunks.try_next().await.map_err(|error| failed(&error))? {
             to.send(&name, &chunk).await?;
+        }
+    }
+    for volume in state.volumes.keys() {
+        if wanted.volumes() && !left_out.contains(volume) {
+            volumes::send(&api.config.socket, volume, to).await?;
         }
     }
     Ok(())

@@ -15,7 +15,7 @@ use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, scrypt, x25519};
 
 /// The most bytes of one part.
-pub const PART: usize = 4 << 20;
+const PART: usize = 4 << 20;
 /// scrypt's log N, as age has it: 256 MiB for a second. Files of others may ask for four times as much.
 const WORK: u8 = 18;
 const MOST_WORK: u8 = 20;

@@ -59,15 +59,38 @@ def bad_files_are_refused():
 
 def backups_come_by_themselves():
     recipient = ctl("backup key key").strip()
-    ctl(f"backup schedule --every 1s --keep 2 --to {os.path.abspath('folder')} --recipient {recipient}")
+    ctl(f"backup schedule --every 1s --keep 2 --volumes --to {os.path.abspath('folder')} --recipient {recipient}")
     first = min(eventually("a backup", lambda: glob.glob("folder/*.age")))
     eventually("the end of the oldest", lambda: not os.path.exists(first))
     assert "Last backup" in ctl("status")
     ctl("backup schedule --off")
     newest = max(glob.glob("folder/*.age"))
-    assert told(f"backup verify {newest} --key-file key")["secrets"] == 1
+    contents = told(f"backup verify {newest} --key-file key")
+    assert (contents["secrets"], contents["volumes"]) == (1, ["default/data"])
     names = subprocess.run(f"age --decrypt --identity key {newest} | tar -t", shell=True, check=True, capture_output=True, text=True).stdout
     assert "state.000000" in names
+
+
+def a_backup_fills_no_disk():
+    os.mkdir("small")
+    subprocess.run("mount -t tmpfs -o size=48m tmpfs small".split(), check=True)
+    try:
+        ctl(f"backup schedule --to {os.path.abspath('small')}")
+        eventually("the failure", lambda: "its disk is nearly full" in attempt("doctor").stdout)
+        ctl("backup schedule --off")
+        assert os.listdir("small") == []
+    finally:
+        subprocess.run("umount --lazy small".split(), check=True)
+
+
+def a_lost_host_stops_no_schedule_and_ends_no_older_backup():
+    before = set(glob.glob("folder/*.age"))
+    refused("backup lacking.backup --volumes", "volume default/data cannot be read")
+    ctl(f"backup schedule --every 1s --keep 1 --volumes --to {os.path.abspath('folder')} --key-file key")
+    eventually("two more backups", lambda: len(set(glob.glob("folder/*.age")) - before) >= 2)
+    assert "no older one is removed: default/data" in ctl("status")
+    ctl("backup schedule --off")
+    assert before < set(glob.glob("folder/*.age"))
 
 
 os.environ.update(HOME=os.getcwd(), ROADSTEAD_BACKUP_PASSPHRASE="correct horse")
@@ -89,10 +112,14 @@ try:
         assert b"hunter2" not in open("all.backup", "rb").read() and os.stat("all.backup").st_mode & 0o077 == 0
         bad_files_are_refused()
         backups_come_by_themselves()
+        a_backup_fills_no_disk()
         later = told("task run stay")["tasks"][0]["taskArn"].split("/")[-1]
         eventually("the later task", lambda: told(f"task describe {later}")["tasks"][0]["lastStatus"] == "RUNNING")
         refused("restore all.backup --data-dir first --replace", "stop `ctl dev` first")
+    # The program of an upgrade may be what the restore undoes.
+    os.mkdir("first/server/program")
     assert f"{later} of stay:1" in ctl("restore all.backup --data-dir first --replace")
+    assert glob.glob("first/server/before-restore-*/program") and not os.path.exists("first/server/program")
     with dev("first"):
         eventually("ctl dev", is_up)
         assert "hunter2 kept" in output_of("read")
@@ -118,6 +145,7 @@ try:
         eventually("ctl dev", is_up)
         eventually("a backup without the lost images", lambda: attempt("backup rest.backup --registry").returncode == 0)
         assert told("backup verify rest.backup")["missingBlobs"] > 0
+        a_lost_host_stops_no_schedule_and_ends_no_older_backup()
 finally:
     for directory in "first", "second", "third":
         attempt(f"dev down --data-dir {directory}")

@@ -193,7 +193,7 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
                     Severity::Problem,
                     "backups",
                     &trouble,
-                    "Mend the place, or name another one with `ctl backup schedule`.",
+                    "Mend that, or change the place with `ctl backup schedule`. A volume whose host is lost needs `ctl restore --volumes`.",
                 );
             }
         }

@@ -66,6 +66,7 @@ async fn checked(
         keep,
         logs: content.logs(),
         registry: content.registry(),
+        volumes: content.volumes(),
         key,
         last: None,
         failure: None,

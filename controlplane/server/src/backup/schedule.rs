@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use roadstead_client::{durable, with_causes};
+use roadstead_core::id::VolumeId;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::{ClusterState, Timestamp};
@@ -20,6 +21,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::volumes;
 use crate::api::Api;
 use crate::api::convert::seconds;
 use crate::api::document::{self, Document};
@@ -43,10 +45,12 @@ pub(crate) struct Schedule {
     pub(crate) keep: u32,
     pub(crate) logs: bool,
     pub(crate) registry: bool,
+    #[serde(default)]
+    pub(crate) volumes: bool,
     pub(crate) key: ScheduleKey,
     /// When the newest backup was begun, and where it is.
     pub(crate) last: Option<(Timestamp, String)>,
-    /// When a try after it has failed, and why.
+    /// When a try after it has failed, and why; or what it lacks.
     pub(crate) failure: Option<(Timestamp, String)>,
 }
 
@@ -109,7 +113,8 @@ pub(crate) async fn run(api: Api) {
         let Some(schedule) = schedule.filter(|schedule| leads && schedule.is_due(at)) else {
             continue;
         };
-        let written = Box::pin(write(&api, &state, &schedule))
+        let left_out = left_out(&api, &state, &schedule);
+        let written = Box::pin(write(&api, &state, &schedule, &left_out))
             .await
             .map_err(|error| with_causes(&*error));
         match &written {
@@ -121,7 +126,7 @@ pub(crate) async fn run(api: Api) {
                 _ if known.destination != schedule.destination => known,
                 Ok(backup) => Schedule {
                     last: Some((at, backup.clone())),
-                    failure: None,
+                    failure: lack(&left_out).map(|lack| (at, lack)),
                     ..known
                 },
                 Err(reason) => Schedule {
@@ -139,8 +144,41 @@ pub(crate) async fn run(api: Api) {
     }
 }
 
+/// Returns the volumes whose hosts are away. They fail one try, since a host may be back soon, and then hold the rest up no longer.
+fn left_out(api: &Api, state: &ClusterState, schedule: &Schedule) -> Vec<VolumeId> {
+    let reign = api.reigns.current().ok();
+    let Some(reign) = reign.filter(|_| schedule.volumes && schedule.failure.is_some()) else {
+        return Vec::new();
+    };
+    let away = state
+        .volumes
+        .iter()
+        .filter(|(_, volume)| reign.presence.agent(&volume.container_instance).is_none());
+    away.map(|(id, _)| id.clone()).collect()
+}
+
+fn lack(left_out: &[VolumeId]) -> Option<String> {
+    let names = Vec::from_iter(left_out.iter().map(volumes::name)).join(", ");
+    (!left_out.is_empty()).then(|| {
+        format!(
+            "the last backup lacks the volumes whose hosts are away, so no older one is removed: {names:.800}"
+        )
+    })
+}
+
 /// Returns where the backup is.
-async fn write(api: &Api, state: &ClusterState, schedule: &Schedule) -> Result<String, Failure> {
+async fn write(
+    api: &Api,
+    state: &ClusterState,
+    schedule: &Schedule,
+    left_out: &[VolumeId],
+) -> Result<String, Failure> {
+    // An older backup may have the last copy of a volume.
+    let keep = if left_out.is_empty() {
+        schedule.keep
+    } else {
+        u32::MAX
+    };
     // Control planes that share a place must not remove each other's backups.
     let prefix = format!("roadstead-{:.8}-", state.identity.control_plane_id);
     let time = humantime::format_rfc3339_seconds(clock::system_time())
@@ -149,11 +187,11 @@ async fn write(api: &Api, state: &ClusterState, schedule: &Schedule) -> Result<S
     let name = format!("{prefix}{time}{EXTENSION}");
     match &schedule.destination {
         Destination::Folder(folder) => {
-            write_file(api, schedule, folder.join(&name)).await?;
+            write_file(api, schedule, left_out, folder.join(&name)).await?;
             let names = fs::read_dir(folder)?
                 .flatten()
                 .filter_map(|entry| entry.file_name().into_string().ok());
-            for old in surplus(names.collect(), &prefix, schedule.keep) {
+            for old in surplus(names.collect(), &prefix, keep) {
                 fs::remove_file(folder.join(old))?;
             }
             Ok(format!(
@@ -171,7 +209,7 @@ async fn write(api: &Api, state: &ClusterState, schedule: &Schedule) -> Result<S
                 .await
                 .map_err(Refusal::into_message)?;
             let draft = api.config.data_dir.join("backup.draft");
-            write_file(api, schedule, draft.clone()).await?;
+            write_file(api, schedule, left_out, draft.clone()).await?;
             let file = tokio::fs::File::open(&draft).await?;
             fs::remove_file(draft)?;
             let chunks = stream::try_unfold(file, async |mut file| {
@@ -180,7 +218,7 @@ async fn write(api: &Api, state: &ClusterState, schedule: &Schedule) -> Result<S
             });
             bucket.write(&name, chunks.boxed()).await?;
             let names = bucket.list().await?.into_iter().map(|(name, _)| name);
-            for old in surplus(names.collect(), &prefix, schedule.keep) {
+            for old in surplus(names.collect(), &prefix, keep) {
                 bucket.remove(&old).await?;
             }
             Ok(format!("{url}/roadstead/backups/{name}"))
@@ -205,7 +243,12 @@ pub(crate) async fn bucket(
     })?)
 }
 
-async fn write_file(api: &Api, schedule: &Schedule, path: PathBuf) -> Result<(), Failure> {
+async fn write_file(
+    api: &Api,
+    schedule: &Schedule,
+    left_out: &[VolumeId],
+    path: PathBuf,
+) -> Result<(), Failure> {
     let key = match &schedule.key {
         ScheduleKey::Recipient(text) => Key::recipient(text).ok_or("its recipient is no key")?,
         ScheduleKey::Passphrase(sealed) => {
@@ -215,8 +258,9 @@ async fn write_file(api: &Api, schedule: &Schedule, path: PathBuf) -> Result<(),
     let wanted = wire::CreateBackupRequest {
         logs: Some(schedule.logs),
         registry: Some(schedule.registry),
+        volumes: Some(schedule.volumes),
     };
-    let mut parts = super::parts(api, wanted).await?;
+    let mut parts = super::parts(api, wanted, left_out.to_vec()).await?;
     let folder = path.parent().unwrap_or(Path::new("/")).to_owned();
     let write = move |file: &mut File| {
         let mut writer = Writer::new(file, &key)?;

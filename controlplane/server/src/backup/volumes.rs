@@ -1,0 +1,70 @@
+//! The volumes in a backup. The server reads them from their hosts by its own socket, as `ctl volume backup` does.
+
+use std::path::Path;
+
+use futures_util::{StreamExt as _, stream};
+use roadstead_client::Endpoint;
+use roadstead_core::id::VolumeId;
+use roadstead_proto::console::console_client::ConsoleClient;
+use roadstead_proto::stream::purpose::Purpose as Wanted;
+use roadstead_proto::stream::to_client::Message;
+use roadstead_proto::stream::{Open, Purpose, ReadVolume, ToAgent, to_agent};
+use tonic::Status;
+
+use super::{PIECE, Parts};
+
+/// Returns `CLUSTER/NAME`.
+pub(super) fn name(volume: &VolumeId) -> String {
+    format!("{}/{}", volume.cluster, volume.name)
+}
+
+/// Sends the files of a volume, also while tasks have it.
+pub(super) async fn send(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status> {
+    copy(socket, volume, to).await.map_err(|status| {
+        Status::failed_precondition(format!(
+            "volume {} cannot be read: {}",
+            name(volume),
+            status.message()
+        ))
+    })
+}
+
+async fn copy(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status> {
+    let read = ReadVolume {
+        name: volume.name.clone(),
+        in_use: true,
+        generation: 0,
+    };
+    let open = Open {
+        cluster: volume.cluster.to_string(),
+        purpose: Some(Purpose {
+            purpose: Some(Wanted::ReadVolume(read)),
+        }),
+        ..Open::default()
+    };
+    let message = Some(to_agent::Message::Open(open));
+    // An agent stops when this side ends.
+    let sent = stream::iter([ToAgent { message }]).chain(stream::pending());
+    let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
+    let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
+    let opened = ConsoleClient::new(channel).open_stream(sent).await?;
+
+    let (mut answers, mut piece) = (opened.into_inner(), Vec::new());
+    let part = format!("volumes/{}", name(volume));
+    while let Some(answer) = answers.message().await? {
+        match answer.message {
+            Some(Message::Data(data)) => piece.extend(data),
+            Some(Message::End(end)) => {
+                return match end.failure {
+                    Some(failure) => Err(Status::aborted(failure)),
+                    None => to.send(&part, &piece).await,
+                };
+            }
+            _ => {}
+        }
+        if piece.len() >= PIECE {
+            to.send(&part, &std::mem::take(&mut piece)).await?;
+        }
+    }
+    Err(Status::unavailable("its host has broken off"))
+}
