@@ -40,4 +40,10 @@ await 300 "an answer from each machine" each_task_reaches_each
 ctl service delete db --force
 await 60 "an answer through s1" answers s1 v2
 await 60 "an answer through s3" answers s3 v2
+
+say "Each server, leader or not, puts that volume into a backup"
+for operator in "${hosts[@]}"; do
+    ctl backup /tmp/volumes.backup --volumes --recipient "$(ctl backup key /tmp/volumes.key)"
+    says default/data ctl backup verify /tmp/volumes.backup --key-file /tmp/volumes.key
+done
 operator=s1
