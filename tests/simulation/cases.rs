@@ -67,7 +67,7 @@ impl Outcome {
         let first = self.trace.len().saturating_sub(LAST_LINES);
         format!(
             "{}\n\n{}\nto repeat it: ROADSTEAD_SEED={} cargo nextest run -p roadstead-tests -E \
-             'binary(simulation)' --no-capture",
+             'binary(simulation)' --no-capture, or with `make simulate` for a case of an hour",
             self.trace[first..].join("\n"),
             self.summary(),
             self.seed
