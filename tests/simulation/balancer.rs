@@ -144,7 +144,6 @@ pub(crate) fn start(world: &Arc<World>, number: usize) {
     }
     slot.starts += 1;
     world.note(format_args!("load balancer {number} starts"));
-    drained_means_no_new_request::starts(world, &node_id(number));
     let incarnation = format!("{number}-{}", slot.starts);
     let (own, saved) = (Arc::clone(world), slot.saved.clone());
     let process = tokio::spawn(async move {

@@ -2,7 +2,6 @@
 //!
 //! When the control plane lets a task be told to stop because every load balancer has let go of it, none of these load
 //! balancers sends a request there any more, or still waits for one. A load balancer that was struck off was not waited for.
-//! Past the deadline of a drain no disk is waited for, so a load balancer that restarts then may have an older table.
 //! And while only servers fail, no request fails.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,15 +13,8 @@ use super::Name::DrainedMeansNoNewRequest;
 use crate::plan::Trouble;
 use crate::world::{World, lock};
 
-/// The drains that have ended, by their tasks.
-pub(crate) type LetGo = BTreeMap<String, Drain>;
-
-#[derive(Debug)]
-pub(crate) struct Drain {
-    /// The load balancers that have let go of the task.
-    nodes: BTreeSet<String>,
-    is_overdue: bool,
-}
+/// The load balancers that have let go of a task.
+pub(crate) type LetGo = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, after: &ClusterState) {
     if let Command::FinishDrain { task } = command
@@ -30,7 +22,10 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             .tasks
             .get(task)
             .is_some_and(|one| one.draining_until.is_none())
-        && let Some(deadline) = before.tasks.get(task).and_then(|one| one.draining_until)
+        && before
+            .tasks
+            .get(task)
+            .is_some_and(|one| one.draining_until.is_some())
     {
         let nodes: BTreeSet<String> = before
             .load_balancer_nodes
@@ -42,9 +37,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             let text = format!("{node} has a request at task {task}, which counts as drained");
             world.violated(DrainedMeansNoNewRequest, text);
         }
-        let is_overdue = world.now() > deadline;
-        let drain = Drain { nodes, is_overdue };
-        lock(&world.ledger).let_go.insert(task.to_string(), drain);
+        lock(&world.ledger).let_go.insert(task.to_string(), nodes);
     }
     if let Command::StopTasks { tasks, .. } = command {
         for id in tasks {
@@ -64,21 +57,13 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
     }
 }
 
-/// A load balancer starts, with only what it has on disk.
-pub(crate) fn starts(world: &World, node: &str) {
-    let mut ledger = lock(&world.ledger);
-    for drain in ledger.let_go.values_mut().filter(|drain| drain.is_overdue) {
-        drain.nodes.remove(node);
-    }
-}
-
 /// A load balancer sends a request to a task.
 pub(crate) fn sends(world: &World, node: &str, task: &str) {
     let ledger = lock(&world.ledger);
     if ledger
         .let_go
         .get(task)
-        .is_some_and(|drain| drain.nodes.contains(node))
+        .is_some_and(|nodes| nodes.contains(node))
     {
         let text = format!("{node} sends a request to task {task}, of which it had let go");
         world.violated(DrainedMeansNoNewRequest, text);
