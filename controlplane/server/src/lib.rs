@@ -32,6 +32,7 @@ mod leader;
 mod log;
 mod metrics;
 mod network;
+mod own_socket;
 mod pki;
 mod presence;
 mod raft;

@@ -8,8 +8,6 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use http::header::SEC_WEBSOCKET_KEY;
 use http::{Request, Response};
 use hyper::body::{Bytes, Incoming};
-use roadstead_client::Endpoint;
-use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::stream::purpose::Purpose as Wanted;
 use roadstead_proto::stream::to_agent::Message as ToThere;
 use roadstead_proto::stream::to_client::Message as FromThere;
@@ -240,9 +238,7 @@ pub(super) async fn open(
     let (there, to_there) = mpsc::channel(QUEUE);
     let opened = there.send(to_agent(open)).await;
     opened.map_err(|_| Status::internal("the stream was not opened"))?;
-    let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
-    let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
-    let mut console = ConsoleClient::new(channel);
+    let mut console = crate::own_socket::console(socket).await?;
     let stream = console.open_stream(ReceiverStream::new(to_there)).await?;
     Ok((there, stream.into_inner()))
 }

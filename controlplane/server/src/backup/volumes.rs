@@ -3,9 +3,7 @@
 use std::path::Path;
 
 use futures_util::{StreamExt as _, stream};
-use roadstead_client::Endpoint;
 use roadstead_core::id::VolumeId;
-use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::stream::purpose::Purpose as Wanted;
 use roadstead_proto::stream::to_client::Message;
 use roadstead_proto::stream::{Open, Purpose, ReadVolume, ToAgent, to_agent};
@@ -45,9 +43,8 @@ async fn copy(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status
     let message = Some(to_agent::Message::Open(open));
     // An agent stops when this side ends.
     let sent = stream::iter([ToAgent { message }]).chain(stream::pending());
-    let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
-    let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
-    let opened = ConsoleClient::new(channel).open_stream(sent).await?;
+    let mut console = crate::own_socket::console(socket).await?;
+    let opened = console.open_stream(sent).await?;
 
     let (mut answers, mut piece) = (opened.into_inner(), Vec::new());
     let part = format!("volumes/{}", name(volume));

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_client::Endpoint;
 use roadstead_console::overview::{self, Observed, Rows, Server};
 use roadstead_core::alarm::Action;
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
@@ -66,12 +65,9 @@ impl Monitor {
         }
     }
 
-    /// Connects to what `ctl` calls. Each call has a connection of its own, so that a slow reader holds up no other.
+    /// Connects to what `ctl` calls.
     pub(super) async fn client(&self) -> Result<ConsoleClient<Channel>, Status> {
-        let channel = Endpoint::Unix(self.socket.clone()).connect(None).await;
-        channel
-            .map(ConsoleClient::new)
-            .map_err(|error| Status::unavailable(error.to_string()))
+        crate::own_socket::console(&self.socket).await
     }
 
     /// Returns the overview and its successors; it is `None` until the first is made.
