@@ -3,6 +3,8 @@
 //! Nothing depends on this command staying alive: a role whose trial nobody keeps goes back by itself, and a second run leaves out those
 //! that have the program already.
 
+mod order;
+
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -21,6 +23,7 @@ use crate::connection::Connection;
 use crate::daemon::program::digest_of;
 use crate::error::Error;
 use crate::output::progress::Progress;
+use order::{has, plan, why_it_stays};
 
 const PART: u64 = 1 << 20;
 /// A role goes back by itself so long after this command would have given it up.
@@ -119,59 +122,6 @@ async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<Role
         }
         sleep(BETWEEN_LOOKS).await;
     }
-}
-
-/// Returns the roles that lack the program, in the order in which they get it.
-fn plan<'a>(roles: &'a [RoleReport], digest: &str) -> Result<Vec<&'a RoleReport>, String> {
-    if let Some(trouble) = roles.iter().find_map(hosts::trouble) {
-        return Err(format!(
-            "every role must be well first; {trouble}. `ctl doctor` says more"
-        ));
-    }
-    if let Some(role) = roles.iter().find(|role| has(role, RoleFacts::on_trial)) {
-        return Err(format!(
-            "{} is on trial for another upgrade; wait until that has ended",
-            name(role)
-        ));
-    }
-    if !roles.iter().all(|role| has(role, RoleFacts::restarts)) {
-        return Err("`ctl dev` is upgraded by stopping it and starting the new program".to_owned());
-    }
-    let mut planned = Vec::from_iter(
-        roles
-            .iter()
-            .filter(|role| !has(role, |facts| facts.program_digest() == digest)),
-    );
-    planned.sort_by_key(|role| {
-        (
-            role.role() != "server",
-            role.role() == "agent",
-            role.leader(),
-        )
-    });
-    Ok(planned)
-}
-
-/// Returns why a role must not go back to the program that it had `before`.
-fn why_it_stays(
-    before: &RoleReport,
-    now: &[RoleReport],
-    is_server_away: bool,
-) -> Option<&'static str> {
-    if before.role() != "server" {
-        return None;
-    }
-    let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
-    let mut servers = now.iter().filter(|role| role.role() == "server");
-    // Once all have a newer format, they may have written it to the log.
-    if !servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before))) {
-        return Some("all servers that answer have the newer format");
-    }
-    is_server_away.then_some("a second server must not restart while one is away")
-}
-
-fn has(role: &RoleReport, fact: impl Fn(&RoleFacts) -> bool) -> bool {
-    role.facts.as_ref().is_some_and(fact)
 }
 
 impl Run<'_> {
@@ -333,72 +283,5 @@ impl Run<'_> {
         )
         .await
         .map(drop)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn role(role: &str, id: &str, digest: &str) -> RoleReport {
-        let facts = RoleFacts {
-            program_digest: Some(digest.to_owned()),
-            restarts: Some(true),
-            ..RoleFacts::default()
-        };
-        RoleReport {
-            role: Some(role.to_owned()),
-            id: Some(id.to_owned()),
-            leader: Some(id == "1"),
-            facts: Some(facts),
-            ..RoleReport::default()
-        }
-    }
-
-    #[test]
-    fn a_server_goes_back_only_while_one_is_known_to_have_the_older_format() {
-        let server = |format: Option<u32>| RoleReport {
-            facts: format.map(|format| RoleFacts {
-                format: Some(format),
-                ..RoleFacts::default()
-            }),
-            ..role("server", "2", "any")
-        };
-        let goes_back =
-            |now: [_; 3]| why_it_stays(&server(Some(12)), &now.map(server), false).is_none();
-        assert!(goes_back([None, Some(13), Some(12)]));
-        assert!(!goes_back([Some(13); 3]));
-        assert!(!goes_back([None, Some(13), Some(13)]));
-        assert!(!goes_back([None; 3]));
-    }
-
-    #[test]
-    fn only_servers_wait_for_a_server_that_has_not_come_back() {
-        let now = [role("server", "1", "new"), role("agent", "a", "new")];
-        assert_eq!(why_it_stays(&now[0], &now, false), None);
-        assert!(
-            why_it_stays(&now[0], &now, true)
-                .unwrap()
-                .contains("one is away")
-        );
-        assert_eq!(why_it_stays(&now[1], &now, true), None);
-    }
-
-    #[test]
-    fn followers_go_first_and_agents_last_and_nobody_while_one_is_unwell() {
-        let all = [
-            ("agent", "a", "old"),
-            ("server", "1", "old"),
-            ("load-balancer", "l", "old"),
-            ("server", "2", "new"),
-            ("server", "3", "old"),
-        ];
-        let mut roles = all.map(|(kind, id, digest)| role(kind, id, digest));
-        assert_eq!(
-            Vec::from_iter(plan(&roles, "new").unwrap().into_iter().map(RoleReport::id)),
-            ["3", "1", "l", "a"]
-        );
-        roles[3].trouble = Some("it is behind the leader".to_owned());
-        assert!(plan(&roles, "new").unwrap_err().contains("server 2"));
     }
 }
