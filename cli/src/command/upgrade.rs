@@ -29,6 +29,8 @@ const PART: u64 = 1 << 20;
 /// A role goes back by itself so long after this command would have given it up.
 const MARGIN: Duration = Duration::from_secs(15);
 const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
+/// After a restart or an election, as an upgrade that has gone back leaves them, roles need a moment to find the leader.
+const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -104,20 +106,29 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
 
 /// Looks at all roles, and at their programs if all are well. On a slow host the first digest takes longer than one look.
 async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<RoleReport>, Error> {
-    let is_unwell = |role: &RoleReport| hosts::trouble(role).is_some();
-    let roles = hosts::inspect(connection, InspectHostsRequest::default()).await?;
-    if roles.iter().any(is_unwell) {
+    let limit = patience.min(TIME_TO_RECONNECT);
+    let roles = inspect_until_well(connection, InspectHostsRequest::default(), limit).await?;
+    if roles.iter().any(|role| hosts::trouble(role).is_some()) {
         return Ok(roles);
     }
     let request = InspectHostsRequest {
         program: Some(true),
         ..Default::default()
     };
-    let deadline = Instant::now() + patience;
+    inspect_until_well(connection, request, patience).await
+}
+
+/// Returns the first look that finds all roles well, or the last one within `limit`.
+async fn inspect_until_well(
+    connection: &Connection,
+    request: InspectHostsRequest,
+    limit: Duration,
+) -> Result<Vec<RoleReport>, Error> {
+    let deadline = Instant::now() + limit;
     loop {
         let roles = hosts::inspect(connection, request.clone()).await?;
-        match roles.iter().find(|role| is_unwell(role)) {
-            Some(role) if Instant::now() < deadline => eprintln!("waiting for {}", name(role)),
+        match roles.iter().find_map(hosts::trouble) {
+            Some(trouble) if Instant::now() < deadline => eprintln!("waiting for {trouble}"),
             Some(_) | None => return Ok(roles),
         }
         sleep(BETWEEN_LOOKS).await;

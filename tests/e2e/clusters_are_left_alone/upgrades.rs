@@ -56,6 +56,12 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
         )
     };
     until_well(&hosts[0], ROLES.len()).await?;
+    // All roles read their programs for the first time, on the same cores, which takes patience.
+    let planned = json(&hosts[0], &format!("{} --dry-run", upgrade(&new, 120)))?;
+    assert_eq!(
+        planned["planned"].as_array().map(Vec::len),
+        Some(ROLES.len())
+    );
 
     // It ends at once on the first server.
     let said = refused(&hosts[0], &upgrade(&broken, 5))?;
@@ -87,10 +93,20 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
         .role(Role::LoadBalancer)?
         .end_handover()
         .await?;
-    let agent = hosts.host(3).role(Role::Agent)?;
-    agent.terminate().await?;
-    agent.start_again()?;
-    until_well(&hosts[0], ROLES.len()).await?;
+    hosts.host(3).role(Role::Agent)?.terminate().await?;
+    let said = refused(&hosts[0], &upgrade(&new, 1))?;
+    assert!(
+        said.contains("every role must be well first; agent"),
+        "{said}"
+    );
+    // It waits for a role that is on its way, and finds nothing left to do.
+    hosts.host(3).role(Role::Agent)?.start_again()?;
+    assert_eq!(
+        json(&hosts[0], &upgrade(&new, 30))?["upgraded"]
+            .as_array()
+            .map(Vec::len),
+        Some(0)
+    );
     for program in programs(&mut hosts, &ROLES)? {
         assert!(
             program.to_string_lossy().contains("/program/"),
@@ -98,12 +114,6 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
             program.display()
         );
     }
-    assert_eq!(
-        json(&hosts[0], &upgrade(&new, 30))?["upgraded"]
-            .as_array()
-            .map(Vec::len),
-        Some(0)
-    );
     assert_eq!(tasks(&hosts[0])?, before);
     ctl(
         &hosts[0],
