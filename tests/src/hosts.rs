@@ -293,7 +293,7 @@ impl Drop for Hosts {
         // The tails for who reads the report, the whole for who looks closer.
         let kept = logs::directory();
         for host in &mut self.hosts {
-            eprint!("{}", host.log_tails());
+            logs::print_last(&host.log_tails());
             if let Err(error) = kept.as_ref().map_or(Ok(()), |to| host.keep_logs(to)) {
                 eprintln!("cannot keep a log: {error:#}");
             }

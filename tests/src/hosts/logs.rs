@@ -1,7 +1,26 @@
-//! Where the logs of a failed test are kept.
+//! Where the logs of a failed test are kept, and when they are shown.
 
+use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
+
+/// What is printed when the test's thread ends.
+struct Last(String);
+
+impl Drop for Last {
+    fn drop(&mut self) {
+        eprint!("{}", self.0);
+    }
+}
+
+thread_local! {
+    static LAST: RefCell<Last> = const { RefCell::new(Last(String::new())) };
+}
+
+/// Prints a text after the error that the test returns, so that a report which is cut short still has the cause.
+pub(super) fn print_last(text: &str) {
+    LAST.with_borrow_mut(|last| last.0.push_str(text));
+}
 
 /// Returns an empty directory for this test's logs, under `target/test-logs`; says where it is.
 pub(super) fn directory() -> Option<PathBuf> {
