@@ -83,11 +83,12 @@ fuzz:
 	PROPTEST_CASES=$(CASES) $(cargo) nextest run --cargo-profile release -p roadstead-lb -p roadstead-http1 --locked --lib --profile fuzz \
 	    -E 'test(/::fuzz::/)' --no-fail-fast
 
-# A million simulated seconds of faults, in pieces of an hour.
+# A million simulated seconds of faults, in pieces of an hour. Tests unwind; unless the programs do too, everything is compiled twice.
 HOURS := 278
 simulate:
 	tests/setup.sh build
-	ROADSTEAD_HOURS=$(HOURS) cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
+	ROADSTEAD_HOURS=$(HOURS) CARGO_PROFILE_RELEASE_PANIC=unwind \
+	    cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
 
 # Advisories need the network; they are checked where there is one, by `cargo deny check`.
 check:
