@@ -171,7 +171,7 @@ impl Registry {
             targets.push(Arc::clone(&entry.target));
             leaving.extend(entry.former.iter().map(Arc::clone));
             if draft.draining_until.is_some() {
-                entry.draining_since.get_or_insert(number);
+                entry.draining_since.get_or_insert((number, Instant::now()));
                 leaving.push(Arc::clone(&entry.target));
             }
             self.targets.insert(key, entry);
@@ -363,7 +363,7 @@ impl Registry {
     ) -> Vec<TargetReport> {
         let entries = self.targets.iter();
         entries
-            .map(|(name, entry)| entry.report(name, now, if drains(name) { saved } else { 0 }))
+            .map(|(name, entry)| entry.report(name, now, saved, drains(name)))
             .collect()
     }
 

@@ -3,7 +3,7 @@
 //! A target becomes healthy when every load balancer has seen it healthy, and unhealthy when every
 //! one that knows it says so; in between the verdict stays. One that has fallen silent is not asked: it may be
 //! lost with the host whose targets are in question. It has drained when every registered load balancer has let
-//! go of it, also a silent one, or knows that it drains and the deregistration delay is over.
+//! go of it, also a silent one, or knows that it drains, is not still saving that, and the deregistration delay is over.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,6 +22,8 @@ const TIME_TO_REPORT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TargetView {
     Serving(TargetHealth),
+    /// It drains, by a table that is on its way to disk. A load balancer that dies now comes back sending requests there.
+    Saving,
     Draining,
     /// Nothing that this load balancer sent there is under way, and nothing will be sent.
     Drained,
@@ -97,7 +99,7 @@ fn let_go(view: Option<&TargetView>, overdue: bool) -> bool {
     match view {
         Some(TargetView::Drained) => true,
         Some(TargetView::Draining) => overdue,
-        Some(TargetView::Serving(_)) | None => false,
+        Some(TargetView::Serving(_) | TargetView::Saving) | None => false,
     }
 }
 
@@ -115,7 +117,7 @@ fn health(
         .filter(|node| !reports.silent.contains(node))
         .map(|node| match reports.views.get(node)?.get(&key)? {
             TargetView::Serving(health) => Some(health),
-            TargetView::Draining | TargetView::Drained => None,
+            TargetView::Saving | TargetView::Draining | TargetView::Drained => None,
         })
         .collect();
     let known = task.target_health.get(group);
@@ -185,6 +187,7 @@ mod tests {
         assert!(let_go(Some(&TargetView::Drained), false));
         assert!(!let_go(Some(&TargetView::Draining), false));
         assert!(let_go(Some(&TargetView::Draining), true));
+        assert!(!let_go(Some(&TargetView::Saving), true));
         assert!(!let_go(Some(&serving), true));
         assert!(!let_go(None, true));
     }

@@ -14,6 +14,8 @@ use crate::target::Target;
 
 /// How long cut requests have to end, before the target counts as drained anyway.
 pub(super) const CUT_GRACE: Duration = Duration::from_millis(500);
+/// How long a drain past its deadline waits for the disk. One that is full or stuck must not stop every rollout.
+pub(super) const TIME_TO_SAVE: Duration = Duration::from_secs(10);
 
 /// A target of the newest table, with its probes and its drain.
 #[derive(Debug)]
@@ -22,8 +24,8 @@ pub(super) struct Entry {
     /// The same target before its address or protocol changed, with the requests that are still there.
     pub(super) former: Vec<Arc<Target>>,
     pub(super) check: Option<HealthCheck>,
-    /// The number of the table that first said that it drains.
-    pub(super) draining_since: Option<u64>,
+    /// The number of the table that first said that it drains, and when that came.
+    pub(super) draining_since: Option<(u64, Instant)>,
     /// When the requests of a draining target are cut.
     pub(super) deadline: Option<Instant>,
     pub(super) prober: Option<AbortOnDropHandle<()>>,
@@ -48,12 +50,13 @@ impl Entry {
         all.filter(|target| target.requests() > 0)
     }
 
-    /// Returns its state. `saved` is the number of the table on disk.
+    /// Returns its state. `saved` is the number of the table on disk; `is_alone` says that no other process has requests at it.
     pub(super) fn report(
         &self,
         (group, id): &TargetName,
         now: Instant,
         saved: u64,
+        is_alone: bool,
     ) -> TargetReport {
         let traffic = self.target.traffic().sum();
         let mut report = TargetReport {
@@ -73,9 +76,11 @@ impl Entry {
             "draining".clone_into(&mut report.state);
             "Target.DeregistrationInProgress".clone_into(&mut report.reason);
             "Target deregistration is in progress".clone_into(&mut report.description);
-            let kept = self.draining_since.is_some_and(|number| number <= saved);
+            let since = self.draining_since;
+            let kept = since.is_some_and(|(number, _)| number <= saved);
+            report.saving = !kept && since.is_some_and(|(_, at)| now < at + TIME_TO_SAVE);
             let is_over = |target: &Arc<Target>| given_up && target.is_cut();
-            report.drained = kept && self.busy().all(is_over);
+            report.drained = kept && is_alone && self.busy().all(is_over);
             return report;
         }
         let health = self.target.health();

@@ -204,6 +204,20 @@ async fn a_target_is_not_drained_before_the_table_that_says_so_is_on_disk() {
 }
 
 #[tokio::test]
+async fn a_drain_is_being_saved_until_it_is_on_disk_or_the_disk_has_had_its_time() {
+    let mut registry = registry();
+    put_in_force(registry.update(draft(&[("a", 1, None)]), 1));
+    assert!(!registry.report(Instant::now(), 0, alone)[0].saving);
+    let before = Instant::now();
+    put_in_force(registry.update(draft(&[("a", 1, Some(hour_ahead()))]), 2));
+    assert!(registry.report(before, 1, alone)[0].saving);
+    assert!(!registry.report(before, 2, alone)[0].saving);
+    assert!(!registry.report(before, 2, |_| false)[0].saving);
+    let given_up = &registry.report(Instant::now() + entry::TIME_TO_SAVE, 1, alone)[0];
+    assert!(!given_up.saving && !given_up.drained);
+}
+
+#[tokio::test]
 async fn requests_past_the_deadline_are_cut_and_the_target_is_drained_soon_after() {
     let mut registry = registry();
     let table = put_in_force(registry.update(draft(&[("a", 1, None)]), 1));

@@ -321,6 +321,8 @@ impl Process {
                 description: String::new(),
                 drained: target.draining
                     && (early || (kept && (given_up || self.requests_at(key) == 0))),
+                // No disk here is slower than a load balancer waits for it.
+                saving: target.draining && !kept,
                 ..TargetReport::default()
             }
         });

@@ -239,6 +239,7 @@ fn target_view(target: &lb::TargetReport) -> Result<TargetView, Status> {
     let (reason, description) = (target.reason.clone(), target.description.clone());
     match target.state.as_str() {
         "draining" if target.drained => Ok(TargetView::Drained),
+        "draining" if target.saving => Ok(TargetView::Saving),
         "draining" => Ok(TargetView::Draining),
         "healthy" => Ok(TargetView::Serving(TargetHealth::Healthy)),
         "initial" => Ok(TargetView::Serving(TargetHealth::Initial {
