@@ -142,10 +142,6 @@ impl Run<'_> {
                 .await
                 .map_err(|error| error.to_string())
         };
-        self.send(role)
-            .await
-            .map_err(|error| roadstead_client::with_causes(&error))?;
-        // The last role may have been well only by itself, and a second server must not go while one is away.
         let all = async || {
             Ok(
                 hosts::inspect(self.connection, InspectHostsRequest::default())
@@ -154,6 +150,12 @@ impl Run<'_> {
                     .find_map(hosts::trouble),
             )
         };
+        // The last role may have been well only by itself. If it was the leader, this one takes no orders before it has found the new one.
+        hosts::until_well(self.patience, Duration::ZERO, all).await?;
+        self.send(role)
+            .await
+            .map_err(|error| roadstead_client::with_causes(&error))?;
+        // Sending takes a while, and a second server must not go while one is away.
         hosts::until_well(self.patience, Duration::ZERO, all).await?;
         let seconds = (self.patience + self.settle + MARGIN).as_secs();
         order(Kind::TryProgram(TryProgram {

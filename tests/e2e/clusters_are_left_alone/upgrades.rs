@@ -76,6 +76,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     let said = refused(&hosts[0], &upgrade(&new, 30))?;
     assert!(
         said.contains("stopped at load balancer")
+            && said.contains("refuses: Is a directory")
             && said.matches("going back: server").count() == 3,
         "{said}"
     );
