@@ -1,0 +1,100 @@
+"""Fills data directories with a released binary, and records what that binary answers after reopening them. Run it through record.sh."""
+
+import json
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import check
+import fill
+import queries
+from installation import Installation, QueryError, eventually, unpack
+
+# How to fill and how to query each release. A new release extends the functions of the one before.
+RELEASES = {
+    "0.1.0": (fill.fill_0_1_0, queries.of_0_1_0),
+    "0.2.0": (fill.fill_0_2_0, queries.of_0_2_0),
+}
+
+# Fields that depend on the clock, the machine or the binary, by the start of their query. They are not recorded.
+VOLATILE = {
+    "ctl certificate": {"NextAttemptAt", "Failures", "Failure"},
+    "ctl operator provider": {"authorityDigest"},
+    "ctl status": {"term", "appliedIndex", "authority", "loadBalancerNodes", "loadBalancers", "networkProblems", "registryProblems"},
+    "aws cloudwatch describe_alarms {}": {"StateValue", "StateReason", "StateUpdatedTimestamp", "StateTransitionedTimestamp"},
+}
+
+
+def without(value: Any, fields: set[str]) -> Any:
+    if isinstance(value, dict):
+        return {key: without(inner, fields) for key, inner in value.items() if key not in fields}
+    if isinstance(value, list):
+        return [without(inner, fields) for inner in value]
+    return value
+
+
+def stable(answers: check.Answers) -> check.Answers:
+    """Removes the volatile fields."""
+    result = {}
+    for query, answer in answers.items():
+        if isinstance(answer, QueryError):
+            raise answer
+        result[query] = without(answer, {field for start, fields in VOLATILE.items() if query.startswith(start) for field in fields})
+    return result
+
+
+def store(host: Installation, version: str, archive: Path) -> dict[str, list[str]]:
+    """Writes the archive, and returns the queries for each role."""
+    fill_release, list_queries = RELEASES[version]
+    saved = host.directory / "saved"
+    saved.mkdir()
+
+    def save_agent() -> None:
+        # containerd's folder has the image, and agent.toml has this run's name and paths.
+        command = "tar --create --exclude=agent/containerd --exclude=agent.toml --one-file-system agent | tar --extract --directory saved"
+        subprocess.run(["bash", "-o", "pipefail", "-c", command], cwd=host.directory, check=True)
+
+    fill.start_provider(host)
+    host.ctl(f"controlplane init --address 127.0.0.1 --data-dir {host.directory}/server")
+    with host.server():
+        host.ctl("cluster create default")
+        with host.agent(lambda: host.json("instance list").get("containerInstanceArns"), save_agent), host.load_balancer(lambda: True):
+            by_role = fill_release(host)
+            by_role["server"] += list_queries(host)
+    # A server of this size has not taken a snapshot yet.
+    with host.server("--snapshot-after 10"):
+        eventually("a snapshot", (host.directory / "server/snapshot").exists)
+    names = [name for name in ("server", "lb", "access-key.json") if (host.directory / name).exists()]
+    command = ["tar", "--create", "--use-compress-program=gzip -9n", "--sort=name", "--numeric-owner", "--exclude=ctl.pid", "--file", archive]
+    subprocess.run([*command, *names, "--directory", saved, "agent"], cwd=host.directory, check=True)
+    return by_role
+
+
+def describe(host: Installation, by_role: dict[str, list[str]]) -> dict[str, check.Answers]:
+    answers = {"lb": check.ask_load_balancer(host, by_role["lb"])}
+    with host.server():
+        answers["server"] = check.ask(host, by_role["server"])
+        answers["agent"] = check.ask_agent(host, by_role["agent"])
+    return {role: stable(of_role) for role, of_role in answers.items()}
+
+
+def main() -> None:
+    binary, version = Path(sys.argv[1]).resolve(), sys.argv[2]
+    if version not in RELEASES:
+        sys.exit(f"add {version} to RELEASES in {__file__}")
+    fixture = Path(__file__).resolve().parent / version
+    fixture.mkdir(exist_ok=True)
+    # The path appears in the data. record.sh has mounted a private /run.
+    directory = Path("/run/released")
+    directory.mkdir()
+    by_role = store(Installation(binary, directory, is_0_1_0=version == "0.1.0"), version, fixture / "data.tar.gz")
+    with tempfile.TemporaryDirectory() as reopened:
+        unpack(fixture / "data.tar.gz", Path(reopened))
+        expected = describe(Installation(binary, Path(reopened), is_0_1_0=version == "0.1.0"), by_role)
+    (fixture / "expected.json").write_text(json.dumps(expected, indent=1) + "\n")
+
+
+if __name__ == "__main__":
+    main()
