@@ -14,6 +14,15 @@ use crate::story::{
     until_well,
 };
 
+/// The roles that `ctl upgrade` upgrades in these tests, each with its host.
+const ROLES: [(usize, Role); 5] = [
+    (0, Role::Server),
+    (1, Role::Server),
+    (2, Role::Server),
+    (3, Role::Agent),
+    (0, Role::LoadBalancer),
+];
+
 /// Returns the programs that these roles run.
 fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<PathBuf>> {
     let program = |(host, role): &(usize, Role)| {
@@ -27,13 +36,6 @@ fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<Pa
 
 #[tokio::test]
 async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
-    const ROLES: [(usize, Role); 5] = [
-        (0, Role::Server),
-        (1, Role::Server),
-        (2, Role::Server),
-        (3, Role::Agent),
-        (0, Role::LoadBalancer),
-    ];
     Process::expect_handovers()?;
     let mut hosts = Hosts::new(4)?;
     hosts.start_control_plane(&SERVERS).await?;
@@ -177,5 +179,79 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
     assert_none_failed(load);
     // The release does not know the flags with which a host is cleaned.
     hosts.host(AGENTS[0]).program = binaries::ctl();
+    hosts.finish().await
+}
+
+/// Runs `ctl upgrade`, and checks that every role then runs `binary` and that no task was replaced.
+async fn upgrade_all_roles(hosts: &mut Hosts, binary: &Path) -> anyhow::Result<()> {
+    // Debug information would make the transfer take much longer.
+    let stripped = hosts[0].data_directory("stripped");
+    hosts[0].shell(&format!(
+        "strip -o {} {}",
+        stripped.display(),
+        binary.display()
+    ))?;
+    until_well(&hosts[0], ROLES.len()).await?;
+    let before = tasks(&hosts[0])?;
+
+    let command = format!("upgrade --binary {} --settle 1s", stripped.display());
+    let report = json(&hosts[0], &command)?;
+    assert_eq!(
+        report["upgraded"].as_array().map(Vec::len),
+        Some(ROLES.len())
+    );
+    let load_balancer = hosts.host(0).role(Role::LoadBalancer)?;
+    load_balancer.end_handover().await?;
+
+    let digest = report["programDigest"].as_str().context("no digest")?;
+    for program in programs(hosts, &ROLES)? {
+        assert!(
+            program.ends_with(format!("program/{digest}/ctl")),
+            "{}",
+            program.display()
+        );
+    }
+    assert_eq!(tasks(&hosts[0])?, before);
+    Ok(())
+}
+
+/// Deploys the service again, and checks that all its tasks were replaced.
+fn redeploy(hosts: &Hosts) -> anyhow::Result<()> {
+    let before = tasks(&hosts[0])?;
+    ctl(
+        &hosts[0],
+        &format!("service update {WEB} --force-new-deployment"),
+    )?;
+    let after = tasks(&hosts[0])?;
+    assert!(
+        after.len() == before.len() && after.is_disjoint(&before),
+        "{before:?} became {after:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs release 0.2.0: `make test-long`"]
+async fn release_0_2_0_upgrades_to_this_version_and_back() -> anyhow::Result<()> {
+    let released = PathBuf::from(
+        std::env::var_os("ROADSTEAD_CTL_0_2_0").context("ROADSTEAD_CTL_0_2_0 is not set")?,
+    );
+    Process::expect_handovers()?;
+    let mut hosts = Hosts::new(4)?;
+    for host in 0..4 {
+        hosts.host(host).program.clone_from(&released);
+    }
+    hosts.start_control_plane(&SERVERS).await?;
+    hosts.start_agent(3).await?;
+    hosts.start_load_balancer(0).await?;
+    let load = under_load(&hosts).await?;
+
+    upgrade_all_roles(&mut hosts, &binaries::ctl()).await?;
+    redeploy(&hosts)?;
+    // `ctl upgrade` accepts 0.2.0 for as long as this version writes the same format, 11.
+    upgrade_all_roles(&mut hosts, &released).await?;
+    redeploy(&hosts)?;
+
+    assert_none_failed(load);
     hosts.finish().await
 }
