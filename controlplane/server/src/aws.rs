@@ -44,6 +44,8 @@ use tracing::{debug, info, warn};
 use crate::api::Api;
 use console::Console;
 pub(crate) use dispatch::respond;
+#[cfg(test)]
+pub(crate) use dispatch::served;
 pub(crate) use permission::Origin;
 use tls::Tls;
 pub(crate) use tls::names;

@@ -3,6 +3,8 @@
 //! It is one place, before any handler, so that a new method is closed to people with a role until a policy allows it, and is audited
 //! unless its name says that it only reads. `right` says what a call needs.
 
+#[cfg(test)]
+mod golden;
 mod right;
 
 use std::convert::Infallible;

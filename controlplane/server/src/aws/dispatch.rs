@@ -141,7 +141,7 @@ macro_rules! services {
 
         /// Every service with its operations and the forms of their requests.
         #[cfg(test)]
-        pub(super) fn served() -> Vec<(Service, Vec<(String, roadstead_wire::shape::Shape)>)> {
+        pub(crate) fn served() -> Vec<(Service, Vec<(String, roadstead_wire::shape::Shape)>)> {
             vec![$((Service::$service, [$(api::$part::requests()),+].concat())),+]
         }
     };
