@@ -3,6 +3,7 @@
 //! The periods slide: they end at the last multiple of ten seconds, where samples are taken.
 
 mod expression;
+mod statistic;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,6 +13,7 @@ use crate::id::ServiceId;
 use crate::state::alarm::{AlarmChange, AlarmState, Transition};
 use crate::{Command, Timestamp};
 pub use expression::Expression;
+pub use statistic::Statistic;
 
 /// A statistic of a metric, by CloudWatch's names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -150,3 +150,17 @@ impl Rejection {
         Self::new(Exception::Stale, message)
     }
 }
+
+/// Returns the value that `name` stands for, or an error that lists the valid names.
+pub fn named<T, const KNOWN: usize>(
+    field: &str,
+    known: [(&str, T); KNOWN],
+    name: &str,
+) -> Result<T, Rejection> {
+    let names = known.each_ref().map(|(name, _)| *name).join(", ");
+    let mut known = known.into_iter();
+    let found = known.find_map(|(known, one)| (known == name).then_some(one));
+    found.ok_or_else(|| {
+        Rejection::validation(format!("{field} must be one of {names}, not '{name}'"))
+    })
+}

@@ -29,6 +29,7 @@ pub mod tagged;
 pub mod target_group;
 pub mod task;
 pub mod task_definition;
+mod thread_safety;
 mod token;
 pub mod trust;
 pub mod volume;

@@ -13,6 +13,7 @@ mod pause;
 mod prefetch;
 mod progress;
 mod retry;
+pub mod rollback;
 mod rollout;
 pub mod scaling;
 mod settings;

@@ -3,6 +3,7 @@
 mod actions;
 mod circuit_breaker;
 mod deletions;
+mod documents;
 mod formats;
 mod images;
 mod invariants;

@@ -1,0 +1,105 @@
+//! The objects that the state stores as JSON text, one module for each kind.
+//!
+//! `ClusterState::apply` does not parse a document: it only checks that the writer saw the current text. These types are a disk
+//! format. Add fields with defaults, never rename one, and add an example to `tests/documents` for every change.
+
+pub mod account_setting;
+pub mod acme;
+pub mod alarm;
+pub mod backup_schedule;
+pub mod capacity_provider;
+pub mod cloud_map;
+pub mod console_session;
+pub mod drill;
+pub mod identity_provider;
+pub mod login_provider;
+pub mod managed_policy;
+pub mod repository;
+pub mod scalable_target;
+pub mod scaling_policy;
+pub mod scheduled_action;
+pub mod security_group;
+pub mod user;
+pub mod zone;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::state::document::{DocumentId, DocumentKind};
+use crate::{ClusterState, Command, Rejection};
+
+/// A tag in the form that every AWS service except ECS uses.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Tag {
+    pub key: String,
+    pub value: String,
+}
+
+/// A type that is stored as a document.
+pub trait Document: Serialize + DeserializeOwned {
+    const KIND: DocumentKind;
+}
+
+/// Returns the document of this name.
+pub fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, Rejection> {
+    let text = state.documents.get(&id::<T>(name));
+    text.map(|text| read(name, text)).transpose()
+}
+
+/// Returns whether there is a document of this name.
+pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
+    state.documents.contains_key(&id::<T>(name))
+}
+
+/// Returns all documents of this kind, by their names.
+pub fn all<T: Document>(state: &ClusterState) -> Result<Vec<T>, Rejection> {
+    let documents = state.documents_of(T::KIND);
+    documents.map(|(name, text)| read(name, text)).collect()
+}
+
+/// Returns the command that puts a document in the place of the one that this state has.
+pub fn replacement<T: Document>(
+    state: &ClusterState,
+    name: &str,
+    after: &T,
+) -> Result<Command, Rejection> {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    let after = Some(serde_json::to_string(after).map_err(|error| unfit(name, &error))?);
+    Ok(Command::ChangeDocument { id, before, after })
+}
+
+/// Returns the command that deletes the document that this state has.
+pub fn removal<T: Document>(state: &ClusterState, name: &str) -> Command {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    Command::ChangeDocument {
+        id,
+        before,
+        after: None,
+    }
+}
+
+fn id<T: Document>(name: &str) -> DocumentId {
+    DocumentId {
+        kind: T::KIND,
+        name: name.to_owned(),
+    }
+}
+
+fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
+    serde_json::from_str(text).map_err(|error| unfit(name, &error))
+}
+
+/// A newer version may have written what this one does not understand.
+fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
+    Rejection::client(format!("{name} cannot be read: {error}."))
+}
+
+/// Returns all documents of a kind, without those that a newer version has written in another way.
+pub fn readable<T: Document>(state: &ClusterState) -> Vec<T> {
+    let documents = state.documents_of(T::KIND);
+    let read = documents.filter_map(|(_, text)| serde_json::from_str(text).ok());
+    read.collect()
+}

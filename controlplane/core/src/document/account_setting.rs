@@ -1,0 +1,18 @@
+//! Account settings of ECS.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Setting {
+    pub name: String,
+    pub value: String,
+    pub principal_arn: String,
+    pub r#type: String,
+}
+
+impl Document for Setting {
+    const KIND: DocumentKind = DocumentKind::AccountSetting;
+}

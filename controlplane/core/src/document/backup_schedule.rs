@@ -1,0 +1,60 @@
+//! The schedule of automatic backups.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::Timestamp;
+use crate::state::sealed::Sealed;
+
+const AFTER_FAILURE: Duration = Duration::from_mins(5);
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Schedule {
+    pub every: Duration,
+    pub destination: Destination,
+    pub keep: u32,
+    pub logs: bool,
+    pub registry: bool,
+    #[serde(default)]
+    pub volumes: bool,
+    pub key: ScheduleKey,
+    /// When the newest backup was begun, and where it is.
+    pub last: Option<(Timestamp, String)>,
+    /// When a try after it has failed, and why; or what it lacks.
+    pub failure: Option<(Timestamp, String)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Destination {
+    Folder(PathBuf),
+    Bucket {
+        url: String,
+        region: String,
+        secret: String,
+    },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum ScheduleKey {
+    Recipient(String),
+    Passphrase(Sealed),
+}
+
+impl Document for Schedule {
+    const KIND: DocumentKind = DocumentKind::BackupSchedule;
+}
+
+impl Schedule {
+    pub fn is_due(&self, now: Timestamp) -> bool {
+        // A time in the future is of a clock that was wrong, and must not hold backups up.
+        let is_over = |since: &Option<(Timestamp, String)>, pause: Duration| {
+            since
+                .as_ref()
+                .is_none_or(|(at, _)| now.since(*at).max(at.since(now)) >= pause)
+        };
+        is_over(&self.last, self.every) && is_over(&self.failure, self.every.min(AFTER_FAILURE))
+    }
+}

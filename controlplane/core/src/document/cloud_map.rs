@@ -1,0 +1,134 @@
+//! Cloud Map namespaces and services.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::{ClusterState, Rejection, Timestamp};
+
+/// A namespace or a service.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Resource {
+    pub id: String,
+    pub name: String,
+    pub description: Option<String>,
+    /// A request that is sent again finds by this what it has made.
+    pub creator_request_id: Option<String>,
+    pub created_at: Timestamp,
+    pub tags: Vec<(String, String)>,
+    pub kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    HttpNamespace,
+    DnsNamespace,
+    Service(Settings),
+}
+
+impl Document for Resource {
+    const KIND: DocumentKind = DocumentKind::CloudMap;
+}
+
+impl Resource {
+    pub fn service(&self) -> Option<&Settings> {
+        match &self.kind {
+            Kind::Service(settings) => Some(settings),
+            Kind::HttpNamespace | Kind::DnsNamespace => None,
+        }
+    }
+
+    pub fn namespace_id(&self) -> Option<&str> {
+        self.service().map(|service| service.namespace_id.as_str())
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Settings {
+    pub namespace_id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dns_config: Option<DnsConfig>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub health_check_custom_config: Option<HealthCheckCustomConfig>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DnsConfig {
+    pub namespace_id: String,
+    pub routing_policy: Option<String>,
+    pub dns_records: Vec<DnsRecord>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DnsRecord {
+    pub r#type: String,
+    #[serde(rename = "TTL")]
+    pub ttl: i64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct HealthCheckCustomConfig {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_threshold: Option<i32>,
+}
+
+/// How resolvers answer for a service.
+#[derive(Debug)]
+pub struct DnsName {
+    pub name: String,
+    pub has_a: bool,
+    pub has_srv: bool,
+}
+
+pub fn id_of(named: &str) -> &str {
+    named.rsplit('/').next().unwrap_or(named)
+}
+
+pub fn find(state: &ClusterState, named: &str) -> Result<Option<Resource>, Rejection> {
+    super::find(state, id_of(named))
+}
+
+/// Returns the name and the kinds of records of the service with this ARN; `None` when there is no such service.
+pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Rejection> {
+    let Some(Resource {
+        name,
+        kind: Kind::Service(settings),
+        ..
+    }) = find(state, arn)?
+    else {
+        return Ok(None);
+    };
+    let has = |kind| {
+        settings
+            .dns_config
+            .iter()
+            .flat_map(|one| &one.dns_records)
+            .any(|one| one.r#type == kind)
+    };
+    let namespace = find(state, &settings.namespace_id)?;
+    Ok(namespace.map(|namespace| DnsName {
+        name: format!("{name}.{}", namespace.name),
+        has_a: has("A"),
+        has_srv: has("SRV"),
+    }))
+}
+
+/// Returns the namespace that a request of ECS means by its name or its ARN.
+pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resource>, Rejection> {
+    let mut all = super::all::<Resource>(state)?.into_iter();
+    Ok(all.find(|one| {
+        one.service().is_none() && (one.id == id_of(text) || one.name.eq_ignore_ascii_case(text))
+    }))
+}
+
+/// Returns the names of the namespaces of DNS.
+pub fn zones(state: &ClusterState) -> Result<Vec<String>, Rejection> {
+    let all = super::all::<Resource>(state)?.into_iter();
+    Ok(all
+        .filter(|one| one.kind == Kind::DnsNamespace)
+        .map(|one| one.name.to_ascii_lowercase())
+        .collect())
+}

@@ -1,0 +1,21 @@
+//! The result of the latest drill of each fault.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Receipt {
+    pub fault: String,
+    pub target: Option<String>,
+    pub at: crate::Timestamp,
+    pub seconds: Option<f64>,
+    pub requests: Option<u64>,
+    pub failed_requests: Option<u64>,
+    /// Absent when it was survived.
+    pub trouble: Option<String>,
+}
+
+impl Document for Receipt {
+    const KIND: DocumentKind = DocumentKind::DrillReceipt;
+}

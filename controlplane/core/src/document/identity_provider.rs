@@ -1,0 +1,21 @@
+//! OpenID Connect issuers whose tokens may assume IAM roles.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::Timestamp;
+
+/// An issuer as it is kept, by its URL without `https://`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Provider {
+    pub url: String,
+    /// For whom its tokens must be.
+    pub clients: Vec<String>,
+    pub thumbprints: Vec<String>,
+    pub created_at: Timestamp,
+    pub tags: Vec<(String, String)>,
+}
+
+impl Document for Provider {
+    const KIND: DocumentKind = DocumentKind::IdentityProvider;
+}

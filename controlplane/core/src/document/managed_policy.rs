@@ -1,0 +1,37 @@
+//! IAM policies that users have created.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::{ClusterState, Timestamp};
+
+/// A policy as it is kept. Only its newest version is.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ManagedPolicy {
+    pub name: String,
+    pub id: String,
+    pub path: String,
+    pub description: Option<String>,
+    pub document: String,
+    pub version: u32,
+    pub created_at: Timestamp,
+    pub changed_at: Timestamp,
+    pub tags: Vec<(String, String)>,
+}
+
+impl Document for ManagedPolicy {
+    const KIND: DocumentKind = DocumentKind::ManagedPolicy;
+}
+
+/// Names are unique whatever their path.
+pub fn short(arn: &str) -> &str {
+    arn.rsplit('/').next().unwrap_or_default()
+}
+
+pub fn arn_of(state: &ClusterState, policy: &ManagedPolicy) -> String {
+    let account = &state.identity.account;
+    format!(
+        "arn:aws:iam::{account}:policy{}{}",
+        policy.path, policy.name
+    )
+}

@@ -1,0 +1,59 @@
+//! Services whose task count auto scaling may change.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::Timestamp;
+use crate::scaling::Bounds;
+use crate::state::service::scaling::MOST_TASKS;
+
+pub const NAMESPACE: &str = "ecs";
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct SuspendedState {
+    pub dynamic_scaling_in_suspended: bool,
+    pub dynamic_scaling_out_suspended: bool,
+    pub scheduled_scaling_suspended: bool,
+}
+
+/// A service that may scale, as it is kept.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ScalableTarget {
+    /// `service/CLUSTER/SERVICE`
+    pub resource: String,
+    pub least: i32,
+    pub most: i32,
+    pub role: Option<String>,
+    pub suspended: SuspendedState,
+    pub created_at: Timestamp,
+    pub tags: Vec<(String, String)>,
+    /// Its scheduled actions are done up to then.
+    #[serde(default)]
+    pub scheduled_until: Timestamp,
+}
+
+impl Document for ScalableTarget {
+    const KIND: DocumentKind = DocumentKind::ScalableTarget;
+}
+
+impl ScalableTarget {
+    pub fn bounds(&self) -> Bounds {
+        Bounds {
+            least: self.least.unsigned_abs(),
+            most: self.most.unsigned_abs(),
+        }
+    }
+}
+
+pub fn check_bounds(least: i32, most: i32) -> Result<(), String> {
+    if least < 0 || most < least {
+        return Err(
+            "Minimum capacity cannot be greater than maximum capacity, nor less than 0".to_owned(),
+        );
+    }
+    if least.unsigned_abs() > MOST_TASKS {
+        return Err(format!("Minimum capacity may be at most {MOST_TASKS}"));
+    }
+    Ok(())
+}

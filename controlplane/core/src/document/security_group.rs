@@ -1,0 +1,135 @@
+//! Security groups and their rules.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::ClusterState;
+use crate::arn::name_id;
+
+/// The address range of the one VPC.
+pub const NETWORK: &str = "172.31.0.0/16";
+pub const DEFAULT: &str = "default";
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SecurityGroup {
+    pub id: String,
+    pub name: String,
+    pub description: String,
+    pub tags: Vec<(String, String)>,
+    pub rules: Vec<Rule>,
+}
+
+impl Document for SecurityGroup {
+    const KIND: DocumentKind = DocumentKind::SecurityGroup;
+}
+
+/// Each network has one that is there before anybody makes any.
+pub fn default_group(state: &ClusterState) -> SecurityGroup {
+    let id = format!("sg-0{}", name_id(&state.identity.control_plane_id));
+    SecurityGroup {
+        rules: Rule::of_default_group(&id),
+        id,
+        name: DEFAULT.to_owned(),
+        description: "default VPC security group".to_owned(),
+        tags: Vec::new(),
+    }
+}
+
+pub const ALL_PROTOCOLS: &str = "-1";
+
+/// Who is at the other end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Peer {
+    Ipv4(String),
+    Ipv6(String),
+    Group(String),
+    PrefixList(String),
+}
+
+/// Lets one peer use some ports.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Rule {
+    pub id: String,
+    pub egress: bool,
+    pub protocol: String,
+    pub from: Option<i32>,
+    pub to: Option<i32>,
+    pub peer: Peer,
+    pub description: Option<String>,
+    #[serde(default)]
+    pub tags: Vec<(String, String)>,
+}
+
+impl Rule {
+    pub fn of_all_protocols(id: String, egress: bool, peer: Peer) -> Self {
+        Self {
+            id,
+            egress,
+            protocol: ALL_PROTOCOLS.to_owned(),
+            from: None,
+            to: None,
+            peer,
+            description: None,
+            tags: Vec::new(),
+        }
+    }
+
+    /// Every new group has it.
+    pub fn everywhere(id: String) -> Self {
+        Self::of_all_protocols(id, true, Peer::Ipv4("0.0.0.0/0".to_owned()))
+    }
+
+    /// Those of the group that is there before anybody makes any. Nobody keeps them, so that their ids are made from its own.
+    pub fn of_default_group(group: &str) -> Vec<Self> {
+        let id = |direction| format!("sgr-0{}", name_id(&format!("{group} {direction}")));
+        vec![
+            Self::of_all_protocols(id("ingress"), false, Peer::Group(group.to_owned())),
+            Self::everywhere(id("egress")),
+        ]
+    }
+
+    /// Takes over what another rule allows, and its description; the direction stays.
+    pub fn become_like(&mut self, other: &Self) {
+        *self = Self {
+            id: self.id.clone(),
+            tags: std::mem::take(&mut self.tags),
+            egress: self.egress,
+            ..other.clone()
+        };
+    }
+
+    pub fn allows_the_same(&self, other: &Self) -> bool {
+        (self.egress, &self.protocol, self.from, self.to, &self.peer)
+            == (
+                other.egress,
+                &other.protocol,
+                other.from,
+                other.to,
+                &other.peer,
+            )
+    }
+
+    pub fn is_from_group(&self, group: &str) -> bool {
+        matches!(&self.peer, Peer::Group(name) if name == group)
+    }
+}
+
+impl fmt::Display for Rule {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Peer::Ipv4(peer) | Peer::Ipv6(peer) | Peer::Group(peer) | Peer::PrefixList(peer)) =
+            &self.peer;
+        write!(formatter, "peer: {peer}, ")?;
+        match (self.protocol.as_str(), self.from, self.to) {
+            (ALL_PROTOCOLS, ..) => formatter.write_str("ALL, ALLOW"),
+            (protocol, from, to) => write!(
+                formatter,
+                "{}, from port: {}, to port: {}, ALLOW",
+                protocol.to_ascii_uppercase(),
+                from.unwrap_or(-1),
+                to.unwrap_or(-1)
+            ),
+        }
+    }
+}

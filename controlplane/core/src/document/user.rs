@@ -1,0 +1,72 @@
+//! IAM users, and the roles that `ctl operator grant` gives them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::id::ClusterName;
+use crate::{ClusterState, Timestamp};
+
+/// A user as it is kept.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct User {
+    pub name: String,
+    pub id: String,
+    pub path: String,
+    pub created_at: Timestamp,
+    pub tags: Vec<(String, String)>,
+    pub inline_policies: BTreeMap<String, String>,
+    pub attached_policies: BTreeSet<String>,
+    /// The roles that `ctl operator` has given.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub grants: Vec<Grant>,
+}
+
+impl Document for User {
+    const KIND: DocumentKind = DocumentKind::User;
+}
+
+/// Returns whether somebody has created the user.
+pub fn exists(state: &ClusterState, name: &str) -> bool {
+    super::is_there::<User>(state, name)
+}
+
+/// Returns what tells a user from an earlier one of the same name.
+pub fn unique_id(state: &ClusterState, name: &str) -> Option<String> {
+    Some(super::find::<User>(state, name).ok()??.id)
+}
+
+/// Returns the ARN of a user, with its path if somebody has created it.
+pub fn arn(state: &ClusterState, name: &str) -> String {
+    let user = super::find::<User>(state, name).ok().flatten();
+    let path = user.map_or_else(|| "/".to_owned(), |user| user.path);
+    format!("arn:aws:iam::{}:user{path}{name}", state.identity.account)
+}
+
+/// Each may do all that the one before may.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OperatorRole {
+    Viewer,
+    Operator,
+    Admin,
+}
+
+impl OperatorRole {
+    pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Operator => "operator",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+/// A role in one cluster, or everywhere.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    pub role: OperatorRole,
+    pub cluster: Option<ClusterName>,
+}

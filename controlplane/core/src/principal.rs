@@ -1,0 +1,105 @@
+//! The caller of a request, as IAM names it. Console sessions and session tokens store these types.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ClusterState;
+use crate::document::user;
+use crate::id::{AccessKeyId, RoleName};
+use crate::state::access_key::AccessKey;
+use crate::state::role::Role;
+
+/// Who asks. An operator may do everything: whoever has the socket, a certificate as operator, or an access key whose user nobody has created.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Principal {
+    Operator(String),
+    User(String),
+    Session(Session),
+}
+
+/// Somebody who has taken a role, as the session's token says it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Session {
+    pub role: RoleName,
+    /// Tells the role from a later one of the same name.
+    pub role_id: String,
+    pub name: String,
+    pub tags: Vec<(String, String)>,
+}
+
+impl Principal {
+    /// Returns whose access key it is: that of a user, with the user's policies, or of an operator.
+    pub fn of_key(state: &ClusterState, key: &AccessKey) -> Self {
+        let name = key.user.clone();
+        if key.of_user || user::exists(state, &name) {
+            Self::User(name)
+        } else {
+            Self::Operator(name)
+        }
+    }
+
+    /// Returns whether an access key is active, and is its own.
+    pub fn has_key(&self, state: &ClusterState, id: &AccessKeyId) -> bool {
+        state
+            .access_keys
+            .get(id)
+            .is_some_and(|key| !key.inactive && Self::of_key(state, key) == *self)
+    }
+
+    /// Returns the name of the user, or of the role's session.
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Operator(name) | Self::User(name) => name,
+            Self::Session(session) => &session.name,
+        }
+    }
+
+    pub fn id(&self) -> String {
+        match self {
+            Self::Operator(name) | Self::User(name) => name.clone(),
+            Self::Session(session) => format!("{}:{}", session.role_id, session.name),
+        }
+    }
+
+    pub fn arn(&self, state: &ClusterState) -> String {
+        match self {
+            Self::Operator(name) | Self::User(name) => user::arn(state, name),
+            Self::Session(session) => {
+                let (account, role) = (&state.identity.account, &session.role);
+                format!(
+                    "arn:aws:sts::{account}:assumed-role/{role}/{}",
+                    session.name
+                )
+            }
+        }
+    }
+
+    /// Returns the role that it has taken, unless that is gone; another one may have its name by now.
+    pub fn role<'a>(&self, state: &'a ClusterState) -> Option<&'a Role> {
+        let Self::Session(session) = self else {
+            return None;
+        };
+        let role = state.role(&session.role).ok()?;
+        (role.id == session.role_id).then_some(role)
+    }
+
+    /// Returns what conditions call `aws:PrincipalArn`: for a session it is that of its role.
+    pub fn principal_arn(&self, state: &ClusterState) -> String {
+        match self.role(state) {
+            Some(role) => state.arns().role(&role.path, &role.name),
+            None => self.arn(state),
+        }
+    }
+
+    /// Returns the names by which a trust policy means it and nobody else.
+    pub fn own_names(&self, state: &ClusterState) -> Vec<String> {
+        vec![self.arn(state), self.principal_arn(state)]
+    }
+
+    /// Returns the names by which a trust policy may mean it: its own, and those of the account.
+    pub fn names(&self, state: &ClusterState) -> Vec<String> {
+        let account = &state.identity.account;
+        let mut names = self.own_names(state);
+        names.extend([account.clone(), format!("arn:aws:iam::{account}:root")]);
+        names
+    }
+}

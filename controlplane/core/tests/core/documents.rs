@@ -1,0 +1,102 @@
+//! Every stored document that a release has written must still be read without losing a field.
+//!
+//! `documents/FORMAT/KIND.jsonl` has one document on each line. Together the lines use every field and every variant. Never edit the
+//! files of a released format: add a folder for the next one.
+
+use std::fs;
+use std::path::Path;
+
+use roadstead_core::document::{self, Document};
+use roadstead_core::format::FORMAT;
+use roadstead_core::state::document::DocumentKind;
+use serde_json::Value;
+
+/// Returns whether `new` has everything that `old` has. Added fields are allowed.
+fn keeps(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => old
+            .iter()
+            .all(|(field, old)| new.get(field).is_some_and(|new| keeps(old, new))),
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| keeps(old, new))
+        }
+        _ => old == new,
+    }
+}
+
+fn check<T: Document>(kind: DocumentKind) {
+    assert_eq!(T::KIND, kind);
+    let (root, file) = (
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/documents"),
+        format!("{kind:?}.jsonl"),
+    );
+    let mut examples = 0;
+    for format in 1..=FORMAT {
+        let path = root.join(format.to_string()).join(&file);
+        for line in fs::read_to_string(&path)
+            .iter()
+            .flat_map(|text| text.lines())
+        {
+            let document: T = serde_json::from_str(line)
+                .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+            let (old, new) = (
+                serde_json::from_str(line).unwrap(),
+                serde_json::to_value(document).unwrap(),
+            );
+            assert!(
+                keeps(&old, &new),
+                "{}:\n{old}\nbecomes\n{new}",
+                path.display()
+            );
+            examples += 1;
+        }
+    }
+    assert!(examples > 0, "{file} is missing");
+}
+
+/// The match fails to compile when a kind is added without a line here.
+macro_rules! check_all {
+    ($($kind:ident: $type:ty,)+) => {
+        for kind in [$(DocumentKind::$kind),+] {
+            match kind {
+                $(DocumentKind::$kind => check::<$type>(kind),)+
+            }
+        }
+    };
+}
+
+#[test]
+fn released_documents_keep_every_field() {
+    check_all! {
+        SecurityGroup: document::security_group::SecurityGroup,
+        Repository: document::repository::Repository,
+        ScalableTarget: document::scalable_target::ScalableTarget,
+        ScalingPolicy: document::scaling_policy::ScalingPolicy,
+        MetricAlarm: document::alarm::Alarm,
+        User: document::user::User,
+        ManagedPolicy: document::managed_policy::ManagedPolicy,
+        IdentityProvider: document::identity_provider::Provider,
+        CapacityProvider: document::capacity_provider::CapacityProvider,
+        AccountSetting: document::account_setting::Setting,
+        ScheduledAction: document::scheduled_action::ScheduledAction,
+        CloudMap: document::cloud_map::Resource,
+        AcmeAccount: document::acme::Account,
+        CertificateOrder: document::acme::Order,
+        HostedZone: document::zone::Zone,
+        ConsoleSession: document::console_session::ConsoleSession,
+        LoginProvider: document::login_provider::Provider,
+        BackupSchedule: document::backup_schedule::Schedule,
+        DrillReceipt: document::drill::Receipt,
+    }
+}
+
+#[test]
+fn a_renamed_field_is_noticed() {
+    let json = |text| serde_json::from_str::<Value>(text).unwrap();
+    let old = json(r#"{"rules": [{"from": 80}]}"#);
+    assert!(keeps(
+        &old,
+        &json(r#"{"rules": [{"from": 80, "added": 1}]}"#)
+    ));
+    assert!(!keeps(&old, &json(r#"{"rules": [{"from_port": null}]}"#)));
+}
