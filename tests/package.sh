@@ -16,7 +16,7 @@ cd "$(dirname "$0")/.."
 if [ -z "${ROADSTEAD_PACKAGE_ROOT-}" ]; then
     work=$(mktemp -d /var/tmp/roadstead-package.XXXXXX)
     trap 'rm -rf --one-file-system "$work"' EXIT
-    vagrant/package.sh "$binaries" "$work/packages"
+    DPKG_DEB_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
     package=$(echo "$work"/packages/*.deb)
     # apt itself finds what the package depends on.
     mmdebstrap --quiet --variant=apt --include=mount --customize-hook="copy-in $package /tmp" \

@@ -1,25 +1,16 @@
 //! Clients of other projects get the answer that a load balancer gives, whatever they are doing when it comes: curl, Python, OpenSSL.
 
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "of the load balancer's own tests, which need more of it"
-)]
-#[path = "../../lb/tests/lb/harness/frames.rs"]
-mod frames;
-
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::frames::{ACK, Frames, PING, frame};
+use crate::within;
 use anyhow::{Context, ensure};
-use frames::{ACK, Frames, PING, frame};
 use roadstead_tests::front;
 use roadstead_tests::web::free_port;
 use tokio::process::Command;
-use tokio::time::timeout;
 
-const DEADLINE: Duration = Duration::from_secs(60);
 /// More than the buffers of both kernels hold, so that a client that is reset notices.
 const UPLOAD: usize = 20 * 1024 * 1024;
 
@@ -27,11 +18,6 @@ const PYTHON_UPLOAD: &str = "import http.client, ssl, sys\n\
     where = http.client.HTTPSConnection('127.0.0.1', int(sys.argv[1]), context=ssl._create_unverified_context())\n\
     where.request('POST', '/', b'x' * int(sys.argv[2]))\n\
     print(where.getresponse().status)\n";
-
-async fn within<F: Future>(future: F) -> F::Output {
-    let ended = timeout(DEADLINE, future).await;
-    ended.expect("it ends in time")
-}
 
 /// Runs a program; returns both its outputs, whatever its exit code.
 async fn said(program: &str, arguments: &[&str]) -> anyhow::Result<String> {

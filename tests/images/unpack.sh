@@ -23,7 +23,8 @@ mapfile -t names < <(
 )
 [ ${#names[@]} -gt $# ] || { echo "apt does not know $*; run apt-get update" >&2; exit 1; }
 cd "$packages"
-apt-get download -qq -o APT::Sandbox::User=root "${names[@]}"
+# A test has no route out of its own network: see isolate.sh.
+${ROADSTEAD_HOST_NETWORK:+nsenter "--net=$ROADSTEAD_HOST_NETWORK"} apt-get download -qq -o APT::Sandbox::User=root "${names[@]}"
 for package in *.deb; do
     dpkg -x "$package" "$root"
 done

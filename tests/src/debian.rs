@@ -27,6 +27,9 @@ pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
         "{name}-{:02x}{:02x}{:02x}{:02x}.tar",
         sum[0], sum[1], sum[2], sum[3]
     ));
+    // Tests run in parallel, and two of them may want the same image.
+    let lock = fs::File::create(archive.with_extension("lock"))?;
+    lock.lock()?;
     if archive.exists() {
         return Ok(archive);
     }

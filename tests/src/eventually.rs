@@ -5,7 +5,8 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tokio::time::{Instant, sleep, timeout_at};
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// Returns what `condition` yields, as soon as it yields something.
 ///
@@ -19,7 +20,8 @@ pub async fn eventually<T>(
     what: &str,
     mut condition: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
-    let until = Instant::now() + deadline;
+    let began = Instant::now();
+    let until = began + deadline;
     let mut last = None;
     while Instant::now() < until {
         match timeout_at(until, condition()).await {
@@ -30,7 +32,8 @@ pub async fn eventually<T>(
                 bail!("gave up on {what}: one look took longer than was left of {deadline:?}")
             }
         }
-        sleep(BETWEEN_LOOKS).await;
+        // Each check costs CPU that the awaited work needs, so a long wait checks less often.
+        sleep((began.elapsed() / 8).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
     let waited = format!("gave up on {what} after {deadline:?}");
     match last {

@@ -23,12 +23,12 @@ pub use self::host::Host;
 use self::network::Network;
 use crate::client::Client;
 use crate::cluster::Role;
-use crate::leftovers::{leftovers, processes, runs};
+use crate::leftovers::{is_isolated, leftovers, processes, runs};
 use crate::{binaries, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "default";
-/// Of the names of hosts and all that is on them; the id of the test's process follows.
+/// Of the names of hosts and all that is on them; the id of the test's process follows, padded so that no name contains another test's.
 const PREFIX: &str = "rh";
 
 /// The hosts of one test.
@@ -50,7 +50,7 @@ impl Hosts {
     /// Fails when the network cannot be made.
     pub fn new(count: u8) -> anyhow::Result<Self> {
         sweep()?;
-        let name = format!("{PREFIX}{}", std::process::id());
+        let name = format!("{PREFIX}{:07}", std::process::id());
         let directory = Path::new("/tmp").join(&name);
         fs::create_dir(&directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
@@ -309,6 +309,9 @@ impl Drop for Hosts {
 
 /// Removes the hosts whose test process is gone: killed by hand, or by the runner after its timeout.
 fn sweep() -> anyhow::Result<()> {
+    if is_isolated() {
+        return Ok(());
+    }
     for entry in fs::read_dir("/tmp").context("cannot read /tmp")? {
         let entry = entry?;
         let name = entry.file_name().display().to_string();

@@ -43,7 +43,8 @@ impl Image {
     /// # Errors
     /// Fails when compressing does.
     pub fn new(name: &str, root: &[u8], config: &Config) -> io::Result<Self> {
-        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        // Compressing, and unpacking again, would cost every test a second for each image.
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::none());
         gzip.write_all(root)?;
         Ok(Self {
             name: name.to_owned(),

@@ -43,6 +43,11 @@ impl FoundProcess {
     }
 }
 
+/// Returns whether this test runs under `isolate.sh`, which hides other tests' processes and cleans up after this one.
+pub(crate) fn is_isolated() -> bool {
+    std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some()
+}
+
 /// Returns whether a process runs; one that has ended and that nobody has reaped does not.
 #[must_use]
 pub fn runs(pid: u32) -> bool {

@@ -2,11 +2,14 @@
 
 import json
 import os
+import sys
 
 import boto3
 from answers import watch
 from botocore.exceptions import ClientError
 
+# Also test what only a recent boto3 knows.
+RECENT = "--recent" in sys.argv
 CONTAINERS = [{"name": "app", "image": "app", "memory": 32}]
 ON_SSD = [{"type": "memberOf", "expression": "attribute:disk == ssd"}]
 
@@ -45,14 +48,12 @@ def tags_of_a_target_and_an_alarm():
     scaling, cloudwatch = client("application-autoscaling"), client("cloudwatch")
     web = dict(ServiceNamespace="ecs", ScalableDimension="ecs:service:DesiredCount", ResourceId="service/default/web")
     target = scaling.register_scalable_target(**web, MinCapacity=0, MaxCapacity=2)
-    if hasattr(scaling, "tag_resource"):
+    if RECENT:
         arn = target["ScalableTargetARN"]
         scaling.tag_resource(ResourceARN=arn, Tags={"team": "shop", "old": "yes"})
         scaling.untag_resource(ResourceARN=arn, TagKeys=["old"])
         assert scaling.list_tags_for_resource(ResourceARN=arn)["Tags"] == {"team": "shop"}
         refused("ResourceNotFoundException", scaling.untag_resource, ResourceARN=arn + "0", TagKeys=["old"])
-    else:
-        print("skipped: this boto3 is older than the tags of scalable targets")
 
     cpu = {"TargetValue": 60, "PredefinedMetricSpecification": {"PredefinedMetricType": "ECSServiceAverageCPUUtilization"}}
     scaling.put_scaling_policy(**web, PolicyName="cpu", PolicyType="TargetTrackingScaling", TargetTrackingScalingPolicyConfiguration=cpu)
@@ -128,7 +129,5 @@ ecs = client("ecs")
 ecs.create_cluster()
 services()
 tags_of_a_target_and_an_alarm()
-if hasattr(ecs, "create_daemon") and "critical" in ecs.meta.service_model.shape_for("CreateDaemonRequest").members:
+if RECENT:
     daemons()
-else:
-    print("skipped: this boto3 is older than critical daemons")

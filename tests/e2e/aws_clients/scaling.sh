@@ -50,7 +50,7 @@ curve)
     ;;
 apply)
     cp "$own/scaling.tf" .
-    terraform init -plugin-dir /opt/tf-plugins >/dev/null
+    terraform init -plugin-dir "${TERRAFORM_PROVIDERS:?must name a mirror of the AWS provider}" >/dev/null
     terraform apply -auto-approve | tail -n 1
     ;;
 destroy)

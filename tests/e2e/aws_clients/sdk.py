@@ -4,7 +4,6 @@ import base64
 import datetime
 import json
 import os
-import shutil
 import subprocess
 
 import boto3
@@ -283,10 +282,7 @@ def deploy(taken, role):
 
 
 def command_line():
-    """The same by the AWS CLI, where there is one."""
-    if not shutil.which("aws"):
-        print("skipped: there is no aws")
-        return
+    """The same by the AWS CLI."""
 
     def aws(*arguments):
         asked = ["aws", "--endpoint-url", os.environ["AWS_ENDPOINT_URL"], "ecs", *arguments, "--cluster", "shop"]

@@ -10,10 +10,10 @@ cd project
 cp "$own/$1" main.tf
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop.example -days 30 \
     -addext subjectAltName=DNS:shop.example -keyout key.pem -out certificate.pem 2>/dev/null
-cat >terraform.rc <<'TEXT'
+cat >terraform.rc <<TEXT
 provider_installation {
   filesystem_mirror {
-    path = "/opt/tf-plugins"
+    path = "${TERRAFORM_PROVIDERS:?must name a mirror of the AWS provider}"
   }
 }
 TEXT

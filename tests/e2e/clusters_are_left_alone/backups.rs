@@ -7,7 +7,7 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, eventually};
 
-use crate::story::{
+use super::story::{
     DEADLINE, assert_none_failed, ctl, json, refused, tasks, under_load, until_well,
 };
 

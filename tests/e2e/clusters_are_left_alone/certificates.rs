@@ -5,7 +5,7 @@ use std::fs;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::{Hosts, eventually};
 
-use crate::story::{
+use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
     until_well,
 };

@@ -3,7 +3,7 @@
 use roadstead_tests::Hosts;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-use crate::story::{AGENTS, ctl, json, refused, tasks, under_load, until_well};
+use super::story::{AGENTS, ctl, json, refused, tasks, under_load, until_well};
 
 #[tokio::test]
 async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do()

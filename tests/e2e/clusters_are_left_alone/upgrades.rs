@@ -9,7 +9,7 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::web::WEB;
 use roadstead_tests::{Hosts, Process, binaries, eventually};
 
-use crate::story::{
+use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
     until_well,
 };

@@ -4,7 +4,7 @@ use roadstead_tests::proto::ecs::{Task, UpdateContainerInstancesStateRequest};
 use roadstead_tests::web::WEB;
 use roadstead_tests::{Client, eventually};
 
-use crate::story::{AGENT, DEADLINE, spread, under_load};
+use super::story::{AGENT, DEADLINE, spread, under_load};
 
 const TASKS: usize = 10;
 

@@ -10,7 +10,7 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::web::free_port;
 use roadstead_tests::{Hosts, eventually};
 
-use crate::story::{DEADLINE, SERVERS};
+use super::story::{DEADLINE, SERVERS};
 
 const NAME: &str = "shop.example";
 

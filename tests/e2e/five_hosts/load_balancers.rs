@@ -8,7 +8,7 @@ use roadstead_tests::web::{self, Web};
 use roadstead_tests::{Hosts, eventually, http};
 use tokio::task::JoinSet;
 
-use crate::story::{DEADLINE, LOAD_BALANCER, complete, roll_out};
+use super::story::{DEADLINE, LOAD_BALANCER, complete, roll_out};
 
 const SECOND: usize = 1;
 const TASKS: i32 = 4;

@@ -8,7 +8,7 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, eventually};
 
-use crate::story::{AGENT, DEADLINE, SERVERS};
+use super::story::{AGENT, DEADLINE, SERVERS};
 
 /// What the sample service writes when it starts.
 const LINE: &str = "v1 serves on port 8080";

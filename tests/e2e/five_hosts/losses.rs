@@ -8,7 +8,7 @@ use roadstead_tests::proto::ecs::CreateServiceRequest;
 use roadstead_tests::web::{self, WEB, Web};
 use roadstead_tests::{Hosts, eventually, http};
 
-use crate::story::{
+use super::story::{
     AGENT, DEADLINE, LOAD_BALANCER, SERVERS, roll_out, running, until_running, write,
 };
 

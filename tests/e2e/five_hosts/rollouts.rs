@@ -2,7 +2,7 @@
 
 use roadstead_tests::cluster::Role;
 
-use crate::story::{AGENT, begin, complete, roll_out, spread, under_load};
+use super::story::{AGENT, begin, complete, roll_out, spread, under_load};
 
 #[tokio::test]
 async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyhow::Result<()> {

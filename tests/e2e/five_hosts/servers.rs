@@ -7,7 +7,7 @@ use roadstead_tests::web::{self, Web};
 use roadstead_tests::{Client, Host, Hosts, eventually, http};
 use tokio::time::Instant;
 
-use crate::story::{AGENT, DEADLINE, SERVERS, roll_out, write};
+use super::story::{AGENT, DEADLINE, SERVERS, roll_out, write};
 
 type Fault = fn(&Host) -> anyhow::Result<()>;
 

@@ -5,7 +5,7 @@ use std::fs;
 use roadstead_tests::Hosts;
 use roadstead_tests::web::{WEB, Web};
 
-use crate::story::SERVERS;
+use super::story::SERVERS;
 
 #[tokio::test]
 async fn a_container_is_reached_by_way_of_every_server() -> anyhow::Result<()> {

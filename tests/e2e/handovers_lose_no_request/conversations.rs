@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, accept_async, client_async};
 
-use crate::alone::{Alone, DEADLINE};
+use super::alone::{Alone, DEADLINE};
 
 const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 /// Stands before each message of gRPC, of one byte in this case.

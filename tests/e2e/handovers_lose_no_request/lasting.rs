@@ -11,8 +11,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::alone::{Alone, DEADLINE, TAKEN_OVER};
-use crate::conversations::Conversations;
+use super::alone::{Alone, DEADLINE, TAKEN_OVER};
+use super::conversations::Conversations;
 
 /// What a worker says that has closed connections in the middle of something.
 const CUT: &str = "connections are closed with their requests under way";

@@ -12,8 +12,8 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::alone::{DEADLINE, TAKEN_OVER};
-use crate::loads::{answered, loads, without_loss};
+use super::alone::{DEADLINE, TAKEN_OVER};
+use super::loads::{answered, loads, without_loss};
 
 #[tokio::test]
 async fn five_handovers_in_a_row_and_a_rollout_after_them() -> anyhow::Result<()> {

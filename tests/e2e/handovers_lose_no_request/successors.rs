@@ -10,8 +10,8 @@ use roadstead_tests::leftovers::{processes, runs};
 use roadstead_tests::web::free_port;
 use roadstead_tests::{binaries, eventually};
 
-use crate::alone::{Alone, DEADLINE, TAKEN_OVER, configure};
-use crate::loads::{answered, loads, loads_in_tls, without_loss};
+use super::alone::{Alone, DEADLINE, TAKEN_OVER, configure};
+use super::loads::{answered, loads, loads_in_tls, without_loss};
 
 /// Nobody answers such probes, so a successor is not ready for a while.
 const UNANSWERED: &str = "health_check = { path = \"/slow\" }";

@@ -13,7 +13,7 @@ use roadstead_tests::{Client, Hosts, eventually, web};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::register::{Calls, Operation, Outcome, Value};
+use super::register::{Calls, Operation, Outcome, Value};
 
 /// Faults end elections and time limits of several seconds.
 const DEADLINE: Duration = Duration::from_secs(60);

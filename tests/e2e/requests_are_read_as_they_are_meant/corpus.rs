@@ -1,8 +1,8 @@
 //! Requests that two servers could read differently. In each of them stands, for who reads it so, another request to
 //! `/smuggled`.
 
-use crate::attempt::Outcome::{Accepted, BrokenOff, CutShort, Refused};
-use crate::attempt::{Attempt, attempt};
+use super::attempt::Outcome::{Accepted, BrokenOff, CutShort, Refused};
+use super::attempt::{Attempt, attempt};
 
 /// The corpus: after RFC 9112 (2.2, 3.2, 5.1, 5.2, 6.1, 6.3, 7.1), and what is known of real attacks.
 pub(crate) const CORPUS: &[Attempt] = &[

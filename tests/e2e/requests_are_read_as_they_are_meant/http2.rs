@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::ensure;
 
-use crate::attempt::Outcome::{self, Accepted, BrokenOff, Refused};
-use crate::attempt::{HIDDEN, path_of};
+use super::attempt::Outcome::{self, Accepted, BrokenOff, Refused};
+use super::attempt::{HIDDEN, path_of};
 use crate::frames::{
     DATA, END_HEADERS, END_STREAM, Frames, GOAWAY, HEADERS, OK, RST_STREAM, frame, literals,
 };

@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use tokio::time::interval;
 
-use crate::{called, soon, words};
+use super::{called, soon, words};
 
 /// Hosts, and the one on which the operator types.
 struct Story {

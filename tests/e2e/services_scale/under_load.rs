@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use roadstead_tests::load::{Load, Options};
 use roadstead_tests::web::{self, WEB, Web};
 use tokio::time::{interval, timeout};
 
-use crate::{ctl, runs};
+use super::{ctl, runs};
 
 /// Runs a step of `aws_clients/scaling.sh`.
 fn step(cluster: &Cluster, step: &str) -> anyhow::Result<()> {
@@ -92,10 +91,6 @@ async fn a_service_grows_from_two_and_shrinks_again_by_policies_of_the_aws_cli()
 #[tokio::test]
 #[ignore = "takes three minutes: `make test-long`"]
 async fn a_target_and_a_policy_of_terraform_act() -> anyhow::Result<()> {
-    if !Path::new("/opt/tf-plugins").exists() {
-        eprintln!("skipped: there is no terraform with its provider in /opt/tf-plugins");
-        return Ok(());
-    }
     let cluster = Cluster::start().await?;
     let web = start(&cluster).await?;
     let rush = load(&web, 100)?;

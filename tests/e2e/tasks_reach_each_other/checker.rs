@@ -9,7 +9,7 @@ use roadstead_client::proto::ecs::Task;
 use roadstead_tests::eventually;
 use tokio::time::Instant;
 
-use crate::shop::{DEADLINE, Shop, address, nth};
+use super::shop::{DEADLINE, Shop, address, nth};
 
 /// Nothing may be stale for longer.
 pub(crate) const STALE: Duration = Duration::from_secs(3);

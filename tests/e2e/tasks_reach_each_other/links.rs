@@ -6,7 +6,7 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::eventually;
 use serde_json::json;
 
-use crate::shop::{DB, DEADLINE, FRONT, Shop, WEB};
+use super::shop::{DB, DEADLINE, FRONT, Shop, WEB};
 
 async fn two_services() -> anyhow::Result<(Shop, String)> {
     let shop = Shop::new(&[FRONT], &[WEB, DB]).await?;

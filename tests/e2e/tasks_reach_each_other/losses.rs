@@ -9,8 +9,8 @@ use roadstead_tests::eventually;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::checker::STALE;
-use crate::shop::{DB, DEADLINE, Shop, WEB, address};
+use super::checker::STALE;
+use super::shop::{DB, DEADLINE, Shop, WEB, address};
 
 async fn five_agents(tasks: u32) -> anyhow::Result<Shop> {
     let shop = Shop::new(&[0, 1, 2], &[0, 1, 2, WEB, DB]).await?;

@@ -11,7 +11,7 @@ use roadstead_tests::http::Url;
 use roadstead_tests::load::{Load, Options};
 use serde_json::{Value, json};
 
-use crate::shop::{DB, DEADLINE, FRONT, Shop, WEB};
+use super::shop::{DB, DEADLINE, FRONT, Shop, WEB};
 
 #[tokio::test]
 async fn a_web_application_reaches_its_database_by_name_and_nobody_else_does() -> anyhow::Result<()>

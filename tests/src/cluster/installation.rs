@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::binaries;
-use crate::leftovers::{processes, runs};
+use crate::leftovers::{is_isolated, processes, runs};
 
 /// For commands that act on containerd; handed to timeout(1).
 const COMMAND_SECONDS: &str = "60";
@@ -105,6 +105,9 @@ impl Installation {
 
 /// Removes those whose test process is gone: killed by hand, or by the runner after its timeout.
 fn sweep() -> anyhow::Result<()> {
+    if is_isolated() {
+        return Ok(());
+    }
     for entry in fs::read_dir("/tmp").context("cannot read /tmp")? {
         let name = entry?.file_name().display().to_string();
         let owner = name

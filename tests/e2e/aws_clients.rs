@@ -20,18 +20,22 @@ fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()
     Ok(())
 }
 
-fn works(program: &str, arguments: &[&str]) -> bool {
-    let output = Command::new(program).args(arguments).output();
-    output.is_ok_and(|output| output.status.success())
-}
-
 #[test]
 fn an_sdk_reads_every_answer() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["sdk.py"], &[])
 }
 
 #[test]
-fn an_sdk_manages_daemons_and_constraints() -> anyhow::Result<()> {
+fn a_recent_sdk_manages_daemons_and_tags() -> anyhow::Result<()> {
+    run(
+        binaries::python_with_boto3()?,
+        &["daemons.py"],
+        &["--recent"],
+    )
+}
+
+#[test]
+fn an_sdk_manages_daemon_services_and_constraints() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["daemons.py"], &[])
 }
 
@@ -43,10 +47,6 @@ fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
 
 /// Terraform starts slowly, and waits for a minute after each load balancer.
 fn terraform(file: &str, resources: &str, changed: &str) -> anyhow::Result<()> {
-    if !works("terraform", &["version"]) || !Path::new("/opt/tf-plugins").exists() {
-        eprintln!("skipped: there is no terraform with its provider in /opt/tf-plugins");
-        return Ok(());
-    }
     run("bash", &["terraform.sh"], &[file, resources, changed])
 }
 

@@ -16,7 +16,7 @@ use roadstead_tests::load::{Load, Options};
 use roadstead_tests::web::Web;
 use roadstead_tests::{Hosts, eventually};
 
-use crate::clients::Clients;
+use self::clients::Clients;
 
 const SERVERS: [usize; 3] = [0, 1, 2];
 const REGISTERS: usize = 4;

@@ -3,13 +3,6 @@
 
 mod attempt;
 mod corpus;
-#[allow(
-    dead_code,
-    clippy::unwrap_used,
-    reason = "of the load balancer's own tests, which need more of it"
-)]
-#[path = "../../../lb/tests/lb/harness/frames.rs"]
-mod frames;
 mod http2;
 mod origins;
 
@@ -28,11 +21,6 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 const DEADLINE: Duration = Duration::from_secs(30);
-
-async fn within<F: Future>(future: F) -> F::Output {
-    let ended = timeout(DEADLINE, future).await;
-    ended.expect("it ends in time")
-}
 
 /// Sends bytes; returns what is answered, until `enough` or the end of the connection.
 async fn send(

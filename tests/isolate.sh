@@ -1,0 +1,61 @@
+#!/bin/bash
+# Runs a command in its own network, mount and process namespaces. Tests can then use the same ports, subnets and firewall in parallel,
+# and no process outlives its test.
+#
+#   tests/isolate.sh COMMAND...
+#
+# nextest starts every end-to-end test through this script. The network has loopback and one interface with a default route, as a
+# real host has, but the route leads nowhere. ROADSTEAD_HOST_NETWORK names the original network, where test images download packages.
+set -euo pipefail
+
+[ $# -gt 0 ] || { echo "usage: $0 COMMAND..." >&2; exit 2; }
+[ "$(id -u)" = 0 ] || { echo "$0: end-to-end tests need root" >&2; exit 1; }
+
+# A test that was killed leaves directories and control groups, which the harness names after the test's process id.
+# shellcheck disable=SC2317 # the trap calls it
+clean_up() {
+    local name
+    for name in "rs$$[a-z]" "rh$(printf %07d $$)"; do
+        compgen -G "/tmp/$name" >/dev/null || continue
+        find /sys/fs/cgroup -depth -type d -path "*/$name*" -exec rmdir {} + || true
+        # shellcheck disable=SC2086 # the name is a pattern
+        rm -rf --one-file-system /tmp/$name /run/$name* /run/netns/$name*
+    done
+    rm -rf --one-file-system "$scratch"
+}
+
+if [ -z "${ROADSTEAD_HOST_NETWORK-}" ]; then
+    scratch=$(mktemp -d)
+    trap clean_up EXIT
+    ROADSTEAD_HOST_NETWORK=$scratch/network unshare --net --mount --propagation private --pid --fork --kill-child "$BASH" "$0" $$ "$@"
+    exit
+fi
+outer_pid=$1
+shift
+scratch=${ROADSTEAD_HOST_NETWORK%/*}
+
+touch "$ROADSTEAD_HOST_NETWORK"
+mount --bind "/proc/$outer_pid/ns/net" "$ROADSTEAD_HOST_NETWORK"
+mount -t proc proc /proc
+# sysfs shows the interfaces of the namespace that mounted it. The host's control groups stay visible.
+mkdir "$scratch/sys"
+mount -t sysfs sysfs "$scratch/sys"
+mount --rbind /sys/fs/cgroup "$scratch/sys/fs/cgroup"
+umount --lazy /sys
+mount --rbind "$scratch/sys" /sys
+umount --lazy "$scratch/sys"
+
+ip -batch - <<'IP'
+link set lo up
+link add uplink type veth peer name nowhere
+address add 192.0.2.2/24 dev uplink
+link set uplink up
+link set nowhere up
+route add default via 192.0.2.1
+IP
+
+# The test gets the id that this script has outside, so that its names are unique on the machine. This shell stays process 1, and
+# reaps orphans.
+echo $((outer_pid - 1)) >/proc/sys/kernel/ns_last_pid
+"$@"
+exit

@@ -1,0 +1,25 @@
+#!/bin/bash
+# Prints a nextest filter that leaves out the tests for which this machine lacks a tool, and names them on standard error. nextest
+# then counts them as skipped. Without the filter they fail.
+#
+# In CI, Terraform's tests are skipped only when Terraform itself is missing.
+set -euo pipefail
+
+filter="all()"
+skip() {
+    echo "skipping tests named *$1*: $2" >&2
+    filter+=" - test($1)"
+}
+
+if ! command -v terraform >/dev/null; then
+    skip terraform "Terraform is not installed"
+elif [ ! -d "${TERRAFORM_PROVIDERS-}" ] && [ -z "${CI-}" ]; then
+    skip terraform "set TERRAFORM_PROVIDERS to a folder that \`terraform providers mirror\` has filled with the AWS provider"
+fi
+
+recent='import boto3
+shape = boto3.client("ecs", region_name="us-east-1", aws_access_key_id="-", aws_secret_access_key="-").meta.service_model.shape_for
+assert "critical" in shape("CreateDaemonRequest").members'
+python3 -c "$recent" 2>/dev/null || skip a_recent_sdk "python3 has no boto3 that knows managed daemons"
+
+echo "$filter"
