@@ -16,7 +16,6 @@ use roadstead_client::proto::console::{ContainerUsage, InstanceUsage};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::Channel;
 use tracing::debug;
 
 use crate::runtime::{ContainerId, Runtime};
@@ -44,7 +43,7 @@ pub struct Usage {
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) request: SampleUsage,
-    pub(crate) client: AgentSessionClient<Channel>,
+    pub(crate) client: AgentSessionClient,
 }
 
 /// Answers questions one after another until `stop`.

@@ -16,6 +16,13 @@ use crate::daemon::{agent, controlplane, dev, image, lb};
 use crate::demo;
 use crate::output::Format;
 
+const VERSION: &str = concat!(
+    env!("CARGO_PKG_VERSION"),
+    " (",
+    env!("ROADSTEAD_COMMIT"),
+    ")"
+);
+
 const EXIT_CODES: &str = "\
 Exit codes:
     0  done
@@ -29,7 +36,7 @@ Exit codes:
 
 /// Runs containers on your own hosts the way Amazon ECS does.
 #[derive(Debug, Parser)]
-#[command(name = "ctl", version, after_help = EXIT_CODES)]
+#[command(name = "ctl", version = VERSION, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) globals: Globals,

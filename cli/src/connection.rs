@@ -3,12 +3,14 @@
 //! A call is tried again only after UNAVAILABLE from a server, which says that nothing was done. A
 //! connection that breaks in mid-call is reported: the request may have been carried out.
 
+mod attempts;
 #[cfg(test)]
 pub(crate) mod fake;
 mod scaling;
 
 use std::time::Duration;
 
+use roadstead_client::ControlPlane;
 use roadstead_client::proto::acm::acm_client::AcmClient;
 use roadstead_client::proto::console::actions_client::ActionsClient;
 use roadstead_client::proto::console::console_client::ConsoleClient;
@@ -21,7 +23,6 @@ use roadstead_client::proto::elb::elb_client::ElbClient;
 use roadstead_client::proto::iam::iam_client::IamClient;
 use roadstead_client::proto::secretsmanager::secrets_manager_client::SecretsManagerClient;
 use roadstead_client::proto::ssm::ssm_client::SsmClient;
-use roadstead_client::{Backoff, ControlPlane, did_nothing};
 use serde::Serialize;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -29,6 +30,7 @@ use tonic::{Code, Response, Status};
 use crate::context::Context;
 use crate::error::Error;
 use crate::output::{self, Format};
+use attempts::Attempts;
 
 /// A page of a hundred task definitions of 64 KiB, or a report of tens of thousands of targets.
 pub(crate) const MOST_BYTES: usize = 64 * 1024 * 1024;
@@ -71,7 +73,7 @@ impl Connection {
     /// Calls one operation of ECS.
     pub(crate) async fn ecs<T>(
         &self,
-        operation: impl AsyncFn(EcsClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(EcsClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let ecs = EcsClient::new(channel);
@@ -83,7 +85,7 @@ impl Connection {
     /// Calls one operation of ECS on the deployments of services.
     pub(crate) async fn deployments<T>(
         &self,
-        operation: impl AsyncFn(ServiceDeploymentsClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(ServiceDeploymentsClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(ServiceDeploymentsClient::new(channel)).await)
             .await
@@ -92,7 +94,7 @@ impl Connection {
     /// Calls one operation of Certificate Manager.
     pub(crate) async fn acm<T>(
         &self,
-        operation: impl AsyncFn(AcmClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(AcmClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let acm = AcmClient::new(channel);
@@ -104,7 +106,7 @@ impl Connection {
     /// Calls one operation of Elastic Load Balancing.
     pub(crate) async fn elb<T>(
         &self,
-        operation: impl AsyncFn(ElbClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(ElbClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let elb = ElbClient::new(channel);
@@ -116,7 +118,7 @@ impl Connection {
     /// Calls one operation of the console.
     pub(crate) async fn console<T>(
         &self,
-        operation: impl AsyncFn(ConsoleClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(ConsoleClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let console = ConsoleClient::new(channel);
@@ -128,7 +130,7 @@ impl Connection {
     /// Calls one operation on who may join and is a member.
     pub(crate) async fn membership<T>(
         &self,
-        operation: impl AsyncFn(MembershipClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(MembershipClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(MembershipClient::new(channel)).await)
             .await
@@ -137,7 +139,7 @@ impl Connection {
     /// Calls one operation on metrics and cost.
     pub(crate) async fn metrics<T>(
         &self,
-        operation: impl AsyncFn(MetricsClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(MetricsClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let metrics = MetricsClient::new(channel);
@@ -149,7 +151,7 @@ impl Connection {
     /// Calls one operation on the action log.
     pub(crate) async fn actions<T>(
         &self,
-        operation: impl AsyncFn(ActionsClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(ActionsClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(ActionsClient::new(channel)).await)
             .await
@@ -158,7 +160,7 @@ impl Connection {
     /// Calls one operation of Secrets Manager.
     pub(crate) async fn secrets_manager<T>(
         &self,
-        operation: impl AsyncFn(SecretsManagerClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(SecretsManagerClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(SecretsManagerClient::new(channel)).await)
             .await
@@ -167,7 +169,7 @@ impl Connection {
     /// Calls one operation of Systems Manager on parameters.
     pub(crate) async fn ssm<T>(
         &self,
-        operation: impl AsyncFn(SsmClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(SsmClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(SsmClient::new(channel)).await)
             .await
@@ -176,7 +178,7 @@ impl Connection {
     /// Calls one operation of Identity and Access Management.
     pub(crate) async fn iam<T>(
         &self,
-        operation: impl AsyncFn(IamClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(IamClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(IamClient::new(channel)).await)
             .await
@@ -185,7 +187,7 @@ impl Connection {
     /// Calls one operation on environment files.
     pub(crate) async fn environment_files<T>(
         &self,
-        operation: impl AsyncFn(EnvironmentFilesClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(EnvironmentFilesClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(EnvironmentFilesClient::new(channel)).await)
             .await
@@ -196,11 +198,18 @@ impl Connection {
         &self,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
-        let mut refusal = None;
-        let attempts = self.attempts(operation, &mut refusal);
-        match tokio::time::timeout(PATIENCE, attempts).await {
-            Ok(outcome) => outcome.map_err(|error| self.with_cluster(error)),
-            Err(_) => Err(refusal.map_or(Error::Deadline(PATIENCE), Error::from)),
+        let mut attempts = Attempts::new(self);
+        loop {
+            let channel = attempts.connect().await?;
+            let mut response = None;
+            let call = Box::pin(async {
+                response = Some(operation(channel).await?.into_inner());
+                Ok(())
+            });
+            attempts.run(call).await?;
+            if let Some(response) = response {
+                return Ok(response);
+            }
         }
     }
 
@@ -211,26 +220,6 @@ impl Connection {
             return error.about(self.cluster.as_deref().unwrap_or("default"));
         }
         error
-    }
-
-    async fn attempts<T>(
-        &self,
-        operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
-        refusal: &mut Option<Status>,
-    ) -> Result<T, Error> {
-        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
-        loop {
-            let channel = Box::pin(self.control_plane.connect()).await?;
-            match Box::pin(operation(channel)).await {
-                Ok(response) => return Ok(response.into_inner()),
-                Err(status) if did_nothing(&status) => {
-                    self.control_plane.learn(&status);
-                    *refusal = Some(status);
-                    tokio::time::sleep(backoff.pause()).await;
-                }
-                Err(status) => return Err(status.into()),
-            }
-        }
     }
 
     /// Writes the answer in the form that was asked for.

@@ -3,6 +3,7 @@
 //! `ecs`, `elb`, `acm`, `secretsmanager`, `ssm` and `iam` are the public API in the words of Amazon ECS, Elastic Load Balancing v2,
 //! Certificate Manager, Secrets Manager, Systems Manager and Identity and Access Management; serde gives their messages the JSON shapes of the AWS CLI.
 //! `console` is what `ctl` needs beside them. `agent`, `lb`, `raft`, `join`, `maintenance` and `stream` are internal.
+//! `rpc` carries the calls of all of them.
 
 #![allow(
     missing_debug_implementations,
@@ -15,6 +16,8 @@
 mod blob;
 pub mod container_log;
 mod document;
+mod role_report;
+pub mod rpc;
 mod secret;
 
 /// Returns the request of a public method in the JSON that AWS has for it, by the path of its call and its encoded message.

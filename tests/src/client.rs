@@ -22,9 +22,7 @@ use roadstead_client::proto::elb::elb_client::ElbClient;
 use roadstead_client::proto::secretsmanager::secrets_manager_client::SecretsManagerClient;
 use roadstead_client::proto::ssm::ssm_client::SsmClient;
 use roadstead_client::{ControlPlane, Credentials, Endpoint};
-use tonic::service::interceptor::InterceptedService;
-use tonic::transport;
-use tonic::{Request, Status};
+use tonic::Status;
 
 use crate::eventually;
 
@@ -32,11 +30,6 @@ const CALL_DEADLINE: Duration = Duration::from_secs(10);
 const ROLLOUT_DEADLINE: Duration = Duration::from_secs(90);
 /// DescribeTasks takes at most so many.
 const TASKS_AT_ONCE: usize = 100;
-
-type SetDeadline = fn(Request<()>) -> Result<Request<()>, Status>;
-
-/// A connection on which every call has a deadline.
-pub type Channel = InterceptedService<transport::Channel, SetDeadline>;
 
 /// The control plane, as a user of it.
 #[derive(Debug, Clone)]
@@ -149,48 +142,48 @@ impl Client {
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn ecs(&self) -> anyhow::Result<EcsClient<Channel>> {
-        Ok(EcsClient::new(self.channel().await?))
+    pub async fn ecs(&self) -> anyhow::Result<EcsClient> {
+        Ok(EcsClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Returns the operations of Certificate Manager.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn acm(&self) -> anyhow::Result<AcmClient<Channel>> {
-        Ok(AcmClient::new(self.channel().await?))
+    pub async fn acm(&self) -> anyhow::Result<AcmClient> {
+        Ok(AcmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Returns the operations of Secrets Manager.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn secrets_manager(&self) -> anyhow::Result<SecretsManagerClient<Channel>> {
-        Ok(SecretsManagerClient::new(self.channel().await?))
+    pub async fn secrets_manager(&self) -> anyhow::Result<SecretsManagerClient> {
+        Ok(SecretsManagerClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Returns the operations of Systems Manager on parameters.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn ssm(&self) -> anyhow::Result<SsmClient<Channel>> {
-        Ok(SsmClient::new(self.channel().await?))
+    pub async fn ssm(&self) -> anyhow::Result<SsmClient> {
+        Ok(SsmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Returns the operations of Elastic Load Balancing.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn elb(&self) -> anyhow::Result<ElbClient<Channel>> {
-        Ok(ElbClient::new(self.channel().await?))
+    pub async fn elb(&self) -> anyhow::Result<ElbClient> {
+        Ok(ElbClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Returns the operations of the console.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
-    pub async fn console(&self) -> anyhow::Result<ConsoleClient<Channel>> {
-        Ok(ConsoleClient::new(self.channel().await?))
+    pub async fn console(&self) -> anyhow::Result<ConsoleClient> {
+        Ok(ConsoleClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
     /// Registers a revision and returns its ARN.
@@ -321,19 +314,6 @@ impl Client {
             self.control_plane.learn(status);
         })
     }
-
-    async fn channel(&self) -> anyhow::Result<Channel> {
-        let channel = self.control_plane.connect().await?;
-        Ok(InterceptedService::new(
-            channel,
-            set_deadline as SetDeadline,
-        ))
-    }
-}
-
-fn set_deadline(mut request: Request<()>) -> Result<Request<()>, Status> {
-    request.set_timeout(CALL_DEADLINE);
-    Ok(request)
 }
 
 fn rolled_out(service: Option<&Service>, revision: &str) -> bool {

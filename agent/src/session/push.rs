@@ -9,7 +9,6 @@ use roadstead_client::with_causes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::transport::Channel;
 use tracing::debug;
 
 use crate::logs::{Line, Reader};
@@ -26,7 +25,7 @@ const SETTLED: Duration = Duration::from_secs(1);
 /// One request for a log.
 #[derive(Debug)]
 pub(super) struct Push {
-    pub(super) client: AgentSessionClient<Channel>,
+    pub(super) client: AgentSessionClient,
     pub(super) records: Records,
     pub(super) report: watch::Receiver<TaskReport>,
     pub(super) request: OpenLogs,
@@ -76,7 +75,7 @@ impl Push {
 
 /// Streams what `produce` sends, until either side ends.
 async fn push<F>(
-    mut client: AgentSessionClient<Channel>,
+    mut client: AgentSessionClient,
     request: OpenLogs,
     produce: impl FnOnce(mpsc::Sender<LogPush>) -> F,
 ) where

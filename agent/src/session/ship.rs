@@ -12,7 +12,6 @@ use roadstead_client::proto::agent::{KeepLogsRequest, LogPart};
 use roadstead_client::{Backoff, with_causes};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tonic::Code;
-use tonic::transport::Channel;
 use tracing::{debug, warn};
 
 use crate::logs::Position;
@@ -31,7 +30,7 @@ type Sent = (PathBuf, Position);
 
 /// Sends new lines every second for as long as it is polled.
 pub(super) async fn run(
-    mut client: AgentSessionClient<Channel>,
+    mut client: AgentSessionClient,
     records: Records,
     container_instance_id: String,
 ) -> Infallible {

@@ -1,53 +1,33 @@
-//! `ctl doctor`
+//! `ctl doctor`: shows the server's findings.
 
-mod findings;
-
-use std::time::{SystemTime, UNIX_EPOCH};
-
-use roadstead_client::proto::console::{
-    ControlPlaneMember, DescribeControlPlaneRequest, InspectHostsRequest,
-};
-use roadstead_client::proto::elb::DescribeLoadBalancersRequest;
+use roadstead_client::proto::console::hosts_client::HostsClient;
+use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse};
 use serde_json::json;
 
-use super::{hosts, name};
-use crate::connection::Connection;
+use crate::connection::{Connection, MOST_BYTES};
 use crate::error::Error;
 use crate::output::grid::grid;
-use findings::{Finding, Severity};
+use crate::output::terminal::plain;
 
 pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
-    let status = connection
-        .console(async |mut console| {
-            console
-                .describe_control_plane(DescribeControlPlaneRequest {})
-                .await
-        })
-        .await?;
-    // Only a leader reaches the hosts.
-    let roles = if status.members.iter().any(ControlPlaneMember::leader) {
-        hosts::inspect(
-            connection,
-            InspectHostsRequest {
-                network: Some(true),
-                ..Default::default()
-            },
-        )
-        .await?
-    } else {
-        Vec::new()
+    let call = async |to| {
+        let mut hosts = HostsClient::new(to).max_decoding_message_size(MOST_BYTES);
+        hosts.diagnose(DiagnoseRequest {}).await
     };
-    let has_listeners = !roles.is_empty() && has_listeners(connection).await?;
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    let findings = findings::of(&status, &roles, has_listeners, now.as_secs_f64());
-    connection.show(&json!({"findings": findings, "roles": roles}), |_| {
-        page(&findings, roles.len())
-    })?;
-    if findings
+    let report = match connection.call(call).await {
+        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => {
+            return Err(Error::Unfit(
+                "the server is older than 0.3.0 and cannot run the checks; run `ctl upgrade`, or use the `ctl` of the server's version".to_owned(),
+            ));
+        }
+        report => report?,
+    };
+    let json = json!({"findings": report.findings, "roles": report.roles});
+    connection.show(&json, |_| page(&report))?;
+    if report
+        .findings
         .iter()
-        .any(|finding| finding.severity == Severity::Problem)
+        .any(|finding| finding.severity() == "problem")
     {
         return Err(Error::Ended {
             code: 1,
@@ -57,43 +37,37 @@ pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
     Ok(())
 }
 
-async fn has_listeners(connection: &Connection) -> Result<bool, Error> {
-    let request = DescribeLoadBalancersRequest::default;
-    let described = connection.elb(async |mut elb| elb.describe_load_balancers(request()).await);
-    for one in described.await?.load_balancers {
-        let described = name::listeners(connection, one.load_balancer_arn().to_owned()).await?;
-        if !described.listeners.is_empty() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-fn page(findings: &[Finding], roles: usize) -> String {
-    let checks = findings::CHECKS.map(|check| {
-        let worst = findings
+fn page(report: &DiagnoseResponse) -> String {
+    let clean = if report.roles.is_empty() {
+        "not checked"
+    } else {
+        "ok"
+    };
+    let checks = report.checks.iter().map(|check| {
+        // The worst findings come first.
+        let worst = report
+            .findings
             .iter()
-            .filter(|finding| finding.check == check)
-            .map(|finding| finding.severity)
-            .max();
-        let clean = if roles == 0 { "not checked" } else { "ok" };
+            .find(|finding| finding.check() == check);
         [
-            check.to_owned(),
-            worst.map_or(clean, Severity::name).to_owned(),
+            check.clone(),
+            worst.map_or(clean, |finding| finding.severity()).to_owned(),
         ]
     });
-    let told = findings.iter().map(|one| {
-        format!(
-            "\n\n{}: {}: {}\n  {}",
-            one.severity.name(),
-            one.about,
-            one.found,
-            one.advice
-        )
+    let details = report.findings.iter().map(|finding| {
+        let [severity, about, found, advice] = [
+            finding.severity(),
+            finding.about(),
+            finding.found(),
+            finding.advice(),
+        ]
+        .map(plain);
+        format!("\n\n{severity}: {about}: {found}\n  {advice}")
     });
     format!(
-        "{}\n\nRoles looked at: {roles}{}",
+        "{}\n\nRoles looked at: {}{}",
         grid(["CHECK", "RESULT"], checks),
-        String::from_iter(told)
+        report.roles.len(),
+        String::from_iter(details)
     )
 }

@@ -52,15 +52,7 @@ pub(super) async fn order(
 
 /// Returns `agent 0af1c2d3 on web-1`.
 pub(super) fn name(role: &RoleReport) -> String {
-    let host = role
-        .facts
-        .as_ref()
-        .map_or(role.address(), |facts| facts.host_name());
-    terminal::plain(&format!(
-        "{} {:.8} on {host}",
-        role.role().replace('-', " "),
-        role.id()
-    ))
+    terminal::plain(&role.title())
 }
 
 /// Says why a role is not well.

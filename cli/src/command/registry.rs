@@ -83,7 +83,7 @@ fn seconds(text: &str) -> Result<u64, String> {
     u64::try_from(config::seconds(text)?).map_err(|_| "expected a duration, such as 30m".to_owned())
 }
 
-pub(super) fn client(channel: Channel) -> ImageRegistryClient<Channel> {
+pub(super) fn client(channel: Channel) -> ImageRegistryClient {
     ImageRegistryClient::new(channel).max_decoding_message_size(MOST_BYTES)
 }
 

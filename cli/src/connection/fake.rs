@@ -1,25 +1,21 @@
 //! A control plane of a few lines, for tests: answers the console's streams with a script.
 
+use std::convert::Infallible;
 use std::path::Path;
 use std::thread::{self, JoinHandle};
 
-use roadstead_client::proto::console::console_server::{Console, ConsoleServer};
-use roadstead_client::proto::console::{
-    DescribeControlPlaneRequest, DescribeControlPlaneResponse, DescribeTrafficRequest,
-    DescribeTrafficResponse, DescribeUsageRequest, DescribeUsageResponse, ListLogGroupsRequest,
-    ListLogGroupsResponse, ListLogStreamsRequest, ListLogStreamsResponse, ListVolumesRequest,
-    ListVolumesResponse, LogChunk, PauseDeploymentRequest, PauseDeploymentResponse,
-    PauseServiceRequest, PauseServiceResponse, PutRetentionPolicyRequest,
-    PutRetentionPolicyResponse, RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest,
-    ResumeServiceResponse, ServiceView, TaskLogsRequest, WatchServiceRequest,
-};
-use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
-use roadstead_client::proto::stream::{ToAgent, ToClient};
+use futures_util::{StreamExt as _, stream};
+use roadstead_client::proto::console::console_rpc::{TaskLogs, WatchService};
+use roadstead_client::proto::console::{LogChunk, ServiceView};
+use roadstead_client::proto::rpc::{Messages, RawCodec};
 use tokio::net::UnixListener;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};
+use tokio_stream::wrappers::UnixListenerStream;
 use tokio_util::sync::CancellationToken;
-use tonic::{Request, Response, Status};
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::server::Grpc;
+use tonic::{Response, Status};
+use tower::service_fn;
 
 use super::Connection;
 use crate::context::Context;
@@ -52,10 +48,10 @@ impl Server {
         let thread = thread::spawn(move || {
             let serve = async {
                 let listener = UnixListenerStream::new(UnixListener::from_std(listener).unwrap());
-                let mut server = tonic::transport::Server::builder();
-                let server = server.add_service(ConsoleServer::new(script));
+                let service = service_fn(move |request| Box::pin(answer(script.clone(), request)));
+                let server = tonic::transport::Server::builder();
                 tokio::select! {
-                    served = server.serve_with_incoming(listener) => served.unwrap(),
+                    served = server.serve_with_incoming(service, listener) => served.unwrap(),
                     () = stopped.cancelled() => {}
                 }
                 Ok(())
@@ -85,125 +81,20 @@ impl Drop for Server {
     }
 }
 
-type Answers<T> = ReceiverStream<Result<T, Status>>;
-
-fn answers<T: Clone + Send + 'static>(script: &[Result<T, Status>]) -> Response<Answers<T>> {
-    let (send, receive) = mpsc::channel(script.len() + 1);
-    for answer in script {
-        send.try_send(answer.clone()).unwrap();
-    }
-    tokio::spawn(async move { send.closed().await });
-    Response::new(ReceiverStream::new(receive))
+async fn answer(
+    script: Script,
+    request: http::Request<Body>,
+) -> Result<http::Response<Body>, Infallible> {
+    let responses = match request.uri().path() {
+        path if path == WatchService.0.path => WatchService.encode(stays_open(script.views)),
+        path if path == TaskLogs.0.path => TaskLogs.encode(stays_open(script.log)),
+        _ => return Ok(Status::unimplemented("not in this script").into_http()),
+    };
+    let mut response = Some(Response::new(responses));
+    let handler = service_fn(move |_| std::future::ready(Ok(response.take().unwrap())));
+    Ok(Grpc::new(RawCodec).server_streaming(handler, request).await)
 }
 
-#[tonic::async_trait]
-impl Console for Script {
-    type WatchServiceStream = Answers<ServiceView>;
-    type TaskLogsStream = Answers<LogChunk>;
-    type OpenStreamStream = Answers<ToClient>;
-
-    async fn watch_service(
-        &self,
-        _request: Request<WatchServiceRequest>,
-    ) -> Result<Response<Answers<ServiceView>>, Status> {
-        Ok(answers(&self.views))
-    }
-
-    async fn task_logs(
-        &self,
-        _request: Request<TaskLogsRequest>,
-    ) -> Result<Response<Answers<LogChunk>>, Status> {
-        Ok(answers(&self.log))
-    }
-
-    async fn open_stream(
-        &self,
-        _request: Request<tonic::Streaming<ToAgent>>,
-    ) -> Result<Response<Answers<ToClient>>, Status> {
-        Err(Status::unimplemented("not in this script"))
-    }
-
-    async fn list_log_streams(
-        &self,
-        _request: Request<ListLogStreamsRequest>,
-    ) -> Result<Response<ListLogStreamsResponse>, Status> {
-        Ok(Response::new(ListLogStreamsResponse::default()))
-    }
-
-    async fn put_retention_policy(
-        &self,
-        _request: Request<PutRetentionPolicyRequest>,
-    ) -> Result<Response<PutRetentionPolicyResponse>, Status> {
-        Ok(Response::new(PutRetentionPolicyResponse::default()))
-    }
-
-    async fn list_log_groups(
-        &self,
-        _request: Request<ListLogGroupsRequest>,
-    ) -> Result<Response<ListLogGroupsResponse>, Status> {
-        Ok(Response::new(ListLogGroupsResponse::default()))
-    }
-
-    async fn list_volumes(
-        &self,
-        _request: Request<ListVolumesRequest>,
-    ) -> Result<Response<ListVolumesResponse>, Status> {
-        Ok(Response::new(ListVolumesResponse::default()))
-    }
-
-    async fn remove_volume(
-        &self,
-        _request: Request<RemoveVolumeRequest>,
-    ) -> Result<Response<RemoveVolumeResponse>, Status> {
-        Ok(Response::new(RemoveVolumeResponse::default()))
-    }
-
-    async fn describe_traffic(
-        &self,
-        _request: Request<DescribeTrafficRequest>,
-    ) -> Result<Response<DescribeTrafficResponse>, Status> {
-        Ok(Response::new(DescribeTrafficResponse::default()))
-    }
-
-    async fn describe_usage(
-        &self,
-        _request: Request<DescribeUsageRequest>,
-    ) -> Result<Response<DescribeUsageResponse>, Status> {
-        Ok(Response::new(DescribeUsageResponse::default()))
-    }
-
-    async fn pause_service(
-        &self,
-        _request: Request<PauseServiceRequest>,
-    ) -> Result<Response<PauseServiceResponse>, Status> {
-        Ok(Response::new(PauseServiceResponse::default()))
-    }
-
-    async fn pause_deployment(
-        &self,
-        _request: Request<PauseDeploymentRequest>,
-    ) -> Result<Response<PauseDeploymentResponse>, Status> {
-        Ok(Response::new(PauseDeploymentResponse {}))
-    }
-
-    async fn resume_service(
-        &self,
-        _request: Request<ResumeServiceRequest>,
-    ) -> Result<Response<ResumeServiceResponse>, Status> {
-        Ok(Response::new(ResumeServiceResponse::default()))
-    }
-
-    async fn preview_task_definition(
-        &self,
-        _request: Request<RegisterTaskDefinitionRequest>,
-    ) -> Result<Response<RegisterTaskDefinitionResponse>, Status> {
-        Ok(Response::new(RegisterTaskDefinitionResponse::default()))
-    }
-
-    async fn describe_control_plane(
-        &self,
-        _request: Request<DescribeControlPlaneRequest>,
-    ) -> Result<Response<DescribeControlPlaneResponse>, Status> {
-        Ok(Response::new(DescribeControlPlaneResponse::default()))
-    }
+fn stays_open<T: Send + 'static>(script: Vec<Result<T, Status>>) -> Messages<T> {
+    Box::pin(stream::iter(script).chain(stream::pending()))
 }

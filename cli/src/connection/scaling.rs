@@ -4,7 +4,6 @@ use roadstead_client::proto::console::JsonRequest;
 use roadstead_client::proto::console::scaling_client::ScalingClient;
 use roadstead_client::proto::console::schedules_client::SchedulesClient;
 use serde_json::Value;
-use tonic::transport::Channel;
 use tonic::{Response, Status};
 
 use super::{Connection, MOST_BYTES};
@@ -46,7 +45,7 @@ impl Connection {
     /// Calls one operation on schedules.
     pub(crate) async fn schedules<T>(
         &self,
-        operation: impl AsyncFn(SchedulesClient<Channel>) -> Result<Response<T>, Status>,
+        operation: impl AsyncFn(SchedulesClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| {
             let schedules = SchedulesClient::new(channel);

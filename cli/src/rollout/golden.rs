@@ -62,6 +62,7 @@ fn view(
 ) -> ServiceView {
     ServiceView {
         service_deployments: Vec::new(),
+        rollback_deployment_arn: None,
         service: Some(Service {
             service_name: Some("web".into()),
             status: Some("ACTIVE".into()),

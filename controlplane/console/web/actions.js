@@ -21,19 +21,18 @@ export const deploy = (of, taskDefinition) =>
 
 export const redeploy = (of) => updateService(of, "Replace all tasks", "--force-new-deployment", { forceNewDeployment: true });
 
-/** Chooses as `ctl service rollback` does. There is none when the service has nothing to go back to. */
-export function rollBack(of, { deployments: [newest], rollbackTo }) {
-  const command = sh`ctl service rollback ${of.service} --cluster ${of.cluster}`;
-  if (newest.lifecycleStage && newest.sourceDefinition) {
-    const { serviceDeploymentArn, sourceDefinition } = newest;
-    return {
-      label: `Roll back to ${sourceDefinition}`,
-      command,
-      calls: [["ecs:StopServiceDeployment", { serviceDeploymentArn }]],
-      effect: `Requests go back to ${sourceDefinition}, whose running tasks are kept. The new tasks drain and stop.`,
-    };
-  }
-  return rollbackTo && { ...updateService(of, `Roll back to ${rollbackTo}`, "", { taskDefinition: rollbackTo, rollback: true }), command };
+/** The rollback that the server has chosen. There is none when the service has no earlier revision. */
+export function rollBack(of, { rollback }) {
+  if (!rollback) return null;
+  const { to, serviceDeploymentArn } = rollback;
+  const [label, command] = [`Roll back to ${to}`, sh`ctl service rollback ${of.service} --cluster ${of.cluster}`];
+  if (!serviceDeploymentArn) return { ...updateService(of, label, "", { taskDefinition: to, rollback: true }), command };
+  return {
+    label,
+    command,
+    calls: [["ecs:StopServiceDeployment", { serviceDeploymentArn }]],
+    effect: `Requests go back to ${to}, whose running tasks are kept. The new tasks drain and stop.`,
+  };
 }
 
 export const pause = ({ cluster, service }, { serviceDeploymentArn }) => ({

@@ -4,13 +4,13 @@
 //! An attempt that is cut off leaves the order due, and the next leader begins it again.
 
 pub(crate) mod client;
-pub(crate) mod order;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use roadstead_core::document::acme::{Account, Challenge, Method, Order};
 use roadstead_core::{ClusterState, Command, Timestamp};
 use rustls::crypto::ring::default_provider;
 use serde_json::json;
@@ -19,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tracing::{info, warn};
 
-use crate::api::status::Refusal;
-use crate::api::{Api, document};
+use crate::error::Refusal;
 use crate::leader::{Reign, Reigns};
 use crate::sealing::{self, Sealing};
+use crate::store::Store;
+use crate::store::document;
 use crate::{certificate, clock};
 use client::{Client, encode, list, member};
-use order::{Account, Challenge, Method, Order};
 
 const TICK: Duration = Duration::from_secs(1);
 const AT_ONCE: usize = 4;
@@ -39,15 +39,15 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Carries out the orders that are due.
 pub(crate) struct Orders {
-    api: Api,
+    store: Store,
     sealing: Arc<Sealing>,
     reigns: Reigns,
 }
 
 impl Orders {
-    pub(crate) fn new(api: Api, sealing: &Arc<Sealing>, reigns: &Reigns) -> Self {
+    pub(crate) fn new(store: Store, sealing: &Arc<Sealing>, reigns: &Reigns) -> Self {
         Self {
-            api,
+            store,
             sealing: Arc::clone(sealing),
             reigns: reigns.clone(),
         }
@@ -62,7 +62,7 @@ impl Orders {
     }
 
     async fn pass(&self, reign: &Reign) {
-        let mut orders = match document::all::<Order>(&self.api.newest()) {
+        let mut orders = match document::all::<Order>(&self.store.newest()) {
             Ok(orders) => orders,
             Err(error) => return warn!(%error, "no certificate is renewed"),
         };
@@ -93,7 +93,7 @@ impl Orders {
 
     /// Returns when the new certificate expires.
     async fn obtain(&self, order: &Order, reign: &Reign) -> Result<Timestamp, Failure> {
-        let state = self.api.newest();
+        let state = self.store.newest();
         let method = method(&state, order)?;
         let account = Account::of(&state)?;
         let key = self.sealing.open(Account::NAME, &account.key).await?;
@@ -200,7 +200,7 @@ impl Orders {
             certificate: said.with_key(id.clone(), sealed, now),
             replaces: true,
         };
-        self.api.command(import).await.map_err(told)?;
+        self.store.command(import).await.map_err(told)?;
         Ok(not_after)
     }
 
@@ -208,10 +208,10 @@ impl Orders {
     async fn change(
         &self,
         order: &Order,
-        change: impl Fn(Order) -> Order,
+        change: impl Fn(Order) -> Order + Sync,
     ) -> Result<Arc<ClusterState>, Failure> {
         let name = order.certificate.as_str();
-        let changed = document::change(&self.api, name, |_, known| Ok(known.map(&change)));
+        let changed = document::change(&self.store, name, |_, known| Ok(known.map(&change)));
         changed.await.map_err(told)
     }
 }

@@ -17,21 +17,25 @@ mod volumes;
 
 use std::sync::Arc;
 
-use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
+use futures_util::stream::TryStreamExt as _;
 use prost::Message as _;
 use roadstead_core::format::FORMAT;
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
-use roadstead_proto::console::{BackupPart, CreateBackupRequest, backup_files_server};
+use roadstead_proto::console::{BackupPart, CreateBackupRequest};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
+use tonic::Status;
 use tracing::warn;
 
-use crate::api::Api;
+use crate::Config;
+use crate::container_logs::ContainerLogs;
+use crate::leader::Reigns;
+use crate::registry::Registry;
 use crate::registry::blocking;
+use crate::sealing::Sealing;
+use crate::store::Store;
 use crate::{clock, raft};
 pub use recover::Recovery;
 pub use restore::{Contents, Restored, restore, verify};
@@ -50,34 +54,28 @@ struct Manifest {
     index: u64,
 }
 
-/// Serves `ctl backup`.
-#[derive(Debug)]
-pub(crate) struct BackupFiles(pub(crate) Api);
-
-#[tonic::async_trait]
-impl backup_files_server::BackupFiles for BackupFiles {
-    type CreateBackupStream = BoxStream<'static, Result<BackupPart, Status>>;
-
-    async fn create_backup(
-        &self,
-        request: Request<CreateBackupRequest>,
-    ) -> Result<Response<Self::CreateBackupStream>, Status> {
-        let parts = parts(&self.0, request.into_inner(), Vec::new()).await?;
-        Ok(Response::new(ReceiverStream::new(parts).boxed()))
-    }
+/// The parts of a server that a backup is read from.
+#[derive(Debug, Clone)]
+pub(crate) struct Sources {
+    pub(crate) store: Store,
+    pub(crate) config: Arc<Config>,
+    pub(crate) sealing: Arc<Sealing>,
+    pub(crate) reigns: Reigns,
+    pub(crate) logs: Arc<ContainerLogs>,
+    pub(crate) registry: Arc<Registry>,
 }
 
 /// Begins a backup. It is whole when the parts end without an error.
-async fn parts(
-    api: &Api,
+pub(crate) async fn parts(
+    sources: &Sources,
     wanted: CreateBackupRequest,
     left_out: Vec<VolumeId>,
 ) -> Result<mpsc::Receiver<Result<BackupPart, Status>>, Status> {
-    let (state, api) = (api.read().await?, api.clone());
+    let (state, sources) = (sources.store.read().await?, sources.clone());
     let (sender, parts) = mpsc::channel(QUEUE);
     tokio::spawn(async move {
         let to = Parts(sender);
-        if let Err(status) = Box::pin(send_all(&api, state, wanted, &left_out, &to)).await {
+        if let Err(status) = Box::pin(send_all(&sources, state, wanted, &left_out, &to)).await {
             // A caller that has hung up needs no answer.
             drop(to.0.send(Err(status)).await);
         }
@@ -104,7 +102,7 @@ impl Parts {
 }
 
 async fn send_all(
-    api: &Api,
+    sources: &Sources,
     state: Arc<ClusterState>,
     wanted: CreateBackupRequest,
     left_out: &[VolumeId],
@@ -113,7 +111,7 @@ async fn send_all(
     let failed = |error: &dyn std::fmt::Display| {
         Status::internal(format!("the backup cannot be made: {error}"))
     };
-    let (term, index) = api.node.progress();
+    let (term, index) = sources.store.node.progress();
     let manifest = Manifest {
         format: FORMAT,
         created_at: clock::now(),
@@ -132,14 +130,14 @@ async fn send_all(
     if let Some(fingerprint) = &state.sealing_key {
         to.send(
             &format!("sealing/{fingerprint}"),
-            &api.sealing.export(fingerprint).await?,
+            &sources.sealing.export(fingerprint).await?,
         )
         .await?;
     }
     if wanted.logs() {
-        send_logs(api, &state, to).await?;
+        send_logs(sources, &state, to).await?;
     }
-    let members = api.node.members().into_iter();
+    let members = sources.store.node.members().into_iter();
     let servers = Vec::from_iter(members.map(|member| Location::Server(member.id)));
     let blobs = state.registry.blobs.iter().filter(|_| wanted.registry());
     // A bucket outlives the servers.
@@ -150,29 +148,29 @@ async fn send_all(
             continue;
         }
         let name = format!("registry/{}", blob.id(digest));
-        let mut chunks = api.registry.read(digest, blob, 0..blob.size);
+        let mut chunks = sources.registry.read(digest, blob, 0..blob.size);
         while let Some(chunk) = chunks.try_next().await.map_err(|error| failed(&error))? {
             to.send(&name, &chunk).await?;
         }
     }
     for volume in state.volumes.keys() {
         if wanted.volumes() && !left_out.contains(volume) {
-            volumes::send(&api.config.socket, volume, to).await?;
+            volumes::send(&sources.config.socket, volume, to).await?;
         }
     }
     Ok(())
 }
 
-async fn send_logs(api: &Api, state: &ClusterState, to: &Parts) -> Result<(), Status> {
+async fn send_logs(sources: &Sources, state: &ClusterState, to: &Parts) -> Result<(), Status> {
     let mut number = 0;
     for cluster in state.clusters.keys() {
-        for stream in api
+        for stream in sources
             .logs
             .list(state, cluster, crate::container_logs::EVERY_NAME)
             .await?
         {
             let mut from = 0;
-            while let Some(copy) = api.logs.copy_of(&stream, from).await? {
+            while let Some(copy) = sources.logs.copy_of(&stream, from).await? {
                 from = copy.begin + copy.lines.len() as u64;
                 number += 1;
                 to.send(&format!("logs/{number}"), &copy.encode_to_vec())

@@ -7,7 +7,7 @@ use roadstead_core::Timestamp;
 /// Returns the time now. A clock before 1970 counts as 1970.
 pub(crate) fn now() -> Timestamp {
     #[cfg(feature = "simulation")]
-    if let Some(now) = crate::simulation::now() {
+    if let Some(now) = crate::seeded::now() {
         return now;
     }
     let since = system_time()

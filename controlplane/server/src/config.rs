@@ -1,13 +1,15 @@
 //! What a server has to know before it starts.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::Endpoint;
 
-use crate::AuditDestination;
+use crate::webhook;
 
 /// The configuration of one server, validated by whoever builds it.
 #[derive(Debug, Clone)]
@@ -89,6 +91,35 @@ impl Config {
             certificate_lifetime: Duration::from_hours(90 * 24),
             authority_lifetime: Duration::from_hours(10 * 365 * 24),
             audit_destination: None,
+        }
+    }
+}
+
+/// Where a server sends its audit log.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AuditDestination(pub(crate) reqwest::Url);
+
+/// The path of a URL is often a secret.
+impl std::fmt::Debug for AuditDestination {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(self.0.scheme())
+    }
+}
+
+impl FromStr for AuditDestination {
+    type Err = io::Error;
+
+    fn from_str(text: &str) -> io::Result<Self> {
+        match text.parse::<reqwest::Url>() {
+            Ok(url) if ["syslog", "syslog+tcp"].contains(&url.scheme()) && url.has_host() => {
+                Ok(Self(url))
+            }
+            Ok(url) if url.scheme().starts_with("http") => {
+                webhook::check(text).map(Self).map_err(io::Error::other)
+            }
+            _ => Err(io::Error::other(
+                "expected syslog://HOST[:PORT], syslog+tcp://HOST[:PORT] or https://…",
+            )),
         }
     }
 }

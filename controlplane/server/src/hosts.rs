@@ -12,26 +12,21 @@ use futures_util::stream::{BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use roadstead_core::state::join::Role;
 use roadstead_proto::maintenance::order::Kind;
-use roadstead_proto::maintenance::orders_client::OrdersClient;
-use roadstead_proto::maintenance::{
-    Answer, Order, RenewCertificate, maintenance_server, orders_server,
-};
+use roadstead_proto::maintenance::{Answer, Order, RenewCertificate, maintenance_server};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::api::leader;
+use crate::access::caller;
 use crate::leader::Reigns;
-use crate::log::Leadership;
 use crate::raft::Node;
-use crate::{Config, authorize, id};
+use crate::raft::log::Leadership;
+use crate::{Config, id};
 
 /// Orders on their way to one role.
 const QUEUE: usize = 4;
-/// Less than `ctl` waits.
-const DEADLINE: Duration = Duration::from_secs(12);
 
 /// A role by its name and its id.
 type Name = (String, String);
@@ -127,7 +122,7 @@ impl Hosts {
     }
 
     /// Also while a restore holds the sessions back.
-    fn leading(&self) -> Result<Leadership, Status> {
+    pub(crate) fn leading(&self) -> Result<Leadership, Status> {
         match self.node.leadership() {
             leadership @ Leadership::Here { .. } => Ok(leadership),
             Leadership::Elsewhere(leader) => Err(roadstead_client::not_leader(leader.as_ref())),
@@ -145,7 +140,7 @@ impl maintenance_server::Maintenance for Hosts {
     ) -> Result<Response<Self::AttendStream>, Status> {
         let leadership = self.leading()?;
         let may_be = [Role::Server, Role::Agent, Role::LoadBalancer]
-            .map(|role| (role, authorize::itself(&request, role)));
+            .map(|role| (role, caller::itself(&request, role)));
         let mut answers = request.into_inner();
         let Answer { role, id, .. } = answers.message().await?.unwrap_or_default();
         let itself = may_be.iter().find(|(one, _)| one.name() == role);
@@ -216,22 +211,5 @@ impl Attending {
                 return;
             }
         }
-    }
-}
-
-#[tonic::async_trait]
-impl orders_server::Orders for Hosts {
-    async fn give_order(&self, request: Request<Order>) -> Result<Response<Answer>, Status> {
-        let order = match leader::elsewhere(&self.node, request).await {
-            Ok((leader, request)) => return OrdersClient::new(leader).give_order(request).await,
-            Err(request) => request.into_inner(),
-        };
-        self.leading()?;
-        let kind = order
-            .kind
-            .ok_or_else(|| Status::invalid_argument("this server does not know that order"))?;
-        Ok(Response::new(
-            self.ask(&order.role, &order.id, kind, DEADLINE).await?,
-        ))
     }
 }

@@ -6,7 +6,7 @@ use roadstead_core::id::{
 
 fn random() -> u128 {
     #[cfg(feature = "simulation")]
-    if let Some(drawn) = crate::simulation::draw() {
+    if let Some(drawn) = crate::seeded::draw() {
         return drawn;
     }
     rand::random()

@@ -1,35 +1,23 @@
-//! Leadership: the reconcile loops and the memory of the sessions live exactly as long as it does.
+//! The state that exists only while this server leads. `forward` passes calls on to the leader when it does not.
 
-mod unrest;
+pub(crate) mod forward;
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use roadstead_core::Command;
-use roadstead_core::state::Identity;
 use tokio::sync::watch;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 use tonic::Status;
-use tracing::{info, warn};
 
-use crate::log::{Leadership, Log};
-use crate::metrics::Reader;
+use crate::network;
 use crate::presence::Presence;
 use crate::raft::Node;
-use crate::{Config, id, network, pki, reconcile};
-use unrest::Unrest;
-
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+use crate::raft::log::{Leadership, Log};
 
 /// One term of this server as the leader.
 #[derive(Debug)]
 pub(crate) struct Reign {
     pub(crate) presence: Presence,
     pub(crate) network: network::Sessions,
-    pub(crate) metrics: Reader,
     /// Cancelled when another server leads: sessions end and find it.
     pub(crate) ended: CancellationToken,
 }
@@ -51,12 +39,26 @@ impl<L> Clone for Reigns<L> {
 }
 
 impl<L: Log> Reigns<L> {
+    pub(crate) fn new(log: &Arc<L>, current: watch::Receiver<Option<Arc<Reign>>>) -> Self {
+        let log = Arc::clone(log);
+        Self { log, current }
+    }
+
     /// Returns this server's reign, or the answer that sends the caller to the leader.
     pub(crate) fn current(&self) -> Result<Arc<Reign>, Status> {
         self.current
             .borrow()
             .clone()
             .ok_or_else(|| self.not_leader())
+    }
+
+    #[cfg(test)]
+    pub(crate) async fn until_leading(&self) {
+        self.current
+            .clone()
+            .wait_for(Option::is_some)
+            .await
+            .unwrap();
     }
 
     pub(crate) fn not_leader(&self) -> Status {
@@ -71,129 +73,5 @@ impl<L: Log> Reigns<L> {
                 Status::unavailable("this server has just become the leader; try again")
             }
         }
-    }
-}
-
-/// Follows the leadership until `stop`, on a task of `tasks`.
-pub(crate) fn follow<L: Log>(
-    log: &Arc<L>,
-    config: &Arc<Config>,
-    metrics: Reader,
-    tasks: &TaskTracker,
-    stop: CancellationToken,
-) -> Reigns<L> {
-    let (sender, current) = watch::channel(None);
-    let (log, config) = (Arc::clone(log), Arc::clone(config));
-    let reigns = Reigns {
-        log: Arc::clone(&log),
-        current,
-    };
-    tasks.spawn(async move {
-        let mut leadership = log.leadership();
-        let mut unrest = Unrest::default();
-        loop {
-            // An election shows twice: there is no leader, then another one.
-            if !matches!(leadership, Leadership::Elsewhere(None)) && unrest.grows(Instant::now()) {
-                warn!(
-                    election_timeout = ?config.election_timeout,
-                    "the leader changes again and again: servers do not answer each other in time; a longer election_timeout, the same on each server, gives them more"
-                );
-            }
-            let next = match &leadership {
-                Leadership::Here { term } => {
-                    info!(term, "this server leads");
-                    reign(&log, &config, &metrics, &leadership, &sender, &stop).await
-                }
-                Leadership::Elsewhere(leader) => {
-                    match leader {
-                        Some(leader) => info!(%leader, "another server leads"),
-                        None => info!("no server is known to lead"),
-                    }
-                    moved(&*log, &leadership, &stop).await
-                }
-            };
-            match next {
-                Some(next) => leadership = next,
-                None => return,
-            }
-        }
-    });
-    reigns
-}
-
-/// Leads until another server does; returns who leads then, or `None` at the end of this server.
-async fn reign<L: Log>(
-    log: &Arc<L>,
-    config: &Arc<Config>,
-    metrics: &Reader,
-    leadership: &Leadership,
-    current: &watch::Sender<Option<Arc<Reign>>>,
-    stop: &CancellationToken,
-) -> Option<Leadership> {
-    // Sessions hand out the control plane's name: there are none before it has one, nor before a restore is finished.
-    tokio::select! {
-        biased;
-        next = moved(&**log, leadership, stop) => return next,
-        () = async {
-            name_control_plane(&**log, config).await;
-            // It fails only when raft has stopped, which `moved` sees too.
-            drop(log.watch().wait_for(|state| !state.is_being_restored()).await);
-        } => {}
-    }
-    let reign = Arc::new(Reign {
-        presence: Presence::new(),
-        network: network::Sessions::default(),
-        metrics: metrics.clone(),
-        ended: CancellationToken::new(),
-    });
-    let loops = TaskTracker::new();
-    reconcile::spawn(log, config, &reign, &loops);
-    loops.close();
-    current.send_replace(Some(Arc::clone(&reign)));
-    let next = moved(&**log, leadership, stop).await;
-    current.send_replace(None);
-    reign.ended.cancel();
-    loops.wait().await;
-    next
-}
-
-async fn moved(log: &impl Log, known: &Leadership, stop: &CancellationToken) -> Option<Leadership> {
-    tokio::select! {
-        biased;
-        () = stop.cancelled() => None,
-        next = log.leadership_changed(known) => next,
-    }
-}
-
-/// The first leader of all gives the control plane its name; every later one finds it there.
-async fn name_control_plane(log: &impl Log, config: &Config) {
-    // Without jitter: only one server leads, so there is no herd to spread.
-    let mut pause = FIRST_PAUSE;
-    loop {
-        let named = async {
-            if !log.read().await?.identity.control_plane_id.is_empty() {
-                return Ok(());
-            }
-            let control_plane_id = id::hex32();
-            let identity = Identity {
-                authority: Some(pki::create_authority(
-                    &control_plane_id,
-                    config.authority_lifetime,
-                )?),
-                control_plane_id,
-                region: config.region.clone(),
-                account: config.account.clone(),
-            };
-            // A rejection means that another leader was faster: it has a name.
-            drop(log.write(Command::NameControlPlane(identity)).await?);
-            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
-        };
-        let Err(error) = named.await else { return };
-        warn!(
-            error = &*error as &dyn std::error::Error,
-            "cannot begin to lead; trying again"
-        );
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
     }
 }

@@ -1,35 +1,46 @@
-//! The process of the control plane: raft below, the APIs above, reconcile loops on the leader.
+//! The control plane's process. Decisions are made in `roadstead-core`; this crate carries them out.
 //!
-//!     api, session ──► raft::Node (a Log) ──► ClusterState::apply ──► newest snapshot ──► reconcile
+//! Each module imports only from the rows below its own. The test in `layers` checks the code against this map:
 //!
-//! `aws` reaches the same handlers by AWS's own protocols. Everything that is decided is decided in `roadstead-core`; here it is
-//! carried out. `gate` stands before every call by gRPC, and `audit` notes who changed what. `pki` and `renewal` keep certificates,
-//! `backup` the state, and `hosts` a way to the process of every role.
+//! ```text
+//! serve  simulation                           wiring
+//! front                                       protocols: gRPC, AWS, the console, OCI, Prometheus, task metadata
+//! api                                         the table of operations, and their handlers
+//! session  reconcile  backup  acme            sessions with agents and load balancers; the leader's loops; background jobs
+//! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
+//! leader                                      state that lasts for one term as the leader
+//! access  network                             callers, permissions and the audit log; each host's view of the task network
+//! convert  store                              protobuf to core types and back; reads and writes of the replicated state
+//! error                                       the error type of handlers
+//! sealing  container_logs  renewal            encryption at rest; stored logs; this server's certificate
+//! raft                                        the replicated log
+//! actions  config  pki  presence  issuer      the action log; settings; certificates; heartbeats; OpenID Connect tokens
+//! certificate  webhook  own_socket  disk      imported certificates; outgoing HTTP; a client of this server; free space
+//! clock  id  blocking                         the time of day; random ids; work on other threads
+//! seeded                                      time and randomness for the simulation
+//! ```
 
+mod access;
 mod acme;
 mod actions;
 mod api;
-mod aside;
-mod audit;
-mod authorize;
-mod aws;
 pub mod backup;
 mod blocking;
 mod certificate;
 mod clock;
 mod config;
 mod container_logs;
+mod convert;
 mod disk;
-mod gate;
+mod error;
+mod front;
 mod hosts;
 mod id;
 mod issuer;
+mod launch;
+#[cfg(test)]
+mod layers;
 mod leader;
-#[cfg_attr(
-    not(feature = "simulation"),
-    expect(unreachable_pub, reason = "the simulation brings a log of its own")
-)]
-mod log;
 mod metrics;
 mod network;
 mod own_socket;
@@ -40,15 +51,16 @@ mod reconcile;
 mod registry;
 mod renewal;
 mod sealing;
+#[cfg(feature = "simulation")]
+mod seeded;
 mod serve;
 mod session;
 #[cfg(feature = "simulation")]
 pub mod simulation;
-mod tls;
+mod store;
 mod webhook;
 
-pub use audit::AuditDestination;
-pub use config::{Config, Remote};
+pub use config::{AuditDestination, Config, Remote};
 pub use disk::DiskFull;
 pub use raft::RaftError;
 pub use roadstead_core::format::FORMAT;

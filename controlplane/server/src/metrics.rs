@@ -6,6 +6,7 @@
 pub(crate) mod cloudwatch;
 mod copies;
 mod sample;
+mod usage;
 
 use std::error::Error;
 use std::sync::Arc;
@@ -21,11 +22,11 @@ use tracing::{debug, info, warn};
 
 use crate::leader::{Reign, Reigns};
 use crate::raft::Node;
-use crate::session::UsageRelay;
 use crate::{Config, clock, disk};
 pub(crate) use cloudwatch::{MetricQuery, Reader, Statistic};
 use copies::Copies;
 use sample::Sampler;
+pub(crate) use usage::UsageRelay;
 
 /// Seconds between two samples.
 pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;

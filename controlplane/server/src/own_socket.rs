@@ -5,10 +5,9 @@ use std::path::Path;
 use roadstead_client::Endpoint;
 use roadstead_proto::console::console_client::ConsoleClient;
 use tonic::Status;
-use tonic::transport::Channel;
 
 /// Makes a new connection, so that a slow reader holds up no other.
-pub(crate) async fn console(socket: &Path) -> Result<ConsoleClient<Channel>, Status> {
+pub(crate) async fn console(socket: &Path) -> Result<ConsoleClient, Status> {
     let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
     channel
         .map(ConsoleClient::new)

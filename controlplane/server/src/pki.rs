@@ -5,6 +5,7 @@
 mod holder;
 pub(crate) mod renewal;
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use rcgen::{
@@ -213,6 +214,25 @@ fn named(subject: &str, lifetime: Duration) -> CertificateParams {
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, subject);
     params
+}
+
+/// Returns the names by which others reach this host.
+pub(crate) fn host_names(bind: IpAddr, remote: Option<&str>) -> Vec<String> {
+    let mut names = vec![
+        "localhost".to_owned(),
+        "127.0.0.1".to_owned(),
+        "::1".to_owned(),
+    ];
+    if !bind.is_unspecified() {
+        names.push(bind.to_string());
+    }
+    names.extend(remote.map(str::to_owned));
+    if let Ok(name) = nix::unistd::gethostname() {
+        names.extend(name.into_string().ok());
+    }
+    names.sort();
+    names.dedup();
+    names
 }
 
 #[cfg(test)]

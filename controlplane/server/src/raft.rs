@@ -6,6 +6,11 @@ mod election;
 mod error;
 mod formats;
 mod hearing;
+#[cfg_attr(
+    not(feature = "simulation"),
+    expect(unreachable_pub, reason = "the simulation brings a log of its own")
+)]
+pub(crate) mod log;
 mod log_store;
 mod membership;
 mod network;
@@ -13,7 +18,7 @@ mod node;
 pub(crate) mod offline;
 mod proposer;
 mod read;
-mod service;
+mod serve;
 mod settings;
 mod snapshot;
 mod state_machine;
@@ -29,7 +34,6 @@ pub use error::RaftError;
 pub(crate) use network::MAX_MESSAGE;
 pub(crate) use node::{Member, Node};
 pub(crate) use proposer::in_entries;
-pub(crate) use service::RaftService;
 
 /// One entry of the log: what a client asked for or what one pass of a loop decided.
 ///

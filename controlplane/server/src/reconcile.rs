@@ -3,6 +3,7 @@
 
 mod alarm_calls;
 mod hooks;
+mod leadership;
 mod liveness;
 mod network;
 mod reaper;
@@ -24,8 +25,10 @@ use tracing::warn;
 use crate::Config;
 use crate::blocking::blocking;
 use crate::leader::Reign;
-use crate::log::Log;
+use crate::metrics::Reader;
 use crate::raft::in_entries;
+use crate::raft::log::Log;
+pub(crate) use leadership::follow;
 
 /// A pass without a wake-up: for what only time changes.
 const TICK: Duration = Duration::from_millis(250);
@@ -41,10 +44,11 @@ const MANY_TASKS: usize = 10_000;
 const MOST_COMMANDS: usize = 256;
 
 /// Starts every loop; they end with `reign`.
-pub(crate) fn spawn<L: Log>(
+fn spawn<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
     reign: &Arc<Reign>,
+    metrics: &Reader,
     loops: &TaskTracker,
 ) {
     let start = |name, wakes, decide: Decide| {
@@ -84,7 +88,11 @@ pub(crate) fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(move |state, reign| reaper.decide(state, reign, retention)),
     );
-    loops.spawn(scaling::run(Arc::clone(log), Arc::clone(reign)));
+    loops.spawn(scaling::run(
+        Arc::clone(log),
+        Arc::clone(reign),
+        metrics.clone(),
+    ));
     start(
         "schedules",
         Wakes::Seldom,

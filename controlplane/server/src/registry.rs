@@ -1,4 +1,4 @@
-//! The registry at work on one server. `roadstead_core::registry` has its rules, and `aws::distribution` and `api::ecr` its wires.
+//! The registry at work on one server. `roadstead_core::registry` has its rules, and `front::oci` and `api::aws::ecr` its wires.
 //!
 //!     push    uploads ──► blobs ──► peers, or a bucket      images: the manifest, last
 //!     pull    agents ──► cache ──► checks (signature, scanner) ──► sources ──► blobs
@@ -11,10 +11,10 @@ mod blobs;
 mod cache;
 mod checks;
 mod images;
+pub(crate) mod lifecycle;
 pub(crate) mod manifest;
 mod peers;
 mod referrers;
-pub(crate) mod repository;
 mod scanner;
 mod secrets;
 pub(crate) mod signature;
@@ -23,7 +23,8 @@ mod upkeep;
 mod uploads;
 
 use std::error::Error;
-use std::sync::Arc;
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
 
 use http::StatusCode;
 use roadstead_client::with_causes;
@@ -33,16 +34,19 @@ use roadstead_store::blobs::Disk;
 use roadstead_wire::Fault;
 use tokio_util::sync::CancellationToken;
 
-use crate::api::MOST_DECISIONS;
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 use crate::raft::Node;
 use crate::sealing::Sealing;
-use crate::{Config, aws, clock};
+use crate::store::MOST_DECISIONS;
+use crate::{Config, clock};
 pub(crate) use agents::{ForAgents, desired_images};
 pub(crate) use images::size;
 pub(crate) use peers::ForServers;
 pub(crate) use referrers::Referrers;
 pub(crate) use uploads::Upload;
+
+/// Where AWS's tools reach this server now.
+pub(crate) type Address = Arc<OnceLock<SocketAddr>>;
 
 /// One server's part of the registry.
 #[derive(Debug)]
@@ -51,7 +55,7 @@ pub(crate) struct Registry {
     sealing: Arc<Sealing>,
     config: Arc<Config>,
     /// Where clients reach it.
-    pub(crate) listening: aws::Address,
+    pub(crate) listening: Address,
     disk: Disk,
     bucket: secrets::OpenBucket,
     peers: peers::Peers,
@@ -74,7 +78,7 @@ impl Registry {
             node: Arc::clone(node),
             sealing: Arc::clone(sealing),
             config: Arc::clone(config),
-            listening: aws::Address::default(),
+            listening: Address::default(),
             disk: Disk::new(&config.data_dir.join("registry")),
             bucket: secrets::OpenBucket::default(),
             peers: peers::Peers::default(),

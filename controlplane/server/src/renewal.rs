@@ -12,9 +12,9 @@ use roadstead_core::{ClusterState, Command, Timestamp};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::log::Leadership;
 use crate::pki::renewal::{self, Shown};
 use crate::pki::{self, Details, PkiError};
+use crate::raft::log::Leadership;
 use crate::raft::{Node, offline};
 use crate::{Config, actions, clock};
 

@@ -1,6 +1,8 @@
 //! Starts a server and keeps it going until it is told to stop: wiring only.
 
-mod routes;
+mod aside;
+pub(crate) mod services;
+mod tls;
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -18,17 +20,10 @@ use tokio_util::task::TaskTracker;
 use tonic::transport::Server;
 use tracing::info;
 
-use crate::api::Api;
-use crate::backup::resume::Resumption;
-use crate::container_logs::ContainerLogs;
 use crate::disk::{self, DiskFull};
-use crate::hosts::Hosts;
-use crate::metrics::Metrics;
 use crate::pki::PkiError;
 use crate::raft::{Node, RaftError};
-use crate::registry::Registry;
-use crate::sealing::{self, Sealing};
-use crate::{Config, acme, aside, aws, backup, leader, renewal, tls};
+use crate::{Config, front, renewal, sealing};
 
 /// Streams that a client abandoned without a word are noticed after so long.
 const KEEPALIVE: Duration = Duration::from_secs(5);
@@ -100,57 +95,21 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let node = Arc::new(Node::start(config).await?);
     tls::load(config, &node)?;
     let tasks = TaskTracker::new();
-    let metrics = Arc::new(Metrics::new(&node, config));
-    let reigns = leader::follow(&node, config, metrics.reader(), &tasks, stop.clone());
-    tasks.spawn(Arc::clone(&metrics).run(reigns.clone(), stop.clone()));
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
-    let sealing = Arc::new(Sealing::new(&node, &sealing_keys));
-    let logs = Arc::new(ContainerLogs::new(&node, config));
-    let registry = Arc::new(Registry::new(&node, &sealing, config, stop.clone()));
-    tasks.spawn(Arc::clone(&registry).run());
-    let api = Api::new(
-        &node,
-        config,
-        &sealing,
-        &reigns,
-        (&logs, &metrics, &registry),
-    );
-    tasks.spawn(acme::Orders::new(api.clone(), &sealing, &reigns).run(stop.clone()));
+    let api = services::start(&node, config, &sealing_keys, &tasks, &stop);
     if let Some(at) = config.aws {
         let remote = config.remote.as_ref();
         let host = remote.and_then(|remote| remote.endpoint.host().map(str::to_owned));
-        let server = aws::Server {
+        let server = front::http::Server {
             api: api.clone(),
             socket: config.socket.clone(),
             host,
             stop: stop.clone(),
         };
-        tasks.spawn(aws::run(at, Arc::clone(&registry.listening), server));
+        let listening = Arc::clone(&api.services.registry.listening);
+        tasks.spawn(front::http::run(at, listening, server));
     }
-    tasks.spawn(Arc::clone(&api.audit).run(config.audit_destination.clone(), stop.clone()));
-    let (hosts, resumption) = (
-        Arc::new(Hosts::new(&node, &reigns, config, stop.clone())),
-        Resumption::default(),
-    );
-    let routes = routes::all(&api, sealing_keys, &hosts, &resumption, &stop);
-    let resume = resumption.run(Arc::clone(&node), hosts, Arc::clone(config));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(Box::pin(resume)));
-    tasks.spawn(
-        stop.clone()
-            .run_until_cancelled_owned(Box::pin(backup::schedule::run(api.clone()))),
-    );
-    tasks.spawn(
-        stop.clone()
-            .run_until_cancelled_owned(renewal::keep(Arc::clone(config), Arc::clone(&node))),
-    );
-    {
-        let stop = stop.clone();
-        tasks.spawn(async move { logs.expire(&stop).await });
-    }
-    {
-        let stop = stop.clone();
-        tasks.spawn(async move { sealing.keep(&stop).await });
-    }
+    let routes = front::grpc::routes(&api, sealing_keys);
     if let Some(remote) = config.remote.clone() {
         let (node, config, stop) = (Arc::clone(&node), Arc::clone(config), stop.clone());
         tasks.spawn(async move {
@@ -185,7 +144,7 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     }
     tasks.close();
     tasks.wait().await;
-    api.audit.flush().await;
+    api.services.audit.flush().await;
     node.shutdown().await;
     remove_socket(&config.socket);
     served.and(ended)

@@ -4,17 +4,14 @@
 mod agent;
 mod agent_convert;
 mod agent_secrets;
-mod container_request;
 mod load_balancer;
 mod load_balancer_certificates;
 mod load_balancer_convert;
 mod load_balancer_rule;
 mod logs;
 mod streams;
-mod usage;
 
-pub(crate) use agent::Agents;
+pub(crate) use agent::{Agents, ContainerRequests};
 pub(crate) use load_balancer::LoadBalancers;
 pub(crate) use logs::LogRelay;
 pub(crate) use streams::{Half, StreamRelay};
-pub(crate) use usage::UsageRelay;

@@ -1,14 +1,14 @@
 //! One server above a log that somebody else brings: for `tests/simulation` alone, behind a feature that no binary has.
 //!
 //! Everything between the log and the wire is the real thing: leadership, presence, loops, sessions. What reads a clock or
-//! makes ids asks `edge` here, so that a seed decides both.
-
-mod edge;
+//! makes ids asks `seeded` here, so that a seed decides both.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::Timestamp;
+use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_proto::agent::{AgentInstruction, AgentMessage};
 use roadstead_proto::lb::{NodeReport, Table};
 use tokio_stream::Stream;
@@ -17,12 +17,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::Status;
 
-use crate::leader;
-pub use crate::log::{Endpoints, Leadership, Log};
 use crate::metrics::Reader;
+pub use crate::raft::log::{Endpoints, Leadership, Log};
+use crate::reconcile;
 use crate::session::{Agents, LoadBalancers, LogRelay};
-pub use edge::{Edge, begin, deployment_id, task_id};
-pub(crate) use edge::{draw, now};
+use crate::{clock, id, seeded};
 
 /// One life of a server, from its start to its crash.
 #[derive(Debug)]
@@ -41,7 +40,7 @@ impl<L: Log> Server<L> {
             ..crate::Config::new(0, PathBuf::new(), PathBuf::new())
         };
         let stop = CancellationToken::new();
-        let reigns = leader::follow(
+        let reigns = reconcile::follow(
             log,
             &Arc::new(config),
             Reader::default(),
@@ -80,5 +79,42 @@ impl<L: Log> Server<L> {
     /// Ends this life: loops and sessions stop where they are.
     pub fn crash(&self) {
         self.stop.cancel();
+    }
+}
+
+/// Makes an id as the API does.
+#[must_use]
+pub fn task_id() -> TaskId {
+    id::task()
+}
+
+/// Makes an id as the API does.
+#[must_use]
+pub fn deployment_id() -> DeploymentId {
+    id::deployment()
+}
+
+/// While it exists, this thread's time of day follows the runtime's paused clock, and its ids come from the seed.
+#[derive(Debug)]
+pub struct Edge(());
+
+/// Begins a simulation on this thread.
+#[must_use]
+pub fn begin(seed: u64) -> Edge {
+    seeded::begin(seed);
+    Edge(())
+}
+
+impl Edge {
+    /// Returns the time of day, as the servers read it.
+    #[must_use]
+    pub fn now(&self) -> Timestamp {
+        clock::now()
+    }
+}
+
+impl Drop for Edge {
+    fn drop(&mut self) {
+        seeded::end();
     }
 }

@@ -82,7 +82,7 @@ impl Server {
         server
     }
 
-    async fn membership(&self) -> MembershipClient<Channel> {
+    async fn membership(&self) -> MembershipClient {
         MembershipClient::new(self.local.connect().await.unwrap())
     }
 

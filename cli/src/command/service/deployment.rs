@@ -85,12 +85,9 @@ async fn go_on(
 }
 
 /// Stops a deployment, and brings back what served before it.
-pub(super) async fn roll_back(
-    connection: &Connection,
-    current: &ServiceDeployment,
-) -> Result<(), Error> {
+pub(super) async fn roll_back(connection: &Connection, arn: String) -> Result<(), Error> {
     let request = StopServiceDeploymentRequest {
-        service_deployment_arn: current.service_deployment_arn.clone(),
+        service_deployment_arn: Some(arn),
         stop_type: None,
     };
     connection
@@ -146,7 +143,17 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
     })
 }
 
-pub(super) fn under_way(view: &ServiceView) -> Option<&ServiceDeployment> {
+/// Returns the ARN of the deployment that a rollback stops, as the server has chosen it.
+pub(super) fn stopped_by_rollback(view: &ServiceView) -> Option<String> {
+    let Some(arn) = &view.rollback_deployment_arn else {
+        // A server older than 0.3.0 leaves the choice to `ctl`.
+        let current = under_way(view).filter(|current| current.lifecycle_stage.is_some())?;
+        return current.service_deployment_arn.clone();
+    };
+    (!arn.is_empty()).then(|| arn.clone())
+}
+
+fn under_way(view: &ServiceView) -> Option<&ServiceDeployment> {
     view.service_deployments
         .first()
         .filter(|newest| newest.status() == "IN_PROGRESS")

@@ -137,10 +137,9 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
     let patience = rollback.follow.patience()?;
     let before = find(connection, &rollback.service).await?;
     let view = deployment::view(connection, &rollback.service).await?;
-    if let Some(current) = deployment::under_way(&view).filter(|one| one.lifecycle_stage.is_some())
-    {
+    if let Some(arn) = deployment::stopped_by_rollback(&view) {
         // Old tasks may still run, and are kept.
-        deployment::roll_back(connection, current).await?;
+        deployment::roll_back(connection, arn).await?;
         let service = Some(find(connection, &rollback.service).await?);
         return show(
             connection,

@@ -10,7 +10,7 @@ use roadstead_client::Endpoint;
 use roadstead_core::Command;
 use roadstead_core::state::registry::Location;
 
-use crate::api::convert::seconds;
+use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
 use crate::{clock, sealing};
 

@@ -19,7 +19,7 @@ use roadstead_store::{LogStore, Part};
 use serde::Serialize;
 
 use super::Manifest;
-use crate::api::convert::seconds;
+use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
 use crate::{clock, container_logs, id, raft, sealing};
 

@@ -19,10 +19,10 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 use tracing::{debug, info, warn};
 
-use crate::api::convert::{count, seconds};
+use crate::convert::{count, seconds};
 use crate::hosts::Hosts;
-use crate::log::Leadership;
 use crate::raft::Node;
+use crate::raft::log::Leadership;
 use crate::{Config, clock};
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);

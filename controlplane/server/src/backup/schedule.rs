@@ -8,83 +8,32 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use roadstead_client::{durable, with_causes};
+use roadstead_core::ClusterState;
+use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::id::VolumeId;
-use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::sealed::Sealed;
-use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::console as wire;
 use roadstead_store::backup::{Key, Writer};
 use roadstead_store::blobs::{Bucket, CHUNK};
-use serde::{Deserialize, Serialize};
 use tokio::io::AsyncReadExt as _;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::Sources;
 use super::volumes;
-use crate::api::Api;
-use crate::api::convert::seconds;
-use crate::api::document::{self, Document};
-use crate::api::status::Refusal;
-use crate::log::Leadership;
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::raft::log::Leadership;
+use crate::store::document::{self};
 use crate::{clock, disk};
 
 /// There is one schedule.
 pub(crate) const NAME: &str = "backup-schedule";
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
-const AFTER_FAILURE: Duration = Duration::from_mins(5);
 const EXTENSION: &str = ".tar.age";
 const DRAFT: &str = ".tar.new";
 
 type Failure = Box<dyn Error + Send + Sync>;
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Schedule {
-    pub(crate) every: Duration,
-    pub(crate) destination: Destination,
-    pub(crate) keep: u32,
-    pub(crate) logs: bool,
-    pub(crate) registry: bool,
-    #[serde(default)]
-    pub(crate) volumes: bool,
-    pub(crate) key: ScheduleKey,
-    /// When the newest backup was begun, and where it is.
-    pub(crate) last: Option<(Timestamp, String)>,
-    /// When a try after it has failed, and why; or what it lacks.
-    pub(crate) failure: Option<(Timestamp, String)>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Destination {
-    Folder(PathBuf),
-    Bucket {
-        url: String,
-        region: String,
-        secret: String,
-    },
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ScheduleKey {
-    Recipient(String),
-    Passphrase(Sealed),
-}
-
-impl Document for Schedule {
-    const KIND: DocumentKind = DocumentKind::BackupSchedule;
-}
-
-impl Schedule {
-    fn is_due(&self, now: Timestamp) -> bool {
-        // A time in the future is of a clock that was wrong, and must not hold backups up.
-        let is_over = |since: &Option<(Timestamp, String)>, pause: Duration| {
-            since
-                .as_ref()
-                .is_none_or(|(at, _)| now.since(*at).max(at.since(now)) >= pause)
-        };
-        is_over(&self.last, self.every) && is_over(&self.failure, self.every.min(AFTER_FAILURE))
-    }
-}
 
 /// Returns the schedule, if there is one.
 pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
@@ -103,25 +52,25 @@ pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
 }
 
 /// Writes backups while this server leads, for as long as it is polled.
-pub(crate) async fn run(api: Api) {
+pub(crate) async fn run(sources: Sources) {
     loop {
         sleep(BETWEEN_LOOKS).await;
-        let (state, at) = (api.newest(), clock::now());
-        let leads =
-            matches!(api.node.leadership(), Leadership::Here { .. }) && !state.is_being_restored();
+        let (state, at) = (sources.store.newest(), clock::now());
+        let leads = matches!(sources.store.node.leadership(), Leadership::Here { .. })
+            && !state.is_being_restored();
         let schedule = document::find::<Schedule>(&state, NAME).ok().flatten();
         let Some(schedule) = schedule.filter(|schedule| leads && schedule.is_due(at)) else {
             continue;
         };
-        let left_out = left_out(&api, &state, &schedule);
-        let written = Box::pin(write(&api, &state, &schedule, &left_out))
+        let left_out = left_out(&sources, &state, &schedule);
+        let written = Box::pin(write(&sources, &state, &schedule, &left_out))
             .await
             .map_err(|error| with_causes(&*error));
         match &written {
             Ok(backup) => info!(backup, "a backup is written"),
             Err(reason) => warn!(reason, "no backup is written"),
         }
-        let noted = document::change(&api, NAME, |_, known: Option<Schedule>| {
+        let noted = document::change(&sources.store, NAME, |_, known: Option<Schedule>| {
             Ok(known.map(|known| match &written {
                 _ if known.destination != schedule.destination => known,
                 Ok(backup) => Schedule {
@@ -145,8 +94,8 @@ pub(crate) async fn run(api: Api) {
 }
 
 /// Returns the volumes whose hosts are away. They fail one try, since a host may be back soon, and then hold the rest up no longer.
-fn left_out(api: &Api, state: &ClusterState, schedule: &Schedule) -> Vec<VolumeId> {
-    let reign = api.reigns.current().ok();
+fn left_out(sources: &Sources, state: &ClusterState, schedule: &Schedule) -> Vec<VolumeId> {
+    let reign = sources.reigns.current().ok();
     let Some(reign) = reign.filter(|_| schedule.volumes && schedule.failure.is_some()) else {
         return Vec::new();
     };
@@ -168,7 +117,7 @@ fn lack(left_out: &[VolumeId]) -> Option<String> {
 
 /// Returns where the backup is.
 async fn write(
-    api: &Api,
+    sources: &Sources,
     state: &ClusterState,
     schedule: &Schedule,
     left_out: &[VolumeId],
@@ -187,7 +136,7 @@ async fn write(
     let name = format!("{prefix}{time}{EXTENSION}");
     match &schedule.destination {
         Destination::Folder(folder) => {
-            write_file(api, schedule, left_out, folder.join(&name)).await?;
+            write_file(sources, schedule, left_out, folder.join(&name)).await?;
             let names = fs::read_dir(folder)?
                 .flatten()
                 .filter_map(|entry| entry.file_name().into_string().ok());
@@ -197,7 +146,7 @@ async fn write(
             Ok(format!(
                 "{} on server {}",
                 folder.join(name).display(),
-                api.node.id()
+                sources.store.node.id()
             ))
         }
         Destination::Bucket {
@@ -205,11 +154,11 @@ async fn write(
             region,
             secret,
         } => {
-            let bucket = bucket(api, state, url, region, secret)
+            let bucket = bucket(sources, state, url, region, secret)
                 .await
                 .map_err(Refusal::into_message)?;
-            let draft = api.config.data_dir.join("backup.draft");
-            write_file(api, schedule, left_out, draft.clone()).await?;
+            let draft = sources.config.data_dir.join("backup.draft");
+            write_file(sources, schedule, left_out, draft.clone()).await?;
             let file = tokio::fs::File::open(&draft).await?;
             fs::remove_file(draft)?;
             let chunks = stream::try_unfold(file, async |mut file| {
@@ -227,13 +176,13 @@ async fn write(
 }
 
 pub(crate) async fn bucket(
-    api: &Api,
+    sources: &Sources,
     state: &ClusterState,
     url: &str,
     region: &str,
     secret: &str,
 ) -> Result<Bucket, Refusal> {
-    let key = api
+    let key = sources
         .registry
         .secret(state, secret, "accessKeyId and secretAccessKey")
         .await?;
@@ -244,23 +193,23 @@ pub(crate) async fn bucket(
 }
 
 async fn write_file(
-    api: &Api,
+    sources: &Sources,
     schedule: &Schedule,
     left_out: &[VolumeId],
     path: PathBuf,
 ) -> Result<(), Failure> {
     let key = match &schedule.key {
         ScheduleKey::Recipient(text) => Key::recipient(text).ok_or("its recipient is no key")?,
-        ScheduleKey::Passphrase(sealed) => {
-            Key::passphrase(&String::from_utf8(api.sealing.open(NAME, sealed).await?)?)
-        }
+        ScheduleKey::Passphrase(sealed) => Key::passphrase(&String::from_utf8(
+            sources.sealing.open(NAME, sealed).await?,
+        )?),
     };
     let wanted = wire::CreateBackupRequest {
         logs: Some(schedule.logs),
         registry: Some(schedule.registry),
         volumes: Some(schedule.volumes),
     };
-    let mut parts = super::parts(api, wanted, left_out.to_vec()).await?;
+    let mut parts = super::parts(sources, wanted, left_out.to_vec()).await?;
     let folder = path.parent().unwrap_or(Path::new("/")).to_owned();
     let write = move |file: &mut File| {
         let mut writer = Writer::new(file, &key)?;

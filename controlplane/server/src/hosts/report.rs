@@ -7,20 +7,15 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
-use roadstead_proto::console::hosts_client::HostsClient;
-use roadstead_proto::console::{
-    InspectHostsRequest, InspectHostsResponse, RoleReport, hosts_server,
-};
+use roadstead_proto::console::{InspectHostsRequest, RoleReport};
 use roadstead_proto::maintenance::Inspect;
 use roadstead_proto::maintenance::order::Kind;
-use tonic::{Request, Response, Status};
+use tonic::Status;
 
 use super::Hosts;
-use crate::api::convert::seconds;
-use crate::api::leader;
 use crate::clock;
+use crate::convert::seconds;
 use crate::pki::Details;
-use crate::raft::MAX_MESSAGE;
 
 const AT_ONCE: usize = 256;
 const DEADLINE: Duration = Duration::from_secs(3);
@@ -28,28 +23,6 @@ const DEADLINE: Duration = Duration::from_secs(3);
 const LONG_DEADLINE: Duration = Duration::from_secs(10);
 /// A server that is further behind is still catching up.
 const MOST_ENTRIES_BEHIND: u64 = 100;
-
-#[tonic::async_trait]
-impl hosts_server::Hosts for Hosts {
-    async fn inspect_hosts(
-        &self,
-        request: Request<InspectHostsRequest>,
-    ) -> Result<Response<InspectHostsResponse>, Status> {
-        let request = match leader::elsewhere(&self.node, request).await {
-            Ok((leader, request)) => {
-                return HostsClient::new(leader)
-                    .max_decoding_message_size(MAX_MESSAGE)
-                    .inspect_hosts(request)
-                    .await;
-            }
-            Err(request) => request.into_inner(),
-        };
-        self.leading()?;
-        Ok(Response::new(InspectHostsResponse {
-            roles: self.inspect(&request).await?,
-        }))
-    }
-}
 
 impl Hosts {
     /// Returns the servers, then the load balancers, then the agents.

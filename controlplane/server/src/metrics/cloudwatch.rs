@@ -7,9 +7,9 @@ mod names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::str::FromStr;
 use std::sync::Arc;
 
+pub(crate) use roadstead_core::alarm::Statistic;
 use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Series, Tier};
 use roadstead_store::promql::quantile;
 
@@ -25,38 +25,6 @@ pub(crate) struct Metric {
     pub(crate) namespace: String,
     pub(crate) name: String,
     pub(crate) dimensions: Dimensions,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Statistic {
-    Average,
-    Sum,
-    Minimum,
-    Maximum,
-    SampleCount,
-    /// 0 to 100.
-    Percentile(f64),
-}
-
-impl FromStr for Statistic {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let percent = text
-            .strip_prefix('p')
-            .and_then(|number| number.parse().ok());
-        match (text, percent) {
-            ("Average", _) => Ok(Self::Average),
-            ("Sum", _) => Ok(Self::Sum),
-            ("Minimum", _) => Ok(Self::Minimum),
-            ("Maximum", _) => Ok(Self::Maximum),
-            ("SampleCount", _) => Ok(Self::SampleCount),
-            (_, Some(percent @ 0.0..=100.0)) => Ok(Self::Percentile(percent)),
-            _ => Err(format!(
-                "A statistic is Average, Sum, Minimum, Maximum, SampleCount or p0 to p100, not '{text:.40}'."
-            )),
-        }
-    }
 }
 
 #[derive(Debug, Clone, PartialEq)]

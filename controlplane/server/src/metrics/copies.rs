@@ -138,7 +138,7 @@ impl Metrics {
             .collect())
     }
 
-    async fn client(&self, member: &Endpoint) -> Result<MetricCopiesClient<Channel>, Status> {
+    async fn client(&self, member: &Endpoint) -> Result<MetricCopiesClient, Status> {
         if let Some(channel) = self.copies.channels.lock().get(member) {
             return Ok(MetricCopiesClient::new(channel.clone()));
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use roadstead_core::document::cloud_map::{self, DnsName};
 use roadstead_core::id::{ClusterName, LoadBalancerName};
 use roadstead_core::network::Member;
 use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
@@ -11,8 +12,6 @@ use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::agent::{AliasScope, Names, Records, ServiceRecord};
 use tracing::warn;
-
-use crate::api::cloud_map::{self, service::DnsName};
 
 const OF_LOAD_BALANCERS: &str = "elb.internal";
 /// Unknown names below other clusters are passed on: `prod.internal` may be the operator's domain too.
@@ -72,14 +71,14 @@ fn addresses(state: &ClusterState, tasks: &[&Task]) -> BTreeSet<Ipv4Addr> {
 }
 
 fn add_cloud_map(names: &mut Names, state: &ClusterState) -> Result<(), Rejection> {
-    names.zones.extend(cloud_map::namespace::zones(state)?);
+    names.zones.extend(cloud_map::zones(state)?);
     for service in state.services.values() {
         for registry in &service.spec.settings.registries {
             let Some(DnsName {
                 name,
                 has_a,
                 has_srv,
-            }) = cloud_map::service::dns_name(state, &registry.arn)?
+            }) = cloud_map::dns_name(state, &registry.arn)?
             else {
                 continue;
             };

@@ -3,6 +3,8 @@
 //! As in a VPC, what names no group is in the default one: tasks, load balancers, and the hosts with their bridges. A group that
 //! does not exist counts as the default one too, because files that come from AWS name groups that are there.
 
+mod in_force;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
@@ -15,7 +17,7 @@ use roadstead_proto::agent::security_group_rule::Peer;
 use roadstead_proto::agent::{GuardedTask, SecurityGroup, SecurityGroupRule};
 
 use super::report;
-use crate::api::security_groups::{self, TCP, WHOLE_VPC};
+use in_force::{TCP, WHOLE_VPC, in_force};
 
 pub(super) struct SecurityGroups {
     default: String,
@@ -26,7 +28,7 @@ pub(super) struct SecurityGroups {
 
 impl SecurityGroups {
     pub(super) fn of(state: &ClusterState) -> Self {
-        let (default, rules) = security_groups::in_force(state);
+        let (default, rules) = in_force(state);
         let load_balancers = nodes::sources(state);
         let mut groups = Self {
             default,

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::network::Peers;
 use super::{MemberId, TypeConfig};
-use crate::log::Endpoints;
+use crate::raft::log::Endpoints;
 
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(1);
 

@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::node::{Leader, Member, Node};
 use super::{MemberId, RaftError, TypeConfig};
-use crate::log::Endpoints;
+use crate::raft::log::Endpoints;
 
 /// A new member first gets everything that the others know.
 const CATCH_UP: Duration = Duration::from_secs(60);
@@ -33,7 +33,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 impl Node {
     /// Makes a server a voter, as the leader; the inner error names the leader when it is another one. A server that is
     /// one already is a success.
-    pub(super) async fn add_member(
+    pub(crate) async fn add_member(
         &self,
         id: MemberId,
         endpoint: &Endpoint,

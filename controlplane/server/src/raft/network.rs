@@ -66,7 +66,7 @@ impl Peers {
     }
 
     /// Returns a client of a member.
-    pub(super) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient<Channel>, ReachError> {
+    pub(super) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient, ReachError> {
         Ok(RaftClient::new(self.channel(endpoint)?)
             .max_decoding_message_size(MAX_MESSAGE)
             .max_encoding_message_size(MAX_MESSAGE))
@@ -75,10 +75,7 @@ impl Peers {
 
 impl Node {
     /// Returns a client of another server.
-    pub(crate) fn client(
-        &self,
-        endpoint: &Endpoint,
-    ) -> Result<RaftClient<Channel>, super::RaftError> {
+    pub(crate) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient, super::RaftError> {
         self.peers.client(endpoint).map_err(unreachable(endpoint))
     }
 
@@ -166,7 +163,7 @@ pub(super) enum PeerError {
 type Answer<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;
 
 impl Peer {
-    fn client(&self) -> Result<RaftClient<Channel>, PeerError> {
+    fn client(&self) -> Result<RaftClient, PeerError> {
         let endpoint = self.endpoint.as_ref().map_err(Clone::clone)?;
         Ok(self.peers.client(endpoint)?)
     }
@@ -177,7 +174,7 @@ impl Peer {
         Q: Serialize,
         T: DeserializeOwned,
         E: DeserializeOwned + std::error::Error,
-        F: AsyncFnOnce(RaftClient<Channel>, Request<Payload>) -> Result<Response<Payload>, Status>,
+        F: AsyncFnOnce(RaftClient, Request<Payload>) -> Result<Response<Payload>, Status>,
     {
         self.hearing.asks(Instant::now());
         let asked = async {

@@ -15,7 +15,6 @@ use roadstead_proto::raft::raft_client::RaftClient;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::metadata::MetadataValue;
-use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use super::election::{Elections, quorum_silence};
@@ -30,7 +29,7 @@ use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, encode};
 use super::{membership, settings};
 use crate::Config;
 use crate::actions::{ActionLog, author};
-use crate::log::{Endpoints, Leadership};
+use crate::raft::log::{Endpoints, Leadership};
 
 /// A write or a linearizable read that takes longer has no quorum.
 pub(super) const DEADLINE: Duration = Duration::from_secs(5);
@@ -260,7 +259,7 @@ impl Node {
             .map_err(|_| RaftError::NoQuorum(DEADLINE))
     }
 
-    pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient<Channel>, RaftError> {
+    pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient, RaftError> {
         self.client(&leader.endpoint().ok_or(RaftError::NoLeader)?)
     }
 

@@ -44,7 +44,7 @@ impl Node {
     }
 
     /// Returns the index that a linearizable read must wait for, confirmed by a quorum.
-    pub(super) async fn read_index_here(&self) -> Result<Result<u64, Leader>, RaftError> {
+    pub(crate) async fn read_index_here(&self) -> Result<Result<u64, Leader>, RaftError> {
         match self.raft.get_read_log_id().await {
             Ok((read, _)) => {
                 let read = read_log_id(read, self.end_at_start);

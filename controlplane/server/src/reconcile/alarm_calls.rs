@@ -9,6 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use roadstead_core::document;
 use roadstead_core::state::alarm::AlarmCall;
 use roadstead_core::{Command, Timestamp};
 use serde_json::{Value, json};
@@ -16,9 +17,8 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::SELDOM;
-use crate::api::cloudwatch;
 use crate::leader::Reign;
-use crate::log::Log;
+use crate::raft::log::Log;
 use crate::{clock, webhook};
 
 const MOST_AT_ONCE: usize = 64;
@@ -54,7 +54,7 @@ async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String)
     let body = json!({
         "Id": call.id,
         "AlarmName": name,
-        "AlarmArn": cloudwatch::arn(&log.newest(), &name),
+        "AlarmArn": document::alarm::arn(&log.newest(), &name),
         "OldStateValue": transition.from.name(),
         "NewStateValue": state,
         "NewStateReason": transition.reason,

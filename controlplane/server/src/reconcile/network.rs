@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{TICK, targets};
 use crate::clock;
 use crate::leader::Reign;
-use crate::log::Log;
 use crate::network::Views;
+use crate::raft::log::Log;
 
 /// Changes that come together go out together.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);

@@ -2,27 +2,31 @@
 //!
 //! A pass may read a week of points for each of its alarms. It runs on another thread, so that raft and the API do not wait.
 
+mod targets;
+mod timetable;
+
 use std::sync::Arc;
 
 use roadstead_core::alarm::{Metric, Series, Window};
+use roadstead_core::document;
 use roadstead_core::scaling::{Autoscaler, Rules};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
 use super::{SELDOM, propose};
-use crate::api::application_autoscaling::{self, Timetable};
-use crate::api::cloudwatch;
 use crate::clock;
 use crate::leader::Reign;
-use crate::log::Log;
 use crate::metrics::{MetricQuery, Reader};
+use crate::raft::log::Log;
+use targets::targets;
+use timetable::{Timetable, timetables};
 
-pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, metrics: Reader) {
     tokio::select! {
         biased;
         () = reign.ended.cancelled() => {}
-        () = repeat(&*log, &reign.metrics) => {}
+        () = repeat(&*log, &metrics) => {}
     }
 }
 
@@ -77,12 +81,12 @@ impl Passes {
         now: Timestamp,
     ) -> Result<Vec<Command>, Rejection> {
         if !self.seen.documents.ptr_eq(&state.documents) {
-            let alarms = cloudwatch::rules(state)?.into_iter();
+            let alarms = document::alarm::rules(state)?.into_iter();
             self.autoscaler.follow(Rules {
                 alarms: alarms.map(|one| (one.name.clone(), one)).collect(),
-                targets: application_autoscaling::targets(state)?,
+                targets: targets(state)?,
             });
-            self.timetables = application_autoscaling::timetables(state, now)?;
+            self.timetables = timetables(state, now)?;
             self.seen.documents = state.documents.clone();
         }
         let mut commands = Vec::new();
@@ -175,15 +179,15 @@ mod tests {
                 .reason
                 .contains("ComparisonOperator must be")
         );
-        let (service, target) = application_autoscaling::targets(&state)
-            .unwrap()
-            .pop_first()
-            .unwrap();
+        let (service, target) = targets(&state).unwrap().pop_first().unwrap();
         assert_eq!((target.bounds.most, target.policies.len()), (2, 1));
         let scale = Action::Scale {
             service,
             policy: "cpu".to_owned(),
         };
-        assert_eq!(cloudwatch::rules(&state).unwrap()[1].actions[0].1, scale);
+        assert_eq!(
+            document::alarm::rules(&state).unwrap()[1].actions[0].1,
+            scale
+        );
     }
 }

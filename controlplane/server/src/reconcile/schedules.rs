@@ -3,7 +3,8 @@
 use roadstead_core::{ClusterState, Command};
 use tracing::warn;
 
-use crate::{api, clock};
+use crate::clock;
+use crate::launch::scheduled;
 
 pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
     let now = clock::now();
@@ -12,7 +13,7 @@ pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
     let mut commands = Vec::new();
     for (id, schedule) in &state.schedules {
         let place =
-            || api::place_scheduled(&scratch, &schedule.request).map_err(|refusal| refusal.message);
+            || scheduled::place(&scratch, &schedule.request).map_err(|refusal| refusal.message);
         let Some(run) = schedule.decide(state, now, place) else {
             continue;
         };

@@ -10,7 +10,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use crate::leader::Reign;
-use crate::log::Log;
+use crate::raft::log::Log;
 
 /// When sessions with so many tasks are woken, the next ones wait for a pause.
 const TASKS_AT_ONCE: usize = 2_000;

@@ -2,12 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use roadstead_core::principal::Principal;
 use roadstead_core::registry::check_address;
 use roadstead_core::{ClusterState, Rejection};
 
 use super::Registry;
-use crate::api::Principal;
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 
 impl Registry {
     /// Returns the address for the names of a caller's images. `used` is the one by which the caller has come.
@@ -70,7 +70,9 @@ impl Registry {
         } else {
             Some(bound.ip().to_string())
         };
-        let names = first.into_iter().chain(crate::aws::names(bound.ip(), host));
+        let names = first
+            .into_iter()
+            .chain(crate::pki::host_names(bound.ip(), host));
         names.map(|name| self.at_port(&name)).collect()
     }
 

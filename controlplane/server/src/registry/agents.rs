@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use roadstead_core::deployment::prefetch;
+use roadstead_core::document::repository::Repository;
 use roadstead_core::id::{ContainerInstanceId, DeploymentId, ServiceId, ServiceName};
 use roadstead_core::registry::{Digest, ImageName, is_at_ecr};
 use roadstead_core::state::container_instance::ContainerInstance;
@@ -23,10 +24,10 @@ use roadstead_proto::agent::{
 use tonic::{Request, Response, Status};
 
 use super::Registry;
-use super::repository::Repository;
 use super::sources::Host;
-use crate::api::status::Refusal;
-use crate::{authorize, clock};
+use crate::access::caller;
+use crate::clock;
+use crate::error::Refusal;
 
 /// Serves agents.
 #[derive(Debug, Clone)]
@@ -125,7 +126,7 @@ impl ForAgents {
 
     /// Returns the container instance with this id, if the caller is its agent.
     fn caller<T>(&self, request: &Request<T>, id: &str) -> Result<Arc<ContainerInstance>, Status> {
-        authorize::itself(request, Role::Agent)(id)?;
+        caller::itself(request, Role::Agent)(id)?;
         let instance = self
             .0
             .node

@@ -15,8 +15,8 @@ use roadstead_store::blobs::{Chunks, Draft};
 use tokio::time::timeout;
 
 use super::{Registry, unavailable};
-use crate::api::status::Refusal;
 use crate::disk;
+use crate::error::Refusal;
 
 /// As in ECR, about.
 const LARGEST_BLOB: u64 = 50 << 30;

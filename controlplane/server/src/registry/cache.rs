@@ -14,6 +14,7 @@ use oci_client::errors::{OciDistributionError, OciErrorCode};
 use oci_client::secrets::RegistryAuth;
 use parking_lot::Mutex;
 use roadstead_client::with_causes;
+use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{Digest, ImageName, Reference};
 use roadstead_core::state::registry::{CacheRule, RepositoryChange};
 use roadstead_core::{ClusterState, Exception, Rejection};
@@ -24,10 +25,10 @@ use tracing::{info, warn};
 
 use super::blobs::check_digest;
 use super::manifest::{MEDIA_TYPES, Manifest};
-use super::repository::Repository;
 use super::{Registry, unavailable};
-use crate::api::document;
-use crate::api::status::Refusal;
+use crate::clock;
+use crate::error::Refusal;
+use crate::store::document;
 
 /// For a question about a manifest, with its token. Then the cached image is served.
 const MANIFEST_DEADLINE: Duration = Duration::from_secs(10);
@@ -142,7 +143,10 @@ impl Registry {
         rule: &CacheRule,
         path: String,
     ) -> Result<(), Refusal> {
-        let (state, new) = (self.node.newest(), Repository::new(&name.repository)?);
+        let (state, new) = (
+            self.node.newest(),
+            Repository::new(&name.repository, clock::now())?,
+        );
         let upstream = Upstream::new(rule, self.upstream_login(&state, rule).await?, path)?;
         let digest = upstream.resolve(&name.reference).await?;
         if cached(&state, name).as_ref() == Some(&digest) {

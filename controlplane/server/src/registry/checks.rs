@@ -5,15 +5,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{Digest, Users};
 use roadstead_core::state::registry::Scan;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio::time::{sleep, timeout};
 
-use super::repository::Repository;
 use super::signature::{self, Keys};
 use super::{Registry, blocking};
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 
 const SCAN_DEADLINE: Duration = Duration::from_mins(10);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{Digest, Reference};
 use roadstead_core::state::registry::{Blob, Contents, Location, RepositoryChange, Scan};
 use roadstead_core::{ClusterState, Exception, Rejection};
 
 use super::Registry;
 use super::manifest::{self, Manifest};
-use super::repository::Repository;
-use crate::api::status::Refusal;
 use crate::clock;
+use crate::error::Refusal;
 
 impl Registry {
     /// Takes a manifest from a client.

@@ -25,7 +25,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use super::{Registry, unavailable};
-use crate::api::status::{EXCEPTION_METADATA, Refusal};
+use crate::error::{EXCEPTION_METADATA, Refusal};
 
 const ANSWER_DEADLINE: Duration = Duration::from_secs(5);
 /// A copy has so long, and a second more for each MiB.
@@ -197,7 +197,7 @@ impl Registry {
             })
     }
 
-    async fn peer(&self, id: u64) -> Result<BlobCopiesClient<Channel>, Status> {
+    async fn peer(&self, id: u64) -> Result<BlobCopiesClient, Status> {
         if let Some(channel) = self.peers.channels.lock().get(&id) {
             return Ok(BlobCopiesClient::new(channel.clone()));
         }

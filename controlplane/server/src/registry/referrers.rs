@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::Registry;
 use super::manifest::{Annotations, LARGEST};
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 
 const LONGEST_PAGE: usize = 100;
 

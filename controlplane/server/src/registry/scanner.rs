@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::io::SyncIoBridge;
 
 use super::{Registry, blocking, unavailable};
-use crate::api::status::Refusal;
 use crate::clock;
+use crate::error::Refusal;
 
 const TICK: Duration = Duration::from_millis(500);
 /// An image whose blobs cannot be read is passed over for so long.

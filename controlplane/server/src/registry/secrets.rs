@@ -10,7 +10,7 @@ use roadstead_store::blobs::{AccessKey, Bucket};
 use serde::de::DeserializeOwned;
 
 use super::Registry;
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 use crate::sealing;
 
 /// The bucket that was opened last, which keeps its connections.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{copies, garbage};
 use roadstead_core::state::registry::{
     BlobId, Location, RegistryChange, RegistrySettings, RepositoryChange,
@@ -14,12 +15,12 @@ use roadstead_core::{ClusterState, Rejection};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::repository::{Repository, lifecycle_policy};
 use super::{Registry, blocking, command, unavailable};
-use crate::api::document;
-use crate::api::status::Refusal;
 use crate::clock;
-use crate::log::Leadership;
+use crate::error::Refusal;
+use crate::raft::log::Leadership;
+use crate::registry::lifecycle::lifecycle_policy;
+use crate::store::document;
 
 const TICK: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);

@@ -12,7 +12,7 @@ use roadstead_store::blobs::{Appended, sha256};
 use super::Registry;
 use super::blobs::{check_digest, check_size};
 use super::images::for_push;
-use crate::api::status::Refusal;
+use crate::error::Refusal;
 use crate::id;
 
 /// An upload to one repository, on this server or another.

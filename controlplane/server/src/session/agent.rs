@@ -24,18 +24,26 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
-use super::{Half, LogRelay, StreamRelay, UsageRelay, agent_convert, container_request};
-use crate::api::{Api, status};
+use super::{Half, LogRelay, StreamRelay, agent_convert};
+use crate::access::caller;
 use crate::container_logs::ContainerLogs;
+use crate::error;
 use crate::leader::Reigns;
-use crate::log::Log;
+use crate::metrics::UsageRelay;
 use crate::raft::Node;
+use crate::raft::log::Log;
 use crate::sealing::Sealing;
-use crate::{authorize, clock, network};
+use crate::{clock, network};
 use open::Session;
 
 /// Instructions on their way to one agent.
 const QUEUE: usize = 16;
+
+/// Answers the HTTP requests that agents relay from containers. The implementation is a front end, which this layer cannot import.
+#[tonic::async_trait]
+pub(crate) trait ContainerRequests: std::fmt::Debug + Send + Sync {
+    async fn answer(&self, request: ContainerRequest) -> Result<ContainerResponse, Status>;
+}
 
 /// Serves the sessions of agents.
 #[derive(Debug)]
@@ -47,7 +55,7 @@ pub(crate) struct Agents<L = Node> {
     usage: UsageRelay,
     logs: Option<Arc<ContainerLogs>>,
     sealing: Option<Arc<Sealing>>,
-    api: Option<Api>,
+    containers: Option<Arc<dyn ContainerRequests>>,
     stop: CancellationToken,
 }
 
@@ -66,7 +74,7 @@ impl<L: Log> Agents<L> {
             usage: UsageRelay::default(),
             logs: None,
             sealing: None,
-            api: None,
+            containers: None,
             stop,
         }
     }
@@ -87,9 +95,9 @@ impl<L: Log> Agents<L> {
 
     /// Lets containers ask by way of their agents.
     #[must_use]
-    pub(crate) fn answering_by(self, api: &Api) -> Self {
-        let api = Some(api.clone());
-        Self { api, ..self }
+    pub(crate) fn answering_by(self, containers: Arc<dyn ContainerRequests>) -> Self {
+        let containers = Some(containers);
+        Self { containers, ..self }
     }
 
     /// Lets agents come to the clients that wait for them, and say what their hosts use.
@@ -191,7 +199,7 @@ impl<L: Log> Agents<L> {
             .await?;
         outcomes
             .into_iter()
-            .try_for_each(|one| one.map_err(|rejection| status::rejected(&rejection)))
+            .try_for_each(|one| one.map_err(|rejection| error::rejected(&rejection)))
     }
 }
 
@@ -204,7 +212,7 @@ impl AgentSession for Agents {
         &self,
         request: Request<Streaming<AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let itself = authorize::itself(&request, Role::Agent);
+        let itself = caller::itself(&request, Role::Agent);
         let outgoing = self.open(itself, request.into_inner()).await?;
         Ok(Response::new(Box::pin(outgoing.map(Ok))))
     }
@@ -238,7 +246,7 @@ impl AgentSession for Agents {
         &self,
         request: Request<KeepLogsRequest>,
     ) -> Result<Response<KeepLogsResponse>, Status> {
-        let itself = authorize::itself(&request, Role::Agent);
+        let itself = caller::itself(&request, Role::Agent);
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
         if let Some(logs) = &self.logs {
@@ -262,13 +270,12 @@ impl AgentSession for Agents {
         &self,
         request: Request<ContainerRequest>,
     ) -> Result<Response<ContainerResponse>, Status> {
-        let itself = authorize::itself(&request, Role::Agent);
+        let itself = caller::itself(&request, Role::Agent);
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
-        let api = self.api.as_ref();
-        let api = api.ok_or_else(|| Status::unimplemented("this server answers no containers"))?;
-        Ok(Response::new(
-            container_request::answer(api, request).await?,
-        ))
+        let containers = self.containers.as_ref();
+        let containers =
+            containers.ok_or_else(|| Status::unimplemented("this server answers no containers"))?;
+        Ok(Response::new(containers.answer(request).await?))
     }
 }

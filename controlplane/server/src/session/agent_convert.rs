@@ -15,11 +15,11 @@ use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::{agent, ecs};
 use tonic::Status;
 
-use crate::api::convert;
-use crate::api::convert::task_definition::{
+use crate::access::task_role::Variables;
+use crate::convert;
+use crate::convert::task_definition::{
     ipc_mode_name, network_mode, pid_mode_name, volume_to_proto,
 };
-use crate::aws::task_endpoint::Variables;
 
 /// The longest text that an agent may report as a reason.
 const LONGEST_REASON: usize = 1024;

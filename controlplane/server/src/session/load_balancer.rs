@@ -18,12 +18,13 @@ use tracing::{info, warn};
 use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
 use super::load_balancer_convert as convert;
-use crate::api::status;
+use crate::access::caller;
+use crate::error;
 use crate::leader::{Reign, Reigns};
-use crate::log::{Endpoints, Log};
 use crate::raft::Node;
+use crate::raft::log::{Endpoints, Log};
 use crate::sealing::Sealing;
-use crate::{authorize, clock, network};
+use crate::{clock, network};
 
 /// Tables on their way to one load balancer.
 const QUEUE: usize = 4;
@@ -113,7 +114,7 @@ impl LoadBalancerSession for LoadBalancers {
         &self,
         request: Request<Streaming<NodeReport>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let itself = authorize::itself(&request, Role::LoadBalancer);
+        let itself = caller::itself(&request, Role::LoadBalancer);
         let outgoing = self.open(itself, request.into_inner()).await?;
         Ok(Response::new(Box::pin(outgoing.map(Ok))))
     }
@@ -144,7 +145,7 @@ impl<L: Log> Session<L> {
             if self.sent != current {
                 let mut table = convert::table(&state, named.to_vec());
                 convert::add_documents(&mut table, &state)
-                    .map_err(|rejection| status::rejected(&rejection))?;
+                    .map_err(|rejection| error::rejected(&rejection))?;
                 self.sent = current;
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;
@@ -183,7 +184,7 @@ impl<L: Log> Session<L> {
             self.log
                 .write(command)
                 .await?
-                .map_err(|rejection| status::rejected(&rejection))?;
+                .map_err(|rejection| error::rejected(&rejection))?;
         }
         let moved = network::report::of_node(&self.log.newest(), &self.id, &report);
         let (view, counts) = convert::report(&report)?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::arn::Arns;
+use roadstead_core::document::acme::{Challenge, Method, Order};
 use roadstead_core::id::{DeploymentId, NodeId, TargetGroupName, TaskId};
 use roadstead_core::state::load_balancer::{Listener, ListenerProtocol};
 use roadstead_core::state::service::Counts;
@@ -16,8 +17,7 @@ use roadstead_proto::lb;
 use tonic::Status;
 
 use super::load_balancer_rule;
-use crate::acme::order::{Challenge, Method, Order};
-use crate::api::document;
+use crate::store::document;
 
 /// Builds the complete routing table; it goes with the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
@@ -43,7 +43,10 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
 
 /// Adds the zones, and the answers to the challenges of certificate authorities.
 pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Result<(), Rejection> {
-    table.zones = document::all(state)?;
+    table.zones = document::all(state)?
+        .into_iter()
+        .map(crate::convert::dns::to_proto)
+        .collect();
     let orders = document::all::<Order>(state)?.into_iter();
     for challenge in orders.flat_map(|order| order.challenges) {
         match challenge.method {
@@ -272,7 +275,7 @@ mod tests {
     use roadstead_core::state::target_group::TargetGroup;
 
     use super::*;
-    use crate::api::convert::target_group::spec_for;
+    use crate::convert::target_group::spec_for;
 
     #[test]
     fn load_balancers_are_told_how_targets_are_spoken_to_and_asked() {

@@ -31,11 +31,16 @@ const DEADLINE: Duration = Duration::from_secs(10);
 pub(crate) type Half<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// A client that waits for an agent.
-#[derive(Debug)]
 struct Waiting {
-    client: Streaming<ToAgent>,
+    client: Half<ToAgent>,
     joined: oneshot::Sender<Streaming<ToClient>>,
     permit: Arc<OwnedSemaphorePermit>,
+}
+
+impl std::fmt::Debug for Waiting {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Waiting").finish_non_exhaustive()
+    }
 }
 
 /// The clients that wait for an agent. Clones share them.
@@ -61,7 +66,7 @@ impl StreamRelay {
         reign: &Reign,
         instance: &ContainerInstanceId,
         open: OpenStream,
-        client: Streaming<ToAgent>,
+        client: Half<ToAgent>,
         stop: &CancellationToken,
     ) -> Result<Half<ToClient>, Status> {
         let away = || {
@@ -142,7 +147,7 @@ impl Drop for Forget<'_> {
 
 /// Returns what one side sends, until this server stops; it counts as open for as long.
 fn half<T: Send + 'static>(
-    from: Streaming<T>,
+    from: impl Stream<Item = Result<T, Status>> + Send + 'static,
     permit: Arc<OwnedSemaphorePermit>,
     stop: &CancellationToken,
 ) -> Half<T> {

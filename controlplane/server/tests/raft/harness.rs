@@ -77,7 +77,7 @@ impl Server {
         self.start();
     }
 
-    pub(crate) async fn client(&self) -> EcsClient<Channel> {
+    pub(crate) async fn client(&self) -> EcsClient {
         EcsClient::new(self.channel().await)
     }
 

@@ -12,10 +12,10 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-use crate::api::status;
+use crate::error;
 use crate::leader::Reign;
-use crate::log::{Endpoints, Log};
 use crate::network::{self, ViewReceiver};
+use crate::raft::log::{Endpoints, Log};
 use crate::sealing::Sealing;
 use crate::session::{agent_convert, agent_secrets};
 use crate::{actions, clock};
@@ -104,7 +104,7 @@ impl<L: Log> Session<L> {
     async fn write(&self, command: Command) -> Result<(), Status> {
         let write = Box::pin(self.log.write(command));
         let outcome = self.reign.presence.write(&self.id, write).await?;
-        outcome.map_err(|rejection| status::rejected(&rejection))
+        outcome.map_err(|rejection| error::rejected(&rejection))
     }
 
     async fn send(&self, instruction: Instruction) -> Result<(), Status> {

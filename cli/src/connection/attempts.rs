@@ -1,0 +1,63 @@
+//! The retries and the deadline of one call. Nothing here is generic, so it is compiled once for all calls.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use roadstead_client::{Backoff, did_nothing};
+use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Status;
+use tonic::transport::Channel;
+
+use super::{Connection, PATIENCE};
+use crate::error::Error;
+
+pub(super) struct Attempts<'a> {
+    connection: &'a Connection,
+    deadline: Instant,
+    backoff: Backoff,
+    /// The latest error after which the call could be retried.
+    last_error: Option<Status>,
+}
+
+impl<'a> Attempts<'a> {
+    pub(super) fn new(connection: &'a Connection) -> Self {
+        Self {
+            connection,
+            deadline: Instant::now() + PATIENCE,
+            backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1)),
+            last_error: None,
+        }
+    }
+
+    pub(super) async fn connect(&mut self) -> Result<Channel, Error> {
+        let connect = Box::pin(self.connection.control_plane.connect());
+        match timeout_at(self.deadline, connect).await {
+            Ok(channel) => Ok(channel?),
+            Err(_) => Err(self.timed_out()),
+        }
+    }
+
+    /// Returns `Ok` when the call has succeeded, or when it did nothing and the next attempt may start.
+    pub(super) async fn run(
+        &mut self,
+        call: Pin<Box<dyn Future<Output = Result<(), Status>> + '_>>,
+    ) -> Result<(), Error> {
+        match timeout_at(self.deadline, call).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(status)) if did_nothing(&status) => {
+                self.connection.control_plane.learn(&status);
+                self.last_error = Some(status);
+                let pause = timeout_at(self.deadline, sleep(self.backoff.pause())).await;
+                pause.map_err(|_| self.timed_out())
+            }
+            Ok(Err(status)) => Err(self.connection.with_cluster(status.into())),
+            Err(_) => Err(self.timed_out()),
+        }
+    }
+
+    fn timed_out(&mut self) -> Error {
+        self.last_error
+            .take()
+            .map_or(Error::Deadline(PATIENCE), Error::from)
+    }
+}

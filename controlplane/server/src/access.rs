@@ -1,0 +1,12 @@
+//! Who is calling, and whether they may.
+//!
+//! `caller` identifies a gRPC peer by its socket or certificate. `policies` collects a principal's IAM policies and role grants,
+//! `permission` evaluates them, and `audit` records the outcome. `task_role` identifies containers. Which permission an operation
+//! needs is declared in `api`.
+
+pub(crate) mod audit;
+pub(crate) mod caller;
+pub(crate) mod grant;
+pub(crate) mod permission;
+pub(crate) mod policies;
+pub(crate) mod task_role;

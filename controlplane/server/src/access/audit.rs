@@ -1,0 +1,274 @@
+//! The audit log: who has asked for which change, when, from where, and what came of it.
+//!
+//! The server that was asked writes the event and gives the others a copy, so refusals are in it too, and it needs no quorum. No call
+//! waits for it. `service` answers who reads it, and `shipping` sends this server's own events elsewhere.
+
+mod service;
+mod shipping;
+
+use std::io;
+use std::net::SocketAddr;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use roadstead_proto::console::audit_copies_client::AuditCopiesClient;
+use roadstead_proto::console::{AuditEvent, AuditEvents};
+use roadstead_store::actions::{self as files, Writer};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tracing::{debug, warn};
+
+use crate::config::AuditDestination;
+use crate::convert::seconds;
+use crate::raft::{MAX_MESSAGE, Member, Node};
+use crate::{Config, clock, disk, id};
+
+pub(crate) const DONE: &str = "done";
+pub(crate) const DENIED: &str = "AccessDeniedException";
+
+const RETENTION: Duration = Duration::from_hours(400 * 24);
+/// Of this server's own events, and as much again of the others'; never more than this share of the disk for each.
+const MOST_BYTES: u64 = 256 << 20;
+const MOST_PERCENT: u8 = 2;
+/// Events that may wait for the disk.
+const QUEUE: usize = 65_536;
+const MOST_RESOURCES: usize = 100;
+const LONGEST_TEXT: usize = 512;
+/// Of the resources of an event as JSON, so that all of it fits a datagram of syslog.
+const MOST_RESOURCE_BYTES: usize = 48 << 10;
+/// Events that come within this are written and copied together.
+const GATHER: Duration = Duration::from_millis(50);
+const COPY_DEADLINE: Duration = Duration::from_secs(1);
+
+/// This server's part in keeping the audit log.
+#[derive(Debug)]
+pub(crate) struct Audit {
+    node: Arc<Node>,
+    waiting: Mutex<Vec<AuditEvent>>,
+    has_news: Notify,
+    has_written: Notify,
+    /// One at a time writes and copies, so who has had a turn finds all earlier events on the disk.
+    turn: tokio::sync::Mutex<()>,
+    own: Arc<Segments>,
+    copies: Arc<Segments>,
+}
+
+/// A call that is under way. Dropped without an end, its caller has hung up, and it may or may not have taken place.
+#[derive(Debug)]
+pub(crate) struct Entry(Arc<Audit>, Option<AuditEvent>);
+
+impl Entry {
+    pub(crate) fn end(mut self, outcome: &str) {
+        if let Some(event) = &mut self.1 {
+            event.outcome = Some(outcome.to_owned());
+        }
+    }
+
+    /// Nothing was done, and the caller asks another server.
+    pub(crate) fn forget(mut self) {
+        self.1 = None;
+    }
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        let Some(event) = self.1.take() else { return };
+        let mut waiting = self.0.waiting.lock();
+        if waiting.len() < QUEUE {
+            waiting.push(event);
+        } else {
+            warn!(?event, "the audit log is behind, and loses an event");
+        }
+        self.0.has_news.notify_one();
+    }
+}
+
+impl Audit {
+    pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
+        let bytes = MOST_BYTES.min(disk::share(&config.data_dir, MOST_PERCENT));
+        let segments = |name| {
+            Arc::new(Segments::new(
+                config.data_dir.join("audit").join(name),
+                bytes,
+            ))
+        };
+        Self {
+            node: Arc::clone(node),
+            waiting: Mutex::default(),
+            has_news: Notify::new(),
+            has_written: Notify::new(),
+            turn: tokio::sync::Mutex::default(),
+            own: segments("own"),
+            copies: segments("copies"),
+        }
+    }
+
+    /// Notes a call; without an address it came by the socket.
+    pub(crate) fn begin(
+        self: &Arc<Self>,
+        who: String,
+        from: Option<SocketAddr>,
+        action: String,
+        resources: Vec<String>,
+    ) -> Entry {
+        let event = AuditEvent {
+            id: Some(id::hex32()),
+            at: Some(seconds(clock::now())),
+            who: Some(bounded(who)),
+            from: Some(from.map_or_else(|| "socket".to_owned(), |from| from.to_string())),
+            action: Some(bounded(action)),
+            resources: first_resources(resources),
+            outcome: Some("unknown".to_owned()),
+            server: Some(self.node.id()),
+        };
+        Entry(Arc::clone(self), Some(event))
+    }
+
+    /// Writes, copies and ships until `stop`.
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        destination: Option<AuditDestination>,
+        stop: CancellationToken,
+    ) {
+        let write = async {
+            while stop
+                .run_until_cancelled(self.has_news.notified())
+                .await
+                .is_some()
+            {
+                sleep(GATHER).await;
+                self.flush().await;
+            }
+        };
+        let ship = async {
+            if let Some(destination) = &destination {
+                stop.run_until_cancelled(Box::pin(self.ship(destination)))
+                    .await;
+            }
+        };
+        tokio::join!(write, ship);
+    }
+
+    /// Writes the events that wait, and gives the other servers a copy.
+    pub(crate) async fn flush(&self) {
+        let _turn = self.turn.lock().await;
+        let events = std::mem::take(&mut *self.waiting.lock());
+        if events.is_empty() {
+            return;
+        }
+        if let Err(error) = self.own.append(events.clone()).await {
+            warn!(%error, events = events.len(), "the audit log cannot be written here; the other servers get a copy");
+        }
+        self.has_written.notify_one();
+        let copies = self.others().map(async |member| {
+            let events = AuditEvents {
+                events: events.clone(),
+            };
+            let copied = async { self.client(&member)?.copy_audit(events).await };
+            if !matches!(timeout(COPY_DEADLINE, copied).await, Ok(Ok(_))) {
+                debug!(member.id, "it takes no copy of the audit log");
+            }
+        });
+        join_all(copies).await;
+    }
+
+    fn others(&self) -> impl Iterator<Item = Member> {
+        let members = self.node.members().into_iter();
+        members.filter(|member| member.id != self.node.id())
+    }
+
+    fn client(&self, member: &Member) -> Result<AuditCopiesClient, Status> {
+        let endpoint = member
+            .endpoint
+            .parse()
+            .map_err(|_| Status::unavailable("its endpoint cannot be used"))?;
+        Ok(AuditCopiesClient::new(self.node.channel(&endpoint)?)
+            .max_decoding_message_size(MAX_MESSAGE))
+    }
+}
+
+fn bounded(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(LONGEST_TEXT));
+    text
+}
+
+fn first_resources(resources: Vec<String>) -> Vec<String> {
+    let mut bytes = 0;
+    let first = resources.into_iter().take(MOST_RESOURCES);
+    first
+        .map(bounded)
+        .take_while(|resource| {
+            bytes += serde_json::json!(resource).to_string().len();
+            bytes <= MOST_RESOURCE_BYTES
+        })
+        .collect()
+}
+
+/// A folder of events. Their positions are the microseconds at which they were written, made to grow where the clock does not.
+#[derive(Debug)]
+struct Segments {
+    directory: PathBuf,
+    /// With the last position, once it is known.
+    writer: Mutex<(Writer, Option<u64>)>,
+}
+
+impl Segments {
+    fn new(directory: PathBuf, most_bytes: u64) -> Self {
+        Self {
+            writer: Mutex::new((Writer::new(directory.clone(), most_bytes, RETENTION), None)),
+            directory,
+        }
+    }
+
+    async fn append(self: &Arc<Self>, events: Vec<AuditEvent>) -> io::Result<()> {
+        let segments = Arc::clone(self);
+        let append = move || {
+            let (writer, last) = &mut *segments.writer.lock();
+            let last = match last {
+                Some(last) => last,
+                None => last.insert(newest_position(&segments.directory)?),
+            };
+            let now = clock::system_time()
+                .duration_since(UNIX_EPOCH)
+                .unwrap_or_default();
+            for event in events {
+                *last = u64::try_from(now.as_micros())
+                    .unwrap_or_default()
+                    .max(*last + 1);
+                writer.append(*last, &serde_json::to_string(&event)?)?;
+            }
+            Ok(())
+        };
+        tokio::task::spawn_blocking(append).await?
+    }
+}
+
+fn newest_position(directory: &Path) -> io::Result<u64> {
+    let mut newest = 0;
+    files::read(directory, |position, _| {
+        newest = position;
+        ControlFlow::Break(())
+    })?;
+    Ok(newest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_resources_of_an_event_fit_a_datagram() {
+        assert_eq!(first_resources(vec!["a".repeat(200); 101]).len(), 100);
+        for letter in ["\u{1}", "€", "a"] {
+            let kept = first_resources(vec![letter.repeat(600); 100]);
+            let bytes = serde_json::to_string(&kept).unwrap().len();
+            assert!((40_000..50_000).contains(&bytes), "{letter}: {bytes}");
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Who calls by gRPC.
+//!
+//! On the Unix socket the operating system has decided: whoever may open it is the host's operator. Over TLS the certificate
+//! decides. There is no third way in. `front::grpc` admits every call with it.
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::user;
+use roadstead_core::principal::Principal;
+use roadstead_core::state::join::Role;
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
+use tonic::{Extensions, Request, Status};
+
+use crate::pki::Holder;
+use crate::pki::renewal::Refused;
+
+/// Who calls.
+#[derive(Debug, Clone)]
+pub(crate) enum Caller {
+    /// A process on this host that may open the socket, with its user's id.
+    Local(Option<u32>),
+    /// The holder of a certificate that the authority has signed.
+    Holder(Holder),
+    /// Over TLS, without a certificate.
+    Nobody,
+}
+
+impl Caller {
+    pub(crate) fn of(connection: &Extensions) -> Self {
+        if let Some(local) = connection.get::<UdsConnectInfo>() {
+            return Self::Local(local.peer_cred.map(|user| user.uid()));
+        }
+        let remote = connection.get::<TlsConnectInfo<TcpConnectInfo>>();
+        let holder = remote.and_then(|remote| Holder::of(remote.peer_certs()?.first()?));
+        holder.map_or(Self::Nobody, Self::Holder)
+    }
+
+    pub(crate) fn is_server(&self) -> bool {
+        matches!(self, Self::Holder(holder) if holder.role == Role::Server)
+    }
+
+    pub(crate) fn is_person(&self) -> bool {
+        matches!(self, Self::Holder(holder) if matches!(holder.role, Role::Operator | Role::User))
+    }
+
+    /// Names it for logs: by the certificate, or by the user on this host.
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Holder(holder) => holder.user.clone().unwrap_or_else(|| holder.name()),
+            Self::Local(Some(user)) => format!("user {user} of this host"),
+            Self::Local(None) => "a user of this host".to_owned(),
+            Self::Nobody => "nobody".to_owned(),
+        }
+    }
+
+    /// Lets only this host's operator and holders of these roles pass. A user passes where operators do, and is returned: policies
+    /// decide the rest.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` without a certificate, `PERMISSION_DENIED` with one of another role or a revoked one.
+    pub(crate) fn admit(
+        &self,
+        state: &ClusterState,
+        roles: &[Role],
+    ) -> Result<Option<Principal>, Status> {
+        let wanted = || Vec::from_iter(roles.iter().map(|role| role.name())).join(" or ");
+        let holder = match self {
+            Self::Local(_) => return Ok(None),
+            Self::Holder(holder) => holder,
+            Self::Nobody => {
+                return Err(Status::unauthenticated(format!(
+                    "this needs a certificate as {}: join first, with a token from `ctl token create`",
+                    wanted()
+                )));
+            }
+        };
+        let is_gone = |name: &String| {
+            user::unique_id(state, name).is_none_or(|id| !id.eq_ignore_ascii_case(&holder.id))
+        };
+        if holder.is_revoked(&state.trust) || holder.user.as_ref().is_some_and(is_gone) {
+            return Err(Status::permission_denied(
+                Refused::Revoked(self.name()).to_string(),
+            ));
+        }
+        let role = if holder.user.is_some() {
+            Role::Operator
+        } else {
+            holder.role
+        };
+        if !roles.contains(&role) {
+            return Err(Status::permission_denied(format!(
+                "this needs a certificate as {}",
+                wanted()
+            )));
+        }
+        Ok(holder.user.clone().map(Principal::User))
+    }
+}
+
+/// Lets a caller speak only for itself.
+///
+/// # Errors
+/// `PERMISSION_DENIED` when its certificate is another one's.
+pub(crate) fn itself<T>(
+    request: &Request<T>,
+    role: Role,
+) -> impl Fn(&str) -> Result<(), Status> + use<T> {
+    let caller = Caller::of(request.extensions());
+    move |id| match &caller {
+        Caller::Local(_) => Ok(()),
+        Caller::Holder(holder) if holder.role == role && holder.id.eq_ignore_ascii_case(id) => {
+            Ok(())
+        }
+        Caller::Holder(_) | Caller::Nobody => Err(Status::permission_denied(format!(
+            "this certificate is not the one of {} {id}; join again on that host",
+            role.name()
+        ))),
+    }
+}

@@ -1,0 +1,78 @@
+//! Collects the IAM policies and role grants of a principal.
+
+pub(crate) mod of_aws;
+
+use roadstead_core::document::managed_policy::{ManagedPolicy, arn_of, short};
+use roadstead_core::document::user::{Grant, User};
+use roadstead_core::id::RoleName;
+use roadstead_core::policy::Policy;
+use roadstead_core::principal::Principal;
+use roadstead_core::state::role::Role;
+use roadstead_core::{ClusterState, arn, document};
+
+/// Everything that gives or denies permissions to one principal.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Rights {
+    pub(super) policies: Vec<Policy>,
+    pub(super) grants: Vec<Grant>,
+}
+
+/// Returns `None` for an operator, who may do everything. A document that cannot be parsed allows nothing.
+pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Rights> {
+    let rights = match principal {
+        Principal::Operator(_) => return None,
+        Principal::User(name) => {
+            let user = document::find::<User>(state, name).ok().flatten();
+            user.map(|user| Rights {
+                policies: parse(
+                    state,
+                    user.inline_policies.values(),
+                    user.attached_policies.iter(),
+                ),
+                grants: user.grants,
+            })
+        }
+        Principal::Session(_) => principal.role(state).map(|role| Rights {
+            policies: of_role(state, role),
+            grants: Vec::new(),
+        }),
+    };
+    Some(rights.unwrap_or_default())
+}
+
+pub(crate) fn of_role(state: &ClusterState, role: &Role) -> Vec<Policy> {
+    parse(
+        state,
+        role.inline_policies.values(),
+        role.attached_policies.iter(),
+    )
+}
+
+fn parse<'a>(
+    state: &ClusterState,
+    inline: impl Iterator<Item = &'a String>,
+    attached: impl Iterator<Item = &'a String>,
+) -> Vec<Policy> {
+    let attached = attached.filter_map(|arn| managed_policy(state, arn));
+    let texts = inline.cloned().chain(attached);
+    texts
+        .filter_map(|text| serde_json::from_str(&text).ok())
+        .collect()
+}
+
+/// Returns the text of the managed policy with this ARN.
+pub(crate) fn managed_policy(state: &ClusterState, arn: &str) -> Option<String> {
+    if let Some(name) = arn.strip_prefix(of_aws::PREFIX) {
+        return of_aws::text(name);
+    }
+    let policy: ManagedPolicy = document::find(state, short(arn)).ok()??;
+    (arn_of(state, &policy) == arn).then_some(policy.document)
+}
+
+/// Returns the role of an ARN with what it says of those who may take it. Whoever may not does not hear whether it is there.
+pub(crate) fn trust<'a>(state: &'a ClusterState, arn: &str) -> Option<(&'a Role, Policy)> {
+    let role = state.role(&RoleName::new(arn::short_name(arn))).ok()?;
+    let is_meant = state.arns().role(&role.path, &role.name) == arn;
+    let policy = serde_json::from_str(&role.trust_policy).ok()?;
+    is_meant.then_some((role, policy))
+}

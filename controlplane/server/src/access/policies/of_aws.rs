@@ -1,0 +1,208 @@
+//! AWS's own policies, with what they allow here. They are in no state: each control plane has them.
+
+use serde_json::json;
+
+/// What their ARNs begin with.
+pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
+
+/// Reads of everything that is served, but no secret.
+const READS: [&str; 26] = [
+    "acm:Describe*",
+    "acm:List*",
+    "application-autoscaling:Describe*",
+    "application-autoscaling:List*",
+    "cloudwatch:Describe*",
+    "cloudwatch:Get*",
+    "cloudwatch:List*",
+    "ec2:Describe*",
+    "ecr:Describe*",
+    "ecr:GetLifecyclePolicy",
+    "ecr:GetRepositoryPolicy",
+    "ecr:List*",
+    "ecs:Describe*",
+    "ecs:Get*",
+    "ecs:List*",
+    "elasticloadbalancing:Describe*",
+    "iam:Get*",
+    "iam:List*",
+    "logs:Describe*",
+    "logs:Filter*",
+    "logs:Get*",
+    "logs:List*",
+    "secretsmanager:Describe*",
+    "secretsmanager:List*",
+    "ssm:Describe*",
+    "ssm:List*",
+];
+const PULL: [&str; 4] = [
+    "ecr:GetAuthorizationToken",
+    "ecr:BatchCheckLayerAvailability",
+    "ecr:GetDownloadUrlForLayer",
+    "ecr:BatchGetImage",
+];
+const WRITE_LOGS: [&str; 2] = ["logs:CreateLogStream", "logs:PutLogEvents"];
+const ECS: [&str; 8] = [
+    "application-autoscaling:*",
+    "cloudwatch:*",
+    "ec2:Describe*",
+    "ecs:*",
+    "elasticloadbalancing:*",
+    "iam:ListRoles",
+    "iam:PassRole",
+    "logs:*",
+];
+
+/// All but identities, and the hosts themselves.
+const POWER: [&str; 12] = [
+    "acm:*",
+    "application-autoscaling:*",
+    "cloudwatch:*",
+    "ec2:*",
+    "ecr:*",
+    "ecs:*",
+    "elasticloadbalancing:*",
+    "iam:ListRoles",
+    "iam:*ServiceLinkedRole*",
+    "logs:*",
+    "secretsmanager:*",
+    "ssm:*",
+];
+
+/// Those that tasks, hosts and pipelines of Amazon ECS have, with what they allow.
+const AWS: [(&str, &[&[&str]]); 35] = [
+    (
+        "service-role/AmazonECSTaskExecutionRolePolicy",
+        &[&PULL, &WRITE_LOGS],
+    ),
+    (
+        "service-role/AmazonEC2ContainerServiceforEC2Role",
+        &[&PULL, &WRITE_LOGS],
+    ),
+    (
+        "service-role/AmazonEC2ContainerServiceRole",
+        &[&["elasticloadbalancing:*", "ec2:Describe*"]],
+    ),
+    (
+        "service-role/AmazonEC2ContainerServiceAutoscaleRole",
+        &[&["ecs:DescribeServices", "ecs:UpdateService", "cloudwatch:*"]],
+    ),
+    (
+        "service-role/AmazonEC2ContainerServiceEventsRole",
+        &[&["ecs:RunTask", "iam:PassRole"]],
+    ),
+    (
+        "service-role/AmazonECSInfrastructureRolePolicyForVolumes",
+        &[&["ec2:*"]],
+    ),
+    ("AmazonECS_FullAccess", &[&ECS]),
+    ("AmazonEC2ContainerRegistryFullAccess", &[&["ecr:*"]]),
+    (
+        "AmazonEC2ContainerRegistryPowerUser",
+        &[
+            &PULL,
+            &[
+                "ecr:Describe*",
+                "ecr:Get*",
+                "ecr:List*",
+                "ecr:PutImage",
+                "ecr:*Upload*",
+            ],
+        ],
+    ),
+    (
+        "AmazonEC2ContainerRegistryReadOnly",
+        &[&PULL, &["ecr:Describe*", "ecr:Get*", "ecr:List*"]],
+    ),
+    (
+        "AmazonEC2ContainerRegistryPullOnly",
+        &[&PULL, &["ecr:BatchImportUpstreamImage"]],
+    ),
+    (
+        "AmazonSSMManagedInstanceCore",
+        &[&["ssm:GetParameter", "ssm:GetParameters"]],
+    ),
+    (
+        "AmazonSSMReadOnlyAccess",
+        &[&["ssm:Describe*", "ssm:Get*", "ssm:List*"]],
+    ),
+    ("AmazonS3ReadOnlyAccess", &[&["s3:Get*", "s3:List*"]]),
+    ("AmazonS3FullAccess", &[&["s3:*"]]),
+    ("CloudWatchLogsFullAccess", &[&["logs:*"]]),
+    (
+        "CloudWatchAgentServerPolicy",
+        &[&["cloudwatch:PutMetricData", "logs:*"]],
+    ),
+    ("SecretsManagerReadWrite", &[&["secretsmanager:*"]]),
+    ("ReadOnlyAccess", &[&READS]),
+    ("job-function/ViewOnlyAccess", &[&READS]),
+    ("PowerUserAccess", &[&POWER]),
+    ("IAMFullAccess", &[&["iam:*"]]),
+    ("IAMReadOnlyAccess", &[&["iam:Get*", "iam:List*"]]),
+    ("AmazonSSMFullAccess", &[&["ssm:*"]]),
+    (
+        "ElasticLoadBalancingFullAccess",
+        &[&["elasticloadbalancing:*", "ec2:Describe*"]],
+    ),
+    (
+        "ElasticLoadBalancingReadOnly",
+        &[&["elasticloadbalancing:Describe*", "ec2:Describe*"]],
+    ),
+    (
+        "AmazonEC2FullAccess",
+        &[&["ec2:*", "elasticloadbalancing:*", "cloudwatch:*"]],
+    ),
+    (
+        "AmazonEC2ReadOnlyAccess",
+        &[&["ec2:Describe*", "elasticloadbalancing:Describe*"]],
+    ),
+    (
+        "CloudWatchLogsReadOnlyAccess",
+        &[&["logs:Describe*", "logs:Get*", "logs:List*", "logs:Filter*"]],
+    ),
+    ("CloudWatchFullAccess", &[&["cloudwatch:*", "logs:*"]]),
+    ("CloudWatchFullAccessV2", &[&["cloudwatch:*", "logs:*"]]),
+    (
+        "CloudWatchReadOnlyAccess",
+        &[&[
+            "cloudwatch:Describe*",
+            "cloudwatch:Get*",
+            "cloudwatch:List*",
+            "logs:Describe*",
+            "logs:Get*",
+            "logs:List*",
+            "logs:Filter*",
+        ]],
+    ),
+    ("AWSCertificateManagerFullAccess", &[&["acm:*"]]),
+    (
+        "AWSCertificateManagerReadOnly",
+        &[&["acm:Describe*", "acm:Get*", "acm:List*"]],
+    ),
+    ("AdministratorAccess", &[&["*"]]),
+];
+
+/// Returns their ARNs.
+pub(crate) fn arns() -> impl Iterator<Item = String> {
+    AWS.iter().map(|(name, _)| format!("{PREFIX}{name}"))
+}
+
+/// Returns the path and name of one that is called so under another path.
+pub(crate) fn meant(name: &str) -> Option<&'static str> {
+    let short = |one: &str| one.rsplit('/').next().map(str::to_owned);
+    let mut all = AWS.iter().map(|(known, _)| *known);
+    all.find(|known| *known != name && short(known) == short(name))
+}
+
+/// Returns what one says. AWS has a thousand more for services that are not here: they allow nothing.
+pub(crate) fn text(name: &str) -> Option<String> {
+    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-/".contains(&byte);
+    if name.is_empty() || name.len() > 512 || !name.bytes().all(letter) {
+        return None;
+    }
+    let known = AWS.iter().find(|(known, _)| *known == name);
+    let statements = known.map(
+        |(_, actions)| json!({"Effect": "Allow", "Action": actions.concat(), "Resource": "*"}),
+    );
+    let statements: Vec<_> = statements.into_iter().collect();
+    Some(json!({"Version": "2012-10-17", "Statement": statements}).to_string())
+}

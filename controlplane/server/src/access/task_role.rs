@@ -1,0 +1,127 @@
+//! The identity of a task: the IAM role that it may assume, and the secret URLs at which its containers reach the metadata endpoint.
+
+use ring::hmac;
+use roadstead_core::id::{ContainerInstanceId, RoleName, TaskId};
+use roadstead_core::policy::{Context, Decision, Policy, Taker};
+use roadstead_core::state::role::Role;
+use roadstead_core::state::task::Task;
+use roadstead_core::state::task_definition::{ContainerDefinition, NetworkMode, TaskDefinition};
+use roadstead_core::{ClusterState, arn};
+
+const ADDRESS: &str = "http://169.254.170.2";
+
+/// What containers share instead of their names.
+pub(crate) const WHOLE_TASK: &str = "";
+
+const TASKS: &str = "ecs-tasks.amazonaws.com";
+
+/// What an agent says of itself that answers containers.
+const CAPABILITY: &str = "roadstead.capability.task-endpoint";
+
+/// Makes the variables by which the containers of one instance find all this.
+pub(crate) struct Variables<'a> {
+    state: &'a ClusterState,
+    key: hmac::Key,
+}
+
+impl<'a> Variables<'a> {
+    /// Returns nothing for an instance whose agent answers no containers.
+    pub(crate) fn on(state: &'a ClusterState, instance: &ContainerInstanceId) -> Option<Self> {
+        let instance = state.container_instances.get(instance)?;
+        instance.attribute(CAPABILITY)?;
+        let key = key(state)?;
+        Some(Self { state, key })
+    }
+
+    pub(crate) fn of(
+        &self,
+        task: &Task,
+        definition: &TaskDefinition,
+        container: &ContainerDefinition,
+    ) -> Vec<(&'static str, String)> {
+        let is_alone = definition.content.network_mode == NetworkMode::None
+            || container.advanced.disable_networking == Some(true);
+        if is_alone {
+            return Vec::new();
+        }
+        let own = endpoint_id(&self.key, &task.id, &container.name);
+        let address = |version| [ADDRESS, version, &own].concat();
+        let mut variables = vec![
+            ("ECS_CONTAINER_METADATA_URI", address("/v3/")),
+            ("ECS_CONTAINER_METADATA_URI_V4", address("/v4/")),
+            ("ECS_AGENT_URI", address("/api/")),
+        ];
+        if role_of(self.state, task, definition).is_some() {
+            let whole = endpoint_id(&self.key, &task.id, WHOLE_TASK);
+            let path = format!("/v2/credentials/{whole}");
+            variables.push(("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path));
+            variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
+            variables.push(("AWS_REGION", self.state.identity.region.clone()));
+        }
+        variables
+    }
+}
+
+pub(crate) fn role_of<'a>(
+    state: &'a ClusterState,
+    task: &Task,
+    definition: &TaskDefinition,
+) -> Option<&'a Role> {
+    role(state, wanted_role(task, definition)?)
+}
+
+fn wanted_role<'a>(task: &'a Task, definition: &'a TaskDefinition) -> Option<&'a str> {
+    let own = task.settings.task_role_arn.as_deref();
+    own.or(definition.content.task_role_arn.as_deref())
+}
+
+/// Returns the ARN of a role that a definition may call by its short name.
+pub(crate) fn role_arn(state: &ClusterState, wanted: &str) -> String {
+    if wanted.starts_with("arn:") {
+        return wanted.to_owned();
+    }
+    match state.role(&RoleName::new(wanted)) {
+        Ok(role) => state.arns().role(&role.path, &role.name),
+        Err(_) => state.arns().role("/", &RoleName::new(wanted)),
+    }
+}
+
+/// Returns the role of that name or ARN, if there is one here that tasks may take.
+pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role> {
+    let role = state.role(&RoleName::new(arn::short_name(wanted))).ok()?;
+    let is_meant = state.arns().role(&role.path, &role.name) == role_arn(state, wanted);
+    let trust: Policy = serde_json::from_str(&role.trust_policy).ok()?;
+    let names = [TASKS.to_owned()];
+    let tasks = Taker {
+        kind: "Service",
+        names: &names,
+    };
+    // AWS recommends to ask for these in a role's trust.
+    let context = Context::from([
+        (
+            "aws:SourceAccount".to_owned(),
+            vec![state.identity.account.clone()],
+        ),
+        (
+            "aws:SourceArn".to_owned(),
+            vec![state.arns().of("ecs", "*")],
+        ),
+    ]);
+    let trusts = trust.trusts(tasks, "sts:AssumeRole", &context) == Decision::Allowed;
+    (is_meant && trusts).then_some(role)
+}
+
+/// Names a container, or its whole task, as nobody else can: other containers ask the same address.
+pub(crate) fn endpoint_id(key: &hmac::Key, task: &TaskId, container: &str) -> String {
+    let task = task.as_str();
+    let tag = hmac::sign(key, [task, "/", container].concat().as_bytes());
+    let (halves, _) = tag.as_ref().as_chunks();
+    let [high, low] = [halves[0], halves[1]].map(u128::from_be_bytes);
+    format!("{task}-{high:032x}{low:032x}")
+}
+
+pub(crate) fn key(state: &ClusterState) -> Option<hmac::Key> {
+    let authority = state.identity.authority.as_ref()?;
+    let name = format!("task endpoint {}", authority.key);
+    Some(hmac::Key::new(hmac::HMAC_SHA256, name.as_bytes()))
+}

@@ -1,0 +1,60 @@
+//! Handlers of AWS's operations: one module for each service, and one file for each resource.
+
+pub(super) mod acm;
+pub(super) mod application_autoscaling;
+pub(super) mod cloud_map;
+pub(super) mod cloudwatch;
+pub(super) mod daemon;
+pub(super) mod ec2;
+pub(crate) mod ecr;
+pub(crate) mod ecs;
+pub(super) mod elb;
+pub(super) mod iam;
+pub(super) mod logs;
+pub(super) mod metric_data;
+pub(super) mod secretsmanager;
+pub(super) mod ssm;
+pub(crate) mod sts;
+pub(super) mod tags;
+
+use crate::api::table::Sections;
+
+/// In the order of the compatibility page.
+pub(super) static OPERATIONS: &[Sections] = &[
+    ecs::OPERATIONS,
+    ecs::tag::OPERATIONS,
+    ecs::capacity_provider::OPERATIONS,
+    ecs::service_deployment::OPERATIONS,
+    ecs::task_protection::OPERATIONS,
+    ecs::execute_command::OPERATIONS,
+    ecs::account_setting::OPERATIONS,
+    ecs::attribute::OPERATIONS,
+    ecs::run_task::chosen::OPERATIONS,
+    ecs::task_definition::deletion::OPERATIONS,
+    daemon::OPERATIONS,
+    daemon::definition::OPERATIONS,
+    daemon::deployment::OPERATIONS,
+    iam::OPERATIONS,
+    iam::role::OPERATIONS,
+    iam::user::OPERATIONS,
+    iam::user::credential::OPERATIONS,
+    iam::managed_policy::OPERATIONS,
+    iam::identity_provider::OPERATIONS,
+    sts::OPERATIONS,
+    logs::OPERATIONS,
+    secretsmanager::OPERATIONS,
+    secretsmanager::settings::OPERATIONS,
+    secretsmanager::secret::several::OPERATIONS,
+    ssm::OPERATIONS,
+    ssm::parameter::tag::OPERATIONS,
+    acm::OPERATIONS,
+    acm::certificate::tag::OPERATIONS,
+    elb::OPERATIONS,
+    elb::load_balancer::OPERATIONS,
+    ec2::OPERATIONS,
+    ecr::OPERATIONS,
+    application_autoscaling::OPERATIONS,
+    cloudwatch::OPERATIONS,
+    metric_data::OPERATIONS,
+    cloud_map::OPERATIONS,
+];

@@ -1,0 +1,134 @@
+//! Operations on certificates that users bring.
+
+pub(in crate::api) mod tag;
+
+use std::collections::BTreeMap;
+
+use roadstead_core::document::acme::Order;
+use roadstead_core::state::certificate::{MOST_CHAIN_BYTES, MOST_KEY_BYTES};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::acm::{
+    DeleteCertificateRequest, DeleteCertificateResponse, DescribeCertificateRequest,
+    DescribeCertificateResponse, ImportCertificateRequest, ImportCertificateResponse,
+    ListCertificatesRequest, ListCertificatesResponse,
+};
+use rustls::crypto::ring::default_provider;
+
+use crate::api::Api;
+use crate::api::page::{Wanted, page};
+use crate::convert::{certificate as convert, name};
+use crate::error::Refusal;
+use crate::store::document;
+use crate::{certificate, clock, id, sealing};
+
+pub(super) async fn import(
+    api: &Api,
+    request: ImportCertificateRequest,
+) -> Result<ImportCertificateResponse, Refusal> {
+    let replaced = request.certificate_arn.as_deref();
+    let replaced = replaced
+        .map(|arn| name::certificate(Some(arn)))
+        .transpose()?;
+    let own = required(request.certificate.as_deref(), "certificate")?;
+    let private_key = required(request.private_key.as_deref(), "privateKey")?;
+    let chain = request.certificate_chain.unwrap_or_default();
+    let text = Option::unwrap_or_default;
+    let tags = request.tags.into_iter();
+    let tags: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
+    for (field, bytes, most) in [
+        ("certificate", own, MOST_CHAIN_BYTES),
+        ("privateKey", private_key, MOST_KEY_BYTES),
+        ("certificateChain", &chain, MOST_CHAIN_BYTES),
+    ] {
+        if bytes.len() > most {
+            return Err(
+                Rejection::validation(format!("{field} must have at most {most} bytes")).into(),
+            );
+        }
+    }
+    let now = clock::now();
+    let said = certificate::read(own, private_key, &chain, &default_provider(), now)
+        .map_err(|error| Rejection::validation(error.to_string()))?;
+    let replaces = replaced.is_some();
+    if let Some(id) = &replaced {
+        // Before anything is sealed for it.
+        let state = api.read().await?;
+        state.certificate(id)?;
+        if document::is_there::<Order>(&state, id.as_str()) {
+            let why = "this certificate is renewed by itself; import yours as a new one";
+            return Err(Rejection::validation(why).into());
+        }
+    }
+    let id = replaced.unwrap_or_else(id::certificate);
+    let sealed = api
+        .services
+        .sealing
+        .seal(&sealing::certificate(&id), private_key)
+        .await?;
+    let certificate = said.with_key(id.clone(), sealed, now);
+    let mut commands = vec![Command::ImportCertificate {
+        certificate,
+        replaces,
+    }];
+    if !tags.is_empty() {
+        commands.push(Command::Tag {
+            resource: Tagged::Certificate(id.clone()),
+            added: tags,
+            removed: Vec::new(),
+        });
+    }
+    let state = api.write_whole(commands).await?;
+    Ok(ImportCertificateResponse {
+        certificate_arn: Some(state.arns().certificate(&id)),
+    })
+}
+
+fn required<'a>(bytes: Option<&'a [u8]>, field: &str) -> Result<&'a [u8], Rejection> {
+    let bytes = bytes.filter(|bytes| !bytes.is_empty());
+    bytes.ok_or_else(|| Rejection::validation(format!("{field} is missing")))
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeCertificateRequest,
+) -> Result<DescribeCertificateResponse, Refusal> {
+    let id = name::certificate(request.certificate_arn.as_deref())?;
+    let state = api.read().await?;
+    let detail = convert::detail(&state, state.certificate(&id)?, clock::now())?;
+    Ok(DescribeCertificateResponse {
+        certificate: Some(detail),
+    })
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListCertificatesRequest,
+) -> Result<ListCertificatesResponse, Refusal> {
+    let state = api.read().await?;
+    // ACM takes up to 1000 at once; a page of fewer is a page.
+    let most = request.max_items.map(|most| most.min(100));
+    let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+    let (now, statuses) = (clock::now(), &request.certificate_statuses);
+    let mut fitting = BTreeMap::new();
+    for certificate in state.certificates.values() {
+        let summary = convert::summary(&state, certificate, now)?;
+        if statuses.is_empty() || statuses.iter().any(|wanted| wanted == summary.status()) {
+            fitting.insert(certificate.id.to_string(), summary);
+        }
+    }
+    let (ids, next_token) = page(fitting.keys().cloned(), &wanted)?;
+    Ok(ListCertificatesResponse {
+        certificate_summary_list: ids.iter().filter_map(|id| fitting.remove(id)).collect(),
+        next_token,
+    })
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteCertificateRequest,
+) -> Result<DeleteCertificateResponse, Refusal> {
+    let id = name::certificate(request.certificate_arn.as_deref())?;
+    api.write(Command::DeleteCertificate { id }).await?;
+    Ok(DeleteCertificateResponse {})
+}

@@ -1,0 +1,302 @@
+//! Application Auto Scaling for services: what may scale, and by which policy. Each is kept as its client has written it,
+//! and read into the rules of `roadstead_core::scaling` for the leader.
+
+mod activity;
+mod policy;
+mod scheduled_action;
+
+use std::collections::BTreeMap;
+
+use roadstead_core::arn::name_id;
+use roadstead_core::document::scalable_target::{
+    NAMESPACE, ScalableTarget, SuspendedState, check_bounds,
+};
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::service::scaling::service_of;
+use roadstead_core::{ClusterState, Exception, Timestamp};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::store::document::{self};
+
+operations! {
+    [aws(ApplicationAutoScaling)] {
+        RegisterScalableTarget: register, write(Global(Operator));
+        DescribeScalableTargets: describe, read(InAnyCluster(Viewer));
+        DeregisterScalableTarget: deregister, write(Global(Operator));
+        PutScalingPolicy: policy::put, write(Global(Operator));
+        DescribeScalingPolicies: policy::describe, read(InAnyCluster(Viewer));
+        DeleteScalingPolicy: policy::delete, write(Global(Operator));
+        PutScheduledAction: scheduled_action::put, write(Global(Operator));
+        DescribeScheduledActions: scheduled_action::describe, read(InAnyCluster(Viewer));
+        DeleteScheduledAction: scheduled_action::delete, write(Global(Operator));
+        DescribeScalingActivities: activity::describe, read(InAnyCluster(Viewer));
+        ListTagsForResource: tags::list::<ScalableTarget>, read(Global(Operator));
+        TagResource: tags::add::<ScalableTarget>, write(Global(Operator));
+        UntagResource: tags::remove::<ScalableTarget>, write(Global(Operator));
+    }
+}
+
+const DIMENSION: &str = "ecs:service:DesiredCount";
+
+impl Tagged for ScalableTarget {
+    type Tags = BTreeMap<String, String>;
+
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+        let mut targets = document::all::<Self>(state)?.into_iter();
+        let Some(found) = targets.find(|one| arn(state, &one.resource) == wanted) else {
+            let text = format!("No scalable target has the ARN {wanted}");
+            return Err(Fault::new("ResourceNotFoundException", text).into());
+        };
+        Ok((found.resource.clone(), found))
+    }
+
+    fn tags(&mut self) -> &mut Pairs {
+        &mut self.tags
+    }
+
+    fn read(tags: Self::Tags) -> Pairs {
+        tags.into_iter().collect()
+    }
+
+    fn write(tags: &[(String, String)]) -> Self::Tags {
+        tags.iter().cloned().collect()
+    }
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+fn invalid(text: impl Into<String>) -> Refusal {
+    Fault::new("ValidationException", text).into()
+}
+
+fn missing(resource: &str) -> Refusal {
+    let text = format!(
+        "No scalable target registered for service namespace: {NAMESPACE}, resource ID: {resource}, scalable dimension: {DIMENSION}"
+    );
+    Fault::new("ObjectNotFoundException", text).into()
+}
+
+/// Refuses what is no number of tasks of a service.
+fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), Refusal> {
+    if namespace.is_some_and(|one| one != NAMESPACE) {
+        let text = "ServiceNamespace must be ecs: only services of Amazon ECS scale here";
+        return Err(invalid(text));
+    }
+    if dimension.is_some_and(|one| one != DIMENSION) {
+        let text = format!("ScalableDimension must be {DIMENSION}");
+        return Err(invalid(text));
+    }
+    Ok(())
+}
+
+fn arn(state: &ClusterState, resource: &str) -> String {
+    let id = format!("scalable-target/0ec5{}", name_id(resource));
+    state.arns().of("application-autoscaling", &id)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct RegisterScalableTargetRequest {
+    service_namespace: Option<String>,
+    resource_id: Option<String>,
+    scalable_dimension: Option<String>,
+    min_capacity: Option<i32>,
+    max_capacity: Option<i32>,
+    #[serde(rename = "RoleARN")]
+    role_arn: Option<String>,
+    suspended_state: Option<SuspendedState>,
+    tags: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Serialize)]
+struct RegisterScalableTargetResponse {
+    #[serde(rename = "ScalableTargetARN")]
+    arn: String,
+}
+
+async fn register(
+    api: &Api,
+    request: RegisterScalableTargetRequest,
+) -> Result<RegisterScalableTargetResponse, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let resource = request.resource_id.unwrap_or_default();
+    let state = document::change(api, &resource, |state, known: Option<ScalableTarget>| {
+        check_service(state, &resource)?;
+        let both = (request.min_capacity, request.max_capacity);
+        let mut target = match (known, both) {
+            (Some(known), _) => known,
+            (None, (Some(least), Some(most))) => ScalableTarget {
+                resource: resource.clone(),
+                least,
+                most,
+                role: None,
+                suspended: SuspendedState::default(),
+                created_at: clock::now(),
+                tags: request.tags.clone().into_iter().collect(),
+                scheduled_until: Timestamp::default(),
+            },
+            (None, _) => {
+                return Err(invalid(
+                    "MinCapacity and MaxCapacity are required for a new scalable target",
+                ));
+            }
+        };
+        target.least = both.0.unwrap_or(target.least);
+        target.most = both.1.unwrap_or(target.most);
+        check_bounds(target.least, target.most).map_err(invalid)?;
+        target.role = request.role_arn.clone().or(target.role);
+        if let Some(suspended) = &request.suspended_state {
+            if target.suspended.scheduled_scaling_suspended {
+                // What was due meanwhile is not made up for.
+                target.scheduled_until = clock::now();
+            }
+            target.suspended = suspended.clone();
+        }
+        Ok(Some(target))
+    });
+    let state = state.await?;
+    if request.min_capacity.or(request.max_capacity).is_some() {
+        enforce_bounds(api, &state, &resource).await?;
+    }
+    Ok(RegisterScalableTargetResponse {
+        arn: arn(&state, &resource),
+    })
+}
+
+async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Result<(), Refusal> {
+    let found = document::find::<ScalableTarget>(state, resource)?.zip(service_of(resource));
+    let who = api.context.caller.arn(state);
+    let Some(command) =
+        found.and_then(|(target, id)| target.bounds().enforce(state, &id, &who, clock::now()))
+    else {
+        return Ok(());
+    };
+    match api.node.write(command).await? {
+        // Somebody has set the count since the bounds were stored, and the later word stands.
+        Err(rejection) if rejection.exception == Exception::Stale => Ok(()),
+        written => Ok(written?),
+    }
+}
+
+fn check_service(state: &ClusterState, resource: &str) -> Result<(), Refusal> {
+    let Some(id) = service_of(resource) else {
+        return Err(invalid(format!(
+            "ResourceId must be service/CLUSTER/SERVICE, not '{resource}'"
+        )));
+    };
+    match state
+        .services
+        .get(&id)
+        .filter(|one| one.status == ServiceStatus::Active)
+    {
+        Some(service) if service.is_scalable() => Ok(()),
+        Some(_) => Err(invalid(format!(
+            "{resource} cannot scale: a DAEMON service has one task on each of its hosts"
+        ))),
+        // Terraform tries again when it reads this: the service may be on its way.
+        None => Err(invalid(format!("ECS service doesn't exist: {resource}"))),
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct DescribeScalableTargetsRequest {
+    service_namespace: Option<String>,
+    resource_ids: Vec<String>,
+    scalable_dimension: Option<String>,
+    /// Targets come whole, so that there is no next page.
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    service_namespace: &'static str,
+    resource_id: String,
+    scalable_dimension: &'static str,
+    min_capacity: i32,
+    max_capacity: i32,
+    #[serde(rename = "RoleARN")]
+    role_arn: String,
+    creation_time: f64,
+    suspended_state: SuspendedState,
+    #[serde(rename = "ScalableTargetARN")]
+    arn: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct DescribeScalableTargetsResponse {
+    scalable_targets: Vec<Described>,
+}
+
+async fn describe(
+    api: &Api,
+    request: DescribeScalableTargetsRequest,
+) -> Result<DescribeScalableTargetsResponse, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let state = api.read().await?;
+    let wanted = &request.resource_ids;
+    let targets = document::all::<ScalableTarget>(&state)?.into_iter();
+    let targets = targets.filter(|one| wanted.is_empty() || wanted.contains(&one.resource));
+    let targets = targets.map(|one| Described {
+        service_namespace: NAMESPACE,
+        scalable_dimension: DIMENSION,
+        min_capacity: one.least,
+        max_capacity: one.most,
+        role_arn: one.role.unwrap_or_else(|| {
+            let account = &state.identity.account;
+            format!(
+                "arn:aws:iam::{account}:role/aws-service-role/ecs.application-autoscaling.amazonaws.com/AWSServiceRoleForApplicationAutoScaling_ECSService"
+            )
+        }),
+        creation_time: seconds(one.created_at),
+        suspended_state: one.suspended,
+        arn: arn(&state, &one.resource),
+        resource_id: one.resource,
+    });
+    Ok(DescribeScalableTargetsResponse {
+        scalable_targets: targets.collect(),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct DeregisterScalableTargetRequest {
+    service_namespace: Option<String>,
+    resource_id: Option<String>,
+    scalable_dimension: Option<String>,
+}
+
+/// A target takes its policies and scheduled actions along.
+async fn deregister(
+    api: &Api,
+    request: DeregisterScalableTargetRequest,
+) -> Result<Nothing, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let resource = request.resource_id.unwrap_or_default();
+    policy::delete_all(api, &resource).await?;
+    scheduled_action::delete_all(api, &resource).await?;
+    let deleted = document::change(api, &resource, |_, known: Option<ScalableTarget>| {
+        known.ok_or_else(|| missing(&resource))?;
+        Ok(None)
+    });
+    deleted.await.map(|_| Nothing {})
+}

@@ -1,0 +1,129 @@
+//! What scaling has done, newest first.
+
+use std::cmp::Reverse;
+
+use roadstead_core::ClusterState;
+use roadstead_core::id::ServiceId;
+use roadstead_core::state::service::scaling::{ActivityEnd, ScalingActivity};
+use serde::{Deserialize, Serialize};
+
+use super::{DIMENSION, NAMESPACE, check, invalid};
+use crate::api::Api;
+use crate::convert::seconds;
+use crate::error::Refusal;
+
+const LARGEST_PAGE: i32 = 50;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeScalingActivitiesRequest {
+    service_namespace: Option<String>,
+    scalable_dimension: Option<String>,
+    resource_id: Option<String>,
+    max_results: Option<i32>,
+    next_token: Option<String>,
+    /// A decision to change nothing is not stored.
+    #[serde(rename = "IncludeNotScaledActivities")]
+    _include_not_scaled_activities: Option<bool>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    activity_id: String,
+    service_namespace: &'static str,
+    resource_id: String,
+    scalable_dimension: &'static str,
+    description: String,
+    cause: String,
+    start_time: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end_time: Option<f64>,
+    status_code: &'static str,
+    status_message: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct DescribeScalingActivitiesResponse {
+    scaling_activities: Vec<Described>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeScalingActivitiesRequest,
+) -> Result<DescribeScalingActivitiesResponse, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let size = request.max_results.unwrap_or(LARGEST_PAGE);
+    if !(1..=LARGEST_PAGE).contains(&size) {
+        return Err(invalid(format!("MaxResults must be 1 to {LARGEST_PAGE}")));
+    }
+    let size = size.unsigned_abs() as usize;
+    let first = request
+        .next_token
+        .map_or(Ok(u64::MAX), |token| token.parse());
+    let first =
+        first.map_err(|_| invalid("NextToken is not valid; list again from the beginning"))?;
+    let state = api.read().await?;
+    let mut found = Vec::new();
+    for (id, activities) in &state.scaling_activities {
+        if request
+            .resource_id
+            .as_ref()
+            .is_none_or(|one| *one == format!("service/{id}"))
+        {
+            found.extend(
+                activities
+                    .iter()
+                    .filter(|one| one.id <= first)
+                    .map(|one| (id, one)),
+            );
+        }
+    }
+    found.sort_by_key(|(_, one)| Reverse(one.id));
+    Ok(DescribeScalingActivitiesResponse {
+        scaling_activities: found
+            .iter()
+            .take(size)
+            .map(|(id, one)| described(&state, id, one))
+            .collect(),
+        next_token: found.get(size).map(|(_, one)| one.id.to_string()),
+    })
+}
+
+fn described(state: &ClusterState, id: &ServiceId, activity: &ScalingActivity) -> Described {
+    let to = activity.change.to;
+    let problem = state.services.get(id).and_then(|one| one.problem.as_ref());
+    let (status_code, progress) = match (activity.end, problem) {
+        (Some((ActivityEnd::Successful, _)), _) => (
+            "Successful",
+            "Change successfully fulfilled by ecs.".to_owned(),
+        ),
+        (Some((ActivityEnd::Overridden, _)), _) => (
+            "Overridden",
+            "It was changed again before it was reached.".to_owned(),
+        ),
+        (None, Some(problem)) => ("InProgress", format!("The service {problem}")),
+        (None, None) => (
+            "InProgress",
+            "Waiting for change to be fulfilled by ecs.".to_owned(),
+        ),
+    };
+    Described {
+        activity_id: format!("00000000-0000-4000-8000-{:012x}", activity.id),
+        service_namespace: NAMESPACE,
+        resource_id: format!("service/{id}"),
+        scalable_dimension: DIMENSION,
+        description: format!("Setting desired count to {to}."),
+        cause: activity.change.cause.clone(),
+        start_time: seconds(activity.change.at),
+        end_time: activity.end.map(|(_, at)| seconds(at)),
+        status_code,
+        status_message: format!("Successfully set desired count to {to}. {progress}"),
+    }
+}

@@ -1,0 +1,191 @@
+//! Changes of a service's limits at certain times, as clients write them.
+
+use roadstead_core::ClusterState;
+use roadstead_core::arn::name_id;
+use roadstead_core::document::scheduled_action::{ScalableTargetAction, ScheduledAction};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
+use crate::api::Api;
+use crate::clock;
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::store::document::{self};
+
+/// An action belongs to its target; no resource has a space.
+fn key(resource: &str, name: &str) -> String {
+    format!("{resource} {name}")
+}
+
+fn arn(state: &ClusterState, action: &ScheduledAction) -> String {
+    let (resource, name) = (&action.resource, &action.name);
+    let id = name_id(&key(resource, name));
+    let id =
+        format!("scheduledAction:{id}:resource/{NAMESPACE}/{resource}:scheduledActionName/{name}");
+    state.arns().of("autoscaling", &id)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct PutScheduledActionRequest {
+    scheduled_action_name: String,
+    service_namespace: Option<String>,
+    resource_id: String,
+    scalable_dimension: Option<String>,
+    schedule: Option<String>,
+    timezone: Option<String>,
+    start_time: Option<f64>,
+    end_time: Option<f64>,
+    scalable_target_action: Option<ScalableTargetAction>,
+}
+
+/// What is not said stays as it was.
+pub(super) async fn put(api: &Api, request: PutScheduledActionRequest) -> Result<Nothing, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let (name, resource) = (&request.scheduled_action_name, &request.resource_id);
+    if name.is_empty() || name.len() > 256 {
+        return Err(invalid("ScheduledActionName must have 1 to 256 characters"));
+    }
+    let key = key(resource, name);
+    let put = document::change(api, &key, |state, known: Option<ScheduledAction>| {
+        if document::find::<ScalableTarget>(state, resource)?.is_none() {
+            return Err(missing(resource));
+        }
+        let schedule = request.schedule.clone();
+        let schedule = schedule.or_else(|| Some(known.as_ref()?.schedule.clone()));
+        let known = known.as_ref();
+        let action = ScheduledAction {
+            name: name.clone(),
+            resource: resource.clone(),
+            schedule: schedule.ok_or_else(|| invalid("Schedule is required"))?,
+            timezone: request.timezone.clone().or_else(|| known?.timezone.clone()),
+            start: request.start_time.or_else(|| known?.start),
+            end: request.end_time.or_else(|| known?.end),
+            action: request
+                .scalable_target_action
+                .clone()
+                .or_else(|| Some(known?.action.clone()))
+                .unwrap_or_default(),
+            created_at: known.map_or_else(clock::now, |known| known.created_at),
+            changed_at: Some(clock::now()),
+        };
+        action.rule().map_err(invalid)?;
+        Ok(Some(action))
+    });
+    put.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeScheduledActionsRequest {
+    scheduled_action_names: Vec<String>,
+    service_namespace: Option<String>,
+    resource_id: Option<String>,
+    scalable_dimension: Option<String>,
+    /// Actions come whole, so that there is no next page.
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    scheduled_action_name: String,
+    #[serde(rename = "ScheduledActionARN")]
+    arn: String,
+    service_namespace: &'static str,
+    schedule: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timezone: Option<String>,
+    resource_id: String,
+    scalable_dimension: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    start_time: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end_time: Option<f64>,
+    scalable_target_action: ScalableTargetAction,
+    creation_time: f64,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct DescribeScheduledActionsResponse {
+    scheduled_actions: Vec<Described>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeScheduledActionsRequest,
+) -> Result<DescribeScheduledActionsResponse, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let state = api.read().await?;
+    let (names, resource) = (&request.scheduled_action_names, &request.resource_id);
+    let actions = document::all::<ScheduledAction>(&state)?.into_iter();
+    let actions = actions.filter(|one| {
+        let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
+        is_of && (names.is_empty() || names.contains(&one.name))
+    });
+    let actions = actions.map(|one| Described {
+        arn: arn(&state, &one),
+        scheduled_action_name: one.name,
+        service_namespace: NAMESPACE,
+        schedule: one.schedule,
+        timezone: one.timezone,
+        resource_id: one.resource,
+        scalable_dimension: DIMENSION,
+        start_time: one.start,
+        end_time: one.end,
+        scalable_target_action: one.action,
+        creation_time: seconds(one.created_at),
+    });
+    Ok(DescribeScheduledActionsResponse {
+        scheduled_actions: actions.collect(),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DeleteScheduledActionRequest {
+    scheduled_action_name: String,
+    service_namespace: Option<String>,
+    resource_id: String,
+    scalable_dimension: Option<String>,
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteScheduledActionRequest,
+) -> Result<Nothing, Refusal> {
+    check(
+        request.service_namespace.as_deref(),
+        request.scalable_dimension.as_deref(),
+    )?;
+    let name = &request.scheduled_action_name;
+    let key = key(&request.resource_id, name);
+    let deleted = document::change(api, &key, |_, known: Option<ScheduledAction>| {
+        known.ok_or_else(|| {
+            let text = format!("No scheduled action found for {name}");
+            Refusal::from(Fault::new("ObjectNotFoundException", text))
+        })?;
+        Ok(None)
+    });
+    deleted.await.map(|_| Nothing {})
+}
+
+/// Deletes all actions of a target.
+pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), Refusal> {
+    for action in document::all::<ScheduledAction>(&*api.read().await?)? {
+        if action.resource == resource {
+            let key = key(resource, &action.name);
+            document::change::<ScheduledAction>(api, &key, |_, _| Ok(None)).await?;
+        }
+    }
+    Ok(())
+}

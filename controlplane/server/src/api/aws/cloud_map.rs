@@ -1,0 +1,229 @@
+//! AWS Cloud Map: namespaces, and services whose instances are the tasks of ECS's services. Resolvers answer for both.
+
+pub(crate) mod namespace;
+pub(crate) mod service;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::cloud_map::{Kind, Resource, find, id_of};
+use roadstead_core::state::service::{Service, ServiceStatus, check_tags, is_dns_name};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::operations;
+use crate::convert::seconds;
+use crate::convert::tag::{self, Tag};
+use crate::error::Refusal;
+use crate::store::document::{self};
+use crate::{clock, id};
+
+operations! {
+    [aws(CloudMap)] {
+        CreateHttpNamespace: namespace::create_http, write(Global(Operator));
+        CreatePrivateDnsNamespace: namespace::create_private, write(Global(Operator));
+        GetNamespace: namespace::get, read(Global(Viewer)).on(&[on::cloud_map]);
+        ListNamespaces: namespace::list, read(Global(Viewer));
+        DeleteNamespace: namespace::delete, write(Global(Operator)).on(&[on::cloud_map]);
+        GetOperation: namespace::get_operation, read(Global(Viewer));
+        CreateService: service::create, write(Global(Operator)).on(&[on::cloud_map]);
+        GetService: service::get, read(Global(Viewer)).on(&[on::cloud_map]);
+        ListServices: service::list, read(Global(Viewer));
+        UpdateService: service::update, write(Global(Operator)).on(&[on::cloud_map]);
+        DeleteService: service::delete, write(Global(Operator)).on(&[on::cloud_map]);
+        ListInstances: service::list_instances, read(Global(Viewer)).on(&[on::cloud_map]);
+        ListTagsForResource: tags::list::<Resource>, read(Global(Viewer)).on(&[on::cloud_map]);
+        TagResource: tags::add::<Resource>, write(Global(Operator)).on(&[on::cloud_map]);
+        UntagResource: tags::remove::<Resource>, write(Global(Operator)).on(&[on::cloud_map]);
+    }
+}
+
+const NAMESPACE: &str = "ns";
+
+impl Tagged for Resource {
+    type Tags = Vec<Tag>;
+
+    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), Refusal> {
+        let found = find(state, arn)?.ok_or_else(|| {
+            fault(
+                "ResourceNotFoundException",
+                format!("{arn} does not exist."),
+            )
+        })?;
+        Ok((found.id.clone(), found))
+    }
+
+    fn tags(&mut self) -> &mut Pairs {
+        &mut self.tags
+    }
+
+    fn read(tags: Vec<Tag>) -> Pairs {
+        tag::pairs(tags)
+    }
+
+    fn write(tags: &[(String, String)]) -> Vec<Tag> {
+        tag::told(tags)
+    }
+}
+
+/// What the descriptions of both kinds have.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Summary {
+    id: String,
+    arn: String,
+    name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<String>,
+    create_date: f64,
+}
+
+fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Refusal> {
+    if !is_dns_name(&name) {
+        return Err(invalid(
+            "Name must have letters, digits, hyphens, underscores and dots: 1 to 63 between dots, 253 in all.",
+        ));
+    }
+    let tags = tag::pairs(tags);
+    check_tags(&tags)?;
+    let id = id::cloud_map(if matches!(kind, Kind::Service(_)) {
+        "srv"
+    } else {
+        NAMESPACE
+    });
+    Ok(Resource {
+        id,
+        name,
+        description: None,
+        creator_request_id: None,
+        created_at: clock::now(),
+        tags,
+        kind,
+    })
+}
+
+/// Stores a resource, unless its request has been carried out before. Returns the one that is stored.
+async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, Refusal> {
+    let namesake = |state: &ClusterState| {
+        let mut all = document::all::<Resource>(state)?.into_iter();
+        Ok::<_, Refusal>(all.find(|one| {
+            one.namespace_id() == resource.namespace_id()
+                && one.name.eq_ignore_ascii_case(&resource.name)
+        }))
+    };
+    let state = document::change(api, &resource.id, |state, _| match namesake(state)? {
+        None => Ok(Some(resource.clone())),
+        Some(known)
+            if known.creator_request_id.is_some()
+                && known.creator_request_id == resource.creator_request_id =>
+        {
+            Ok(None)
+        }
+        Some(known) => Err(fault(
+            taken,
+            format!("{} exists already, as {}.", known.name, known.id),
+        )),
+    });
+    Ok(namesake(&*state.await?)?.unwrap_or(resource))
+}
+
+fn summary(resource: &Resource, state: &ClusterState) -> Summary {
+    Summary {
+        id: resource.id.clone(),
+        arn: arn(state, &resource.id),
+        name: resource.name.clone(),
+        description: resource.description.clone(),
+        create_date: seconds(resource.created_at),
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct IdRequest {
+    id: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListRequest {
+    filters: Vec<Filter>,
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Filter {
+    name: String,
+    values: Vec<String>,
+    condition: Option<String>,
+}
+
+impl ListRequest {
+    /// Returns those of a kind that fit every filter.
+    fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, Refusal> {
+        let mut all = document::all::<Resource>(state)?;
+        all.retain(|one| one.service().is_some() == services);
+        for filter in &self.filters {
+            let value: fn(&Resource) -> &str = match (filter.name.as_str(), services) {
+                ("NAME" | "HTTP_NAME", false) => |one| &one.name,
+                ("TYPE", false) => namespace::type_name,
+                ("NAMESPACE_ID", true) => |one| one.namespace_id().unwrap_or_default(),
+                _ => {
+                    return Err(invalid(
+                        "Namespaces are filtered by NAME, HTTP_NAME or TYPE, and services by NAMESPACE_ID.",
+                    ));
+                }
+            };
+            let begins = filter.condition.as_deref() == Some("BEGINS_WITH");
+            all.retain(|one| {
+                filter.values.iter().any(|wanted| {
+                    value(one) == id_of(wanted) || (begins && value(one).starts_with(wanted))
+                })
+            });
+        }
+        Ok(all)
+    }
+}
+
+/// An operation is over when it is answered, so its id says all that there is to know of it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Operation {
+    operation_id: String,
+}
+
+impl Operation {
+    fn of(kind: &str, target: &str) -> Self {
+        Self {
+            operation_id: format!("{kind}-{target}"),
+        }
+    }
+}
+
+/// Returns the ARN of what has this id or ARN.
+pub(crate) fn arn(state: &ClusterState, named: &str) -> String {
+    let id = id_of(named);
+    let kind = if id.starts_with(NAMESPACE) {
+        "namespace"
+    } else {
+        "service"
+    };
+    state.arns().of("servicediscovery", &format!("{kind}/{id}"))
+}
+
+fn active_services(state: &ClusterState) -> impl Iterator<Item = &Service> {
+    state
+        .services
+        .values()
+        .map(AsRef::as_ref)
+        .filter(|one| one.status == ServiceStatus::Active)
+}
+
+fn fault(code: &'static str, text: String) -> Refusal {
+    Fault::new(code, text).into()
+}
+
+fn invalid(text: &str) -> Refusal {
+    fault("InvalidInput", text.to_owned())
+}

@@ -1,0 +1,168 @@
+//! Namespaces. One of DNS is a zone of the resolvers; Service Connect takes both kinds.
+
+use roadstead_core::document::cloud_map::namespace_named;
+use roadstead_core::{ClusterState, Command};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    IdRequest, Kind, ListRequest, Operation, Resource, Summary, active_services, arn, fault, find,
+    id_of, new_resource, store, summary,
+};
+use crate::api::Api;
+use crate::convert::tag::Tag;
+use crate::error::Refusal;
+use crate::store::document;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreateNamespaceRequest {
+    name: String,
+    description: Option<String>,
+    creator_request_id: Option<String>,
+    tags: Vec<Tag>,
+    /// There is one network.
+    #[serde(rename = "Vpc")]
+    _vpc: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    #[serde(flatten)]
+    summary: Summary,
+    r#type: String,
+    properties: Value,
+}
+
+pub(super) async fn create_http(
+    api: &Api,
+    request: CreateNamespaceRequest,
+) -> Result<Operation, Refusal> {
+    create(api, Kind::HttpNamespace, request).await
+}
+
+pub(super) async fn create_private(
+    api: &Api,
+    request: CreateNamespaceRequest,
+) -> Result<Operation, Refusal> {
+    create(api, Kind::DnsNamespace, request).await
+}
+
+async fn create(
+    api: &Api,
+    kind: Kind,
+    request: CreateNamespaceRequest,
+) -> Result<Operation, Refusal> {
+    let namespace = Resource {
+        description: request.description,
+        creator_request_id: request.creator_request_id,
+        ..new_resource(kind, request.name, request.tags)?
+    };
+    Ok(Operation::of(
+        "CREATE_NAMESPACE",
+        &store(namespace, api, "NamespaceAlreadyExists").await?.id,
+    ))
+}
+
+pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    Ok(json!({"Namespace": describe(&state, &existing(&state, &request.id)?)}))
+}
+
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    let found: Vec<_> = request
+        .select(&state, false)?
+        .iter()
+        .map(|one| describe(&state, one))
+        .collect();
+    Ok(json!({"Namespaces": found}))
+}
+
+pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, Refusal> {
+    let id = id_of(&request.id);
+    let deleted = document::change(api, id, |state, _: Option<Resource>| {
+        let name = existing(state, id)?.name;
+        let within = document::all::<Resource>(state)?
+            .into_iter()
+            .find(|one| one.namespace_id() == Some(id));
+        let connected =
+            active_services(state).find(|one| one.spec.settings.namespace() == Some(&name));
+        match within
+            .map(|one| one.name)
+            .or_else(|| connected.map(|one| one.id.to_string()))
+        {
+            Some(user) => Err(fault(
+                "ResourceInUse",
+                format!("Namespace {name} has service {user}; delete that first."),
+            )),
+            None => Ok(None),
+        }
+    });
+    deleted.await?;
+    Ok(Operation::of("DELETE_NAMESPACE", id))
+}
+
+pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value, Refusal> {
+    let id = request.operation_id;
+    let (kind, target) = id.split_once('-').unwrap_or_default();
+    let of = match (kind, find(&*api.read().await?, target)?) {
+        ("CREATE_NAMESPACE", Some(_)) | ("DELETE_NAMESPACE", None) => "NAMESPACE",
+        ("UPDATE_SERVICE", Some(_)) => "SERVICE",
+        _ => {
+            return Err(fault(
+                "OperationNotFound",
+                format!("There is no operation {id}."),
+            ));
+        }
+    };
+    Ok(json!({"Operation": {"Id": id, "Type": kind, "Status": "SUCCESS", "Targets": {of: target}}}))
+}
+
+/// Returns the ARN of a cluster's default namespace, and the command that makes it where a name is new.
+pub(crate) fn for_cluster(
+    state: &ClusterState,
+    text: &str,
+) -> Result<(String, Option<Command>), Refusal> {
+    match namespace_named(state, text)? {
+        Some(known) => Ok((arn(state, &known.id), None)),
+        None if text.starts_with("arn:") => Err(fault(
+            "NamespaceNotFoundException",
+            format!("There is no namespace {text}."),
+        )),
+        None => {
+            let new = new_resource(Kind::HttpNamespace, text.to_owned(), Vec::new())?;
+            Ok((
+                arn(state, &new.id),
+                Some(document::replacement(state, &new.id, &new)?),
+            ))
+        }
+    }
+}
+
+pub(super) fn existing(state: &ClusterState, id: &str) -> Result<Resource, Refusal> {
+    let found = find(state, id)?.filter(|one| one.service().is_none());
+    found.ok_or_else(|| {
+        fault(
+            "NamespaceNotFound",
+            format!("There is no namespace {id:?}."),
+        )
+    })
+}
+
+pub(super) fn type_name(namespace: &Resource) -> &str {
+    if namespace.kind == Kind::DnsNamespace {
+        "DNS_PRIVATE"
+    } else {
+        "HTTP"
+    }
+}
+
+fn describe(state: &ClusterState, namespace: &Resource) -> Described {
+    Described {
+        summary: summary(namespace, state),
+        r#type: type_name(namespace).to_owned(),
+        properties: json!({"DnsProperties": {}, "HttpProperties": {"HttpName": namespace.name}}),
+    }
+}

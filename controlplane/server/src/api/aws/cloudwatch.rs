@@ -1,0 +1,209 @@
+//! Alarms of Amazon CloudWatch, as clients write them.
+
+mod state;
+mod validation;
+
+use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, all, arn};
+use roadstead_core::document::scaling_policy::{TRACKING_PREFIX, tracking_alarms};
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::seconds;
+use crate::convert::tag::{Tag, pairs, told};
+use crate::convert::within;
+use crate::error::Refusal;
+use crate::store::document::{self};
+
+/// Of one request.
+const MOST_NAMES: usize = 100;
+
+operations! {
+    [aws(CloudWatch)] {
+        PutMetricAlarm: put, write(Global(Operator)).on(&[on::alarm]);
+        DescribeAlarms: describe, read(InAnyCluster(Viewer)).on(&[on::alarm]);
+        DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]);
+        SetAlarmState: state::set, write(Global(Operator)).on(&[on::alarm]);
+        DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
+        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]);
+        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]);
+        ListTagsForResource: tags::list::<Alarm>, read(InAnyCluster(Viewer)).on(&[on::alarm]);
+        TagResource: tags::add::<Alarm>, write(Global(Operator)).on(&[on::alarm]);
+        UntagResource: tags::remove::<Alarm>, write(Global(Operator)).on(&[on::alarm]);
+    }
+}
+
+impl Tagged for Alarm {
+    type Tags = Vec<Tag>;
+
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+        let name = wanted
+            .split_once(":alarm:")
+            .map_or(wanted, |(_, name)| name);
+        Ok((name.to_owned(), find(state, name)?))
+    }
+
+    fn tags(&mut self) -> &mut Pairs {
+        &mut self.tags
+    }
+
+    fn read(tags: Self::Tags) -> Pairs {
+        pairs(tags)
+    }
+
+    fn write(tags: &[(String, String)]) -> Self::Tags {
+        told(tags)
+    }
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+fn find(state: &ClusterState, name: &str) -> Result<Alarm, Refusal> {
+    if let Some(alarm) = document::find(state, name)? {
+        return Ok(alarm);
+    }
+    let found = tracking_alarms(state)?
+        .into_iter()
+        .find(|one| one.name == name);
+    found.map(Alarm::from).ok_or_else(|| unknown(name))
+}
+
+/// Refuses a change of an alarm that a policy has made.
+fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
+    if name.starts_with(TRACKING_PREFIX)
+        && tracking_alarms(state)?.iter().any(|one| one.name == name)
+    {
+        return Err(Rejection::validation(format!(
+            "Alarm {name} belongs to a scaling policy; change or delete that policy"
+        )));
+    }
+    Ok(())
+}
+
+async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, Refusal> {
+    let name = request.alarm_name.clone();
+    let refuse = |text: &str| Err(Fault::new("ValidationError", text).into());
+    if name.is_empty() || name.len() > 255 {
+        return refuse("AlarmName must have 1 to 255 characters");
+    }
+    let watches = request.metric_name.is_some() || !request.metrics.is_empty();
+    if !watches || request.comparison_operator.is_none() {
+        return refuse("An alarm needs MetricName or Metrics, and ComparisonOperator");
+    }
+    validation::check(&request)?;
+    let given = pairs(std::mem::take(&mut request.tags));
+    let put = document::change(api, &name, |state, known: Option<Alarm>| {
+        check_owner(state, &name)?;
+        // Tags of an alarm that is there stay: TagResource changes them.
+        let tags = known.map_or_else(|| given.clone(), |known| known.tags);
+        Ok(Some(Alarm {
+            said: request.clone(),
+            changed_at: clock::now(),
+            tags,
+        }))
+    });
+    put.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct DescribeAlarmsRequest {
+    alarm_names: Vec<String>,
+    alarm_name_prefix: Option<String>,
+    alarm_types: Vec<String>,
+    state_value: Option<String>,
+    /// Alarms come whole, so that there is no next page.
+    #[serde(rename = "MaxRecords")]
+    _max_records: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct MetricAlarm {
+    #[serde(flatten)]
+    said: PutMetricAlarmRequest,
+    alarm_arn: String,
+    alarm_configuration_updated_timestamp: f64,
+    state_value: &'static str,
+    state_reason: String,
+    state_updated_timestamp: f64,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct DescribeAlarmsResponse {
+    metric_alarms: Vec<MetricAlarm>,
+    composite_alarms: [(); 0],
+}
+
+async fn describe(
+    api: &Api,
+    request: DescribeAlarmsRequest,
+) -> Result<DescribeAlarmsResponse, Refusal> {
+    let state = api.read().await?;
+    let types = &request.alarm_types;
+    let wanted = types.is_empty() || types.iter().any(|one| one == "MetricAlarm");
+    let (names, prefix) = (&request.alarm_names, &request.alarm_name_prefix);
+    let alarms = all(&state)?.into_iter();
+    let alarms = alarms.filter(|one| {
+        let name = &one.said.alarm_name;
+        let begins = prefix
+            .as_ref()
+            .is_none_or(|prefix| name.starts_with(prefix));
+        let has_state = request
+            .state_value
+            .as_ref()
+            .is_none_or(|one| one == state.alarm_state(name).name());
+        wanted && has_state && begins && (names.is_empty() || names.contains(name))
+    });
+    let alarms = alarms.map(|one| {
+        let at = seconds(one.changed_at);
+        let actions_enabled = Some(one.said.actions_enabled.unwrap_or(true));
+        let status = state.alarms.get(&one.said.alarm_name);
+        MetricAlarm {
+            state_value: state.alarm_state(&one.said.alarm_name).name(),
+            alarm_arn: arn(&state, &one.said.alarm_name),
+            said: PutMetricAlarmRequest {
+                actions_enabled,
+                ..one.said
+            },
+            alarm_configuration_updated_timestamp: at,
+            state_reason: status
+                .map_or("Unchecked: Initial alarm creation", |one| &one.last.reason)
+                .to_owned(),
+            state_updated_timestamp: status.map_or(at, |one| seconds(one.since)),
+        }
+    });
+    Ok(DescribeAlarmsResponse {
+        metric_alarms: alarms.collect(),
+        composite_alarms: [],
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct DeleteAlarmsRequest {
+    alarm_names: Vec<String>,
+}
+
+async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refusal> {
+    within(request.alarm_names.len(), MOST_NAMES, "AlarmNames")?;
+    for name in &request.alarm_names {
+        // AWS passes over names that no alarm has.
+        let deleted = document::change(api, name, |state, _: Option<Alarm>| {
+            check_owner(state, name)?;
+            Ok(None)
+        });
+        deleted.await?;
+    }
+    Ok(Nothing {})
+}
+
+fn unknown(name: &str) -> Refusal {
+    let text = format!("There is no alarm {name}");
+    Fault::new("ResourceNotFound", text).into()
+}

@@ -1,0 +1,190 @@
+//! The state of an alarm: setting it by hand, its history, and whether it acts.
+
+use roadstead_core::Rejection;
+use roadstead_core::state::alarm::{AlarmState, HistoryKind, Transition};
+use serde::{Deserialize, Serialize};
+
+use super::{Alarm, MOST_NAMES, Nothing, check_owner, find};
+use crate::api::Api;
+use crate::clock;
+use crate::convert::within;
+use crate::convert::{named, seconds};
+use crate::error::Refusal;
+use crate::store::document;
+
+const LONGEST_REASON: usize = 1023;
+const LARGEST_PAGE: i32 = 100;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct SetAlarmStateRequest {
+    alarm_name: String,
+    state_value: String,
+    state_reason: String,
+    state_reason_data: Option<String>,
+}
+
+/// What a scaling policy reads of `StateReasonData`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ReasonData {
+    recent_datapoints: Vec<f64>,
+}
+
+pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Nothing, Refusal> {
+    let states = [
+        AlarmState::Ok,
+        AlarmState::Alarm,
+        AlarmState::InsufficientData,
+    ];
+    let to = named(
+        "StateValue",
+        states.map(|one| (one.name(), one)),
+        &request.state_value,
+    )?;
+    if request.state_reason.chars().count() > LONGEST_REASON {
+        return Err(Rejection::validation(format!(
+            "StateReason may have at most {LONGEST_REASON} characters"
+        ))
+        .into());
+    }
+    let data = serde_json::from_str(request.state_reason_data.as_deref().unwrap_or("{}"));
+    let data: ReasonData = data.map_err(|error| {
+        Rejection::validation(format!(
+            r#"StateReasonData must be JSON such as {{"recentDatapoints": [80]}}: {error}"#
+        ))
+    })?;
+    let alarm = find(&*api.read().await?, &request.alarm_name)?.said.rule();
+    let set = api.change(|state| {
+        Ok(alarm.command(Transition {
+            from: state.alarm_state(&alarm.name),
+            to,
+            reason: request.state_reason.clone(),
+            value: data.recent_datapoints.last().copied(),
+            by_hand: true,
+            at: clock::now(),
+        }))
+    });
+    set.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AlarmActionsRequest {
+    alarm_names: Vec<String>,
+}
+
+pub(super) async fn enable_actions(
+    api: &Api,
+    request: AlarmActionsRequest,
+) -> Result<Nothing, Refusal> {
+    switch(api, &request.alarm_names, true).await
+}
+
+pub(super) async fn disable_actions(
+    api: &Api,
+    request: AlarmActionsRequest,
+) -> Result<Nothing, Refusal> {
+    switch(api, &request.alarm_names, false).await
+}
+
+async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, Refusal> {
+    within(names.len(), MOST_NAMES, "AlarmNames")?;
+    for name in names {
+        let switched = document::change(api, name, |state, mut known: Option<Alarm>| {
+            check_owner(state, name)?;
+            // AWS passes over names that no alarm has.
+            if let Some(alarm) = &mut known {
+                alarm.said.actions_enabled = Some(enabled);
+            }
+            Ok(known)
+        });
+        switched.await?;
+    }
+    Ok(Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeAlarmHistoryRequest {
+    alarm_name: Option<String>,
+    history_item_type: Option<String>,
+    max_records: Option<i32>,
+    next_token: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct AlarmHistoryItem {
+    alarm_name: String,
+    alarm_type: &'static str,
+    timestamp: f64,
+    history_item_type: &'static str,
+    history_summary: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct DescribeAlarmHistoryResponse {
+    alarm_history_items: Vec<AlarmHistoryItem>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+/// Lists the newest first.
+pub(super) async fn history(
+    api: &Api,
+    request: DescribeAlarmHistoryRequest,
+) -> Result<DescribeAlarmHistoryResponse, Refusal> {
+    let size = request.max_records.unwrap_or(LARGEST_PAGE);
+    if !(1..=LARGEST_PAGE).contains(&size) {
+        return Err(
+            Rejection::validation(format!("MaxRecords must be 1 to {LARGEST_PAGE}")).into(),
+        );
+    }
+    // The token counts from the old end, where new items move nothing.
+    let left = request
+        .next_token
+        .map_or(Ok(usize::MAX), |token| token.parse());
+    let left = left.map_err(|_| {
+        Rejection::validation("NextToken is not valid; list again from the beginning")
+    })?;
+    let state = api.read().await?;
+    let alarms = state
+        .alarms
+        .iter()
+        .filter(|(name, _)| request.alarm_name.as_ref().is_none_or(|one| one == *name));
+    let mut items: Vec<_> = alarms
+        .flat_map(|(name, status)| status.history.iter().rev().map(move |item| (name, item)))
+        .filter(|(_, item)| {
+            request
+                .history_item_type
+                .as_ref()
+                .is_none_or(|one| one == kind(item.kind))
+        })
+        .collect();
+    items.sort_by_key(|(_, item)| item.at);
+    items.truncate(left);
+    let left = items.len().saturating_sub(size.unsigned_abs() as usize);
+    let page = items[left..]
+        .iter()
+        .rev()
+        .map(|&(name, item)| AlarmHistoryItem {
+            alarm_name: name.clone(),
+            alarm_type: "MetricAlarm",
+            timestamp: seconds(item.at),
+            history_item_type: kind(item.kind),
+            history_summary: item.summary.clone(),
+        });
+    Ok(DescribeAlarmHistoryResponse {
+        alarm_history_items: page.collect(),
+        next_token: (left > 0).then(|| left.to_string()),
+    })
+}
+
+fn kind(kind: HistoryKind) -> &'static str {
+    match kind {
+        HistoryKind::StateUpdate => "StateUpdate",
+        HistoryKind::Action => "Action",
+    }
+}

@@ -1,0 +1,51 @@
+//! Rejects the alarms that CloudWatch rejects, and actions that cannot run.
+
+use roadstead_core::Rejection;
+use roadstead_core::alarm::{Action, Statistic};
+use roadstead_core::document::alarm::{OWN, PutMetricAlarmRequest, action};
+use roadstead_core::state::alarm::AlarmState;
+
+use crate::convert::within;
+use crate::webhook;
+
+const MOST_ACTIONS: usize = 5;
+const LONGEST_ACTION: usize = 1024;
+const MOST_QUERIES: usize = 20;
+
+pub(super) fn check(alarm: &PutMetricAlarmRequest) -> Result<(), Rejection> {
+    within(alarm.metrics.len(), MOST_QUERIES, "Metrics")?;
+    for (state, texts) in alarm.actions() {
+        within(texts.len(), MOST_ACTIONS, "A list of actions")?;
+        for text in texts {
+            check_action(state, text).map_err(Rejection::validation)?;
+        }
+    }
+    if let Some(statistic) = &alarm.statistic {
+        statistic
+            .parse::<Statistic>()
+            .map_err(Rejection::validation)?;
+    }
+    alarm
+        .watched()
+        .map_or(Ok(()), |watched| alarm.condition(watched).map(drop))
+}
+
+fn check_action(state: AlarmState, text: &str) -> Result<(), String> {
+    if text.len() > LONGEST_ACTION {
+        return Err(format!(
+            "An action may have at most {LONGEST_ACTION} characters"
+        ));
+    }
+    match action(text) {
+        Action::RollBack(_) if state != AlarmState::Alarm => {
+            Err("Only AlarmActions can roll back".to_owned())
+        }
+        Action::Call(url) if url.starts_with(OWN) => Err(format!(
+            "Action '{url}' must be {OWN}rollback/service/CLUSTER/SERVICE or {OWN}call/URL"
+        )),
+        Action::Call(url) if !url.starts_with("arn:") => webhook::check(&url)
+            .map(drop)
+            .map_err(|why| format!("An action must be an ARN or a URL: {why}")),
+        Action::RollBack(_) | Action::Call(_) | Action::Scale { .. } => Ok(()),
+    }
+}

@@ -1,0 +1,335 @@
+//! Daemon task definitions: task definitions with fewer members and ARNs of their own. Nobody calls these operations by gRPC:
+//! their messages are here.
+
+use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, Tag, Volume};
+use serde::{Deserialize, Serialize, Serializer, ser};
+
+use crate::api::aws::ecs::task_definition::checked;
+use crate::api::page::{Item, Wanted, page};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::given;
+use crate::convert::{name, seconds, task_definition as convert};
+use crate::error::Refusal;
+
+operations! {
+    [aws(Ecs)] {
+        RegisterDaemonTaskDefinition: register,
+            write(InAnyCluster(Operator)).on(&[on::ecs::daemon_family]).also(needs::to_register_daemon);
+        DescribeDaemonTaskDefinition: describe, read(InAnyCluster(Viewer)).on(&[on::ecs::daemon_definition]);
+        ListDaemonTaskDefinitions: list, read(InAnyCluster(Viewer));
+        DeleteDaemonTaskDefinition: delete, write(Global(Operator)).on(&[on::ecs::daemon_definition]);
+    }
+}
+
+/// Returns the ARN of a daemon's revision, which may be an ordinary task definition too.
+pub(super) fn arn(state: &ClusterState, id: &TaskDefinitionId) -> String {
+    if state
+        .task_definitions
+        .get(id)
+        .is_some_and(|one| !one.content.for_daemons)
+    {
+        return state.arns().task_definition(id);
+    }
+    state
+        .arns()
+        .of("ecs", &format!("daemon-task-definition/{id}"))
+}
+
+/// Finds a revision; a family alone is its newest active one.
+pub(in crate::api) fn find<'a>(
+    state: &'a ClusterState,
+    reference: Option<&str>,
+) -> Result<&'a TaskDefinition, Rejection> {
+    let text = given(reference, "daemonTaskDefinition")?;
+    let (family, revision) = name::task_definition(Some(text))?;
+    let found = state.revisions(&family).rfind(|one| {
+        one.content.for_daemons && revision.map_or(one.active(), |wanted| wanted == one.id.revision)
+    });
+    found
+        .map(AsRef::as_ref)
+        .ok_or_else(|| Rejection::client(format!("'{text}' names no daemon task definition.")))
+}
+
+/// The members of a request to register, and of a description.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct RegisterDaemonTaskDefinitionRequest {
+    family: Option<String>,
+    #[serde(serialize_with = "as_daemon_containers")]
+    container_definitions: Vec<ContainerDefinition>,
+    volumes: Vec<Volume>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    task_role_arn: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    execution_role_arn: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cpu: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    memory: Option<String>,
+    pid_mode: Option<String>,
+    ipc_mode: Option<String>,
+    #[serde(skip_serializing)]
+    tags: Vec<Tag>,
+}
+
+/// Leaves out the two lists that an ordinary container always shows, and a daemon's does not have.
+fn as_daemon_containers<S: Serializer>(
+    containers: &[ContainerDefinition],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut described = serde_json::to_value(containers).map_err(ser::Error::custom)?;
+    let each = described.as_array_mut().into_iter().flatten();
+    for members in each.filter_map(serde_json::Value::as_object_mut) {
+        members.remove("portMappings");
+        members.remove("volumesFrom");
+    }
+    described.serialize(serializer)
+}
+
+/// Reads what would be registered.
+pub(crate) fn content(
+    request: RegisterDaemonTaskDefinitionRequest,
+) -> Result<NewTaskDefinition, Rejection> {
+    let mode = |given: Option<String>, field| {
+        let mode = one_of(given.as_deref(), field, &["none", "shared"])?;
+        Ok::<_, Rejection>((mode == Some("shared")).then(|| "host".to_owned()))
+    };
+    let ordinary = checked(RegisterTaskDefinitionRequest {
+        family: request.family,
+        container_definitions: request.container_definitions,
+        volumes: request.volumes,
+        task_role_arn: request.task_role_arn,
+        execution_role_arn: request.execution_role_arn,
+        cpu: request.cpu,
+        memory: request.memory,
+        pid_mode: mode(request.pid_mode, "pidMode")?,
+        ipc_mode: mode(request.ipc_mode, "ipcMode")?,
+        tags: request.tags,
+        ..Default::default()
+    })?;
+    Ok(NewTaskDefinition {
+        for_daemons: true,
+        ..ordinary
+    })
+}
+
+fn one_of<'a>(
+    given: Option<&'a str>,
+    field: &str,
+    known: &[&str],
+) -> Result<Option<&'a str>, Rejection> {
+    match given {
+        Some(other) if !known.contains(&other) => Err(Rejection::invalid(format!(
+            "{field} '{other}' is unknown; use {}.",
+            known.join(" or ")
+        ))),
+        given => Ok(given),
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Written {
+    daemon_task_definition_arn: Option<String>,
+}
+
+async fn register(
+    api: &Api,
+    request: RegisterDaemonTaskDefinitionRequest,
+) -> Result<Written, Refusal> {
+    let content = content(request)?;
+    let state = api
+        .write(Command::RegisterTaskDefinition {
+            definition: content.clone(),
+            at: clock::now(),
+        })
+        .await?;
+    // Another client may have registered since.
+    let found = state
+        .revisions(&content.family)
+        .rfind(|one| one.content == content);
+    Ok(Written {
+        daemon_task_definition_arn: found.map(|one| arn(&state, &one.id)),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct OneDefinitionRequest {
+    daemon_task_definition: Option<String>,
+}
+
+async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Written, Refusal> {
+    let state = api.read().await?;
+    let reference = request.daemon_task_definition.as_deref();
+    let (id, at) = (find(&state, reference)?.id.clone(), clock::now());
+    if name::task_definition(reference)?.1.is_none() {
+        return Err(Rejection::invalid(format!(
+            "daemonTaskDefinition must name a revision, such as {id}."
+        ))
+        .into());
+    }
+    let daemon_task_definition_arn = Some(arn(&state, &id));
+    let deregister = Command::DeregisterTaskDefinition { id: id.clone(), at };
+    api.write_all(vec![deregister, Command::DeleteTaskDefinition { id, at }])
+        .await?;
+    Ok(Written {
+        daemon_task_definition_arn,
+    })
+}
+
+/// What a summary and a description both have.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Life {
+    status: &'static str,
+    registered_at: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delete_requested_at: Option<f64>,
+}
+
+fn life(definition: &TaskDefinition) -> Life {
+    Life {
+        status: if definition.active() {
+            "ACTIVE"
+        } else {
+            "DELETE_IN_PROGRESS"
+        },
+        registered_at: seconds(definition.registered_at),
+        delete_requested_at: definition.deleted_at.map(seconds),
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Described {
+    daemon_task_definition_arn: String,
+    revision: u32,
+    #[serde(flatten)]
+    content: RegisterDaemonTaskDefinitionRequest,
+    #[serde(flatten)]
+    life: Life,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribeDaemonTaskDefinitionResponse {
+    daemon_task_definition: Described,
+}
+
+async fn describe(
+    api: &Api,
+    request: OneDefinitionRequest,
+) -> Result<DescribeDaemonTaskDefinitionResponse, Refusal> {
+    let state = api.read().await?;
+    let found = find(&state, request.daemon_task_definition.as_deref())?;
+    let ordinary = convert::to_proto(&state.arns(), found);
+    let mode = |mode: Option<String>| Some(mode.map_or("none", |_| "shared").to_owned());
+    let daemon_task_definition = Described {
+        daemon_task_definition_arn: arn(&state, &found.id),
+        revision: found.id.revision.get(),
+        content: RegisterDaemonTaskDefinitionRequest {
+            family: ordinary.family,
+            container_definitions: ordinary.container_definitions,
+            volumes: ordinary.volumes,
+            task_role_arn: ordinary.task_role_arn,
+            execution_role_arn: ordinary.execution_role_arn,
+            cpu: ordinary.cpu,
+            memory: ordinary.memory,
+            pid_mode: mode(ordinary.pid_mode),
+            ipc_mode: mode(ordinary.ipc_mode),
+            tags: Vec::new(),
+        },
+        life: life(found),
+    };
+    Ok(DescribeDaemonTaskDefinitionResponse {
+        daemon_task_definition,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ListDaemonTaskDefinitionsRequest {
+    family_prefix: String,
+    family: Option<String>,
+    revision: Option<String>,
+    status: Option<String>,
+    sort: Option<String>,
+    next_token: Option<String>,
+    max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+struct Summary {
+    arn: String,
+    #[serde(flatten)]
+    life: Life,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ListDaemonTaskDefinitionsResponse {
+    daemon_task_definitions: Vec<Summary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+async fn list(
+    api: &Api,
+    request: ListDaemonTaskDefinitionsRequest,
+) -> Result<ListDaemonTaskDefinitionsResponse, Refusal> {
+    let status = one_of(
+        request.status.as_deref(),
+        "status",
+        &["ACTIVE", "DELETE_IN_PROGRESS", "ALL"],
+    )?
+    .unwrap_or("ACTIVE");
+    let only_last = one_of(
+        request.revision.as_deref(),
+        "revision",
+        &["LAST_REGISTERED"],
+    )?
+    .is_some();
+    let descending = one_of(request.sort.as_deref(), "sort", &["ASC", "DESC"])? == Some("DESC");
+    let state = api.read().await?;
+    let wanted = state.task_definitions.values().filter(|one| {
+        let family = &one.id.family;
+        one.content.for_daemons
+            && family.as_str().starts_with(&request.family_prefix)
+            && request
+                .family
+                .as_ref()
+                .is_none_or(|wanted| wanted == family.as_str())
+            && (status == "ALL" || status == life(one).status)
+            && (!only_last
+                || state
+                    .revisions(family)
+                    .next_back()
+                    .is_some_and(|last| last.id == one.id))
+    });
+    let items = wanted.map(|one| Item {
+        key: format!("{} {:010}", one.id.family, one.id.revision),
+        text: arn(&state, &one.id),
+    });
+    let (arns, next_token) = page(
+        items,
+        &Wanted {
+            descending,
+            ..Wanted::hundred(request.next_token.as_deref(), request.max_results)
+        },
+    )?;
+    let summaries = arns.into_iter().map(|arn| {
+        Ok(Summary {
+            life: life(find(&state, Some(&arn))?),
+            arn,
+        })
+    });
+    Ok(ListDaemonTaskDefinitionsResponse {
+        daemon_task_definitions: summaries.collect::<Result<_, Rejection>>()?,
+        next_token,
+    })
+}

@@ -1,0 +1,180 @@
+//! Lists and describes managed daemons and their revisions.
+
+use roadstead_core::id::DeploymentId;
+use roadstead_core::scheduler::capacity;
+use roadstead_core::state::service::{ManagedDaemon, PropagateTags, Service, ServiceStatus};
+use roadstead_core::state::task::{DesiredStatus, LastStatus};
+use roadstead_core::{ClusterState, arn};
+use roadstead_proto::ecs::{
+    DaemonCapacityProvider, DaemonDetail, DaemonRevision, DaemonRevisionDetail, DaemonSummary,
+    DescribeDaemonRequest, DescribeDaemonResponse, DescribeDaemonRevisionsRequest,
+    DescribeDaemonRevisionsResponse, ListDaemonsRequest, ListDaemonsResponse,
+};
+
+use super::deployment::{self, MOST_DESCRIBED};
+use super::{DEPLOYMENT, REVISION, arn_within, as_daemon, daemon_arn, definition, find, named};
+use crate::api::page::{Wanted, page};
+use crate::api::{Api, missing};
+use crate::convert::within;
+use crate::convert::{count, name, seconds};
+use crate::error::Refusal;
+
+pub(super) fn summary(state: &ClusterState, service: &Service) -> DaemonSummary {
+    let status = match service.status {
+        ServiceStatus::Active => "ACTIVE",
+        ServiceStatus::Draining | ServiceStatus::Inactive => "DELETE_IN_PROGRESS",
+    };
+    DaemonSummary {
+        daemon_arn: Some(daemon_arn(state, service)),
+        status: Some(status.to_owned()),
+        created_at: Some(seconds(service.created_at)),
+        updated_at: Some(seconds(service.primary().updated_at)),
+        deployment_arn: None,
+    }
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListDaemonsRequest,
+) -> Result<ListDaemonsResponse, Refusal> {
+    let cluster = name::cluster(request.cluster_arn.as_deref());
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    let providers = &request.capacity_provider_arns;
+    let is_wanted = |own: &String| providers.iter().any(|one| arn::short_name(one) == own);
+    let daemons = state.services.values().filter_map(|one| as_daemon(one));
+    let wanted = daemons.filter(|(service, daemon)| {
+        service.id.cluster == cluster
+            && (providers.is_empty() || daemon.capacity_providers.iter().any(is_wanted))
+    });
+    let names = wanted.map(|(service, _)| service.id.service.to_string());
+    let (names, next_token) = page(
+        names,
+        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+    )?;
+    let listed = names
+        .iter()
+        .filter_map(|name| named(&state, cluster.as_str(), name));
+    Ok(ListDaemonsResponse {
+        daemon_summaries_list: listed
+            .map(|(service, _)| summary(&state, service))
+            .collect(),
+        next_token,
+    })
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeDaemonRequest,
+) -> Result<DescribeDaemonResponse, Refusal> {
+    let state = api.read().await?;
+    let (service, daemon) = find(&state, request.daemon_arn.as_deref())?;
+    let DaemonSummary {
+        daemon_arn,
+        status,
+        created_at,
+        updated_at,
+        ..
+    } = summary(&state, service);
+    let revisions = service
+        .deployments
+        .iter()
+        .map(|one| counted(&state, service, daemon, one.id));
+    let detail = DaemonDetail {
+        daemon_arn,
+        cluster_arn: Some(state.arns().cluster(&service.id.cluster)),
+        status,
+        current_revisions: revisions.collect(),
+        deployment_arn: Some(arn_within(
+            &state,
+            DEPLOYMENT,
+            service,
+            service.primary().id,
+        )),
+        created_at,
+        updated_at,
+    };
+    Ok(DescribeDaemonResponse {
+        daemon: Some(detail),
+    })
+}
+
+/// Counts the instances on which a revision runs. Those without any task of the daemon count for the newest revision.
+pub(super) fn counted(
+    state: &ClusterState,
+    service: &Service,
+    daemon: &ManagedDaemon,
+    deployment: DeploymentId,
+) -> DaemonRevisionDetail {
+    let mut without = service.spec.desired_count;
+    let mut providers = Vec::new();
+    let tasks = state.live_tasks_of(&service.id);
+    for task in tasks.filter(|one| {
+        one.desired_status == DesiredStatus::Running && one.last_status == LastStatus::Running
+    }) {
+        let instance = &state.container_instances[&task.container_instance];
+        without = without.saturating_sub(u32::from(instance.takes_daemons()));
+        if task
+            .service
+            .as_ref()
+            .is_some_and(|of| of.deployment == deployment)
+        {
+            providers.push(instance.attribute(capacity::ATTRIBUTE));
+        }
+    }
+    let provider = |name: &String| DaemonCapacityProvider {
+        arn: Some(state.arns().of("ecs", &format!("capacity-provider/{name}"))),
+        running_count: Some(count(
+            providers
+                .iter()
+                .filter(|one| **one == Some(name.as_str()))
+                .count(),
+        )),
+    };
+    DaemonRevisionDetail {
+        arn: Some(arn_within(state, REVISION, service, deployment)),
+        capacity_providers: daemon.capacity_providers.iter().map(provider).collect(),
+        total_running_count: Some(count(providers.len())),
+        total_without_daemon_count: Some(if deployment == service.primary().id {
+            count(without)
+        } else {
+            0
+        }),
+    }
+}
+
+pub(super) async fn revisions(
+    api: &Api,
+    request: DescribeDaemonRevisionsRequest,
+) -> Result<DescribeDaemonRevisionsResponse, Refusal> {
+    within(
+        request.daemon_revision_arns.len(),
+        MOST_DESCRIBED,
+        "daemonRevisionArns",
+    )?;
+    let state = api.read().await?;
+    let mut response = DescribeDaemonRevisionsResponse::default();
+    for arn in request.daemon_revision_arns {
+        let Some(found) = deployment::find(&state, REVISION, &arn) else {
+            response.failures.push(missing(arn));
+            continue;
+        };
+        let settings = &found.spec.settings;
+        let propagates = settings.propagate_tags == Some(PropagateTags::Service);
+        response.daemon_revisions.push(DaemonRevision {
+            daemon_revision_arn: Some(arn),
+            cluster_arn: Some(state.arns().cluster(&found.service.id.cluster)),
+            daemon_arn: Some(daemon_arn(&state, found.service)),
+            daemon_task_definition_arn: Some(definition::arn(
+                &state,
+                &found.deployment.task_definition,
+            )),
+            created_at: Some(seconds(found.deployment.created_at)),
+            propagate_tags: Some(if propagates { "DAEMON" } else { "NONE" }.to_owned()),
+            enable_ecs_managed_tags: Some(settings.managed_tags.unwrap_or(false)),
+            enable_execute_command: Some(settings.execute_command.unwrap_or(false)),
+            critical: Some(found.daemon.critical),
+        });
+    }
+    Ok(response)
+}

@@ -1,0 +1,313 @@
+//! Security groups and their rules. They are stored as clients write them.
+
+mod permission;
+pub(super) mod rule;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::security_group::{DEFAULT, Rule, SecurityGroup, default_group};
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::filter::{Filter, fits, of_tags};
+use super::{network, not_found, required};
+use crate::api::Api;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::Refusal;
+use crate::id;
+use crate::store::document::{self};
+use permission::permissions;
+
+fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, Refusal> {
+    let mut groups = document::all::<SecurityGroup>(state)?;
+    let own = default_group(state);
+    if groups.iter().all(|group| group.id != own.id) {
+        groups.push(own);
+    }
+    Ok(groups)
+}
+
+pub(super) fn exists(state: &ClusterState, id: &str) -> Result<bool, Refusal> {
+    Ok(groups(state)?.iter().any(|group| group.id == id))
+}
+
+fn unknown(id: &str) -> Refusal {
+    not_found("InvalidGroup.NotFound", "security group", id)
+}
+
+/// Returns the id of the group that a request names.
+fn named(
+    state: &ClusterState,
+    id: Option<String>,
+    name: Option<String>,
+) -> Result<String, Refusal> {
+    let Some(name) = name.filter(|_| id.is_none()) else {
+        let id = id.unwrap_or_default();
+        required(&id, "GroupId")?;
+        return Ok(id);
+    };
+    let mut groups = groups(state)?.into_iter();
+    let found = groups.find(|group| group.name == name);
+    Ok(found.ok_or_else(|| unknown(&name))?.id)
+}
+
+/// Changes a group that is there.
+async fn change(
+    api: &Api,
+    id: &str,
+    change: impl Fn(&mut SecurityGroup) -> Result<(), Refusal> + Sync,
+) -> Result<SecurityGroup, Refusal> {
+    let state = document::change(api, id, |state, known: Option<SecurityGroup>| {
+        let own = default_group(state);
+        let mut group = known
+            .or_else(|| (own.id == id).then_some(own))
+            .ok_or_else(|| unknown(id))?;
+        change(&mut group)?;
+        Ok(Some(group))
+    });
+    let group = document::find(&*state.await?, id)?;
+    group.ok_or_else(|| unknown(id))
+}
+
+pub(super) async fn tag(
+    api: &Api,
+    id: &str,
+    added: &[(String, String)],
+    removed: &[String],
+) -> Result<(), Refusal> {
+    let tagged = change(api, id, |group| {
+        tag::change(&mut group.tags, added.to_vec(), removed);
+        Ok(())
+    });
+    tagged.await.map(drop)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagSpecification {
+    #[serde(rename = "ResourceType")]
+    _resource_type: String,
+    tag: Vec<Tag>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreateSecurityGroupRequest {
+    group_name: String,
+    group_description: String,
+    vpc_id: Option<String>,
+    tag_specification: Vec<TagSpecification>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct CreateSecurityGroupResponse {
+    group_id: String,
+    security_group_arn: String,
+    tag_set: Vec<TagItem>,
+}
+
+/// In the XML of Amazon EC2 the names of members begin small.
+#[derive(Debug, Serialize)]
+struct TagItem {
+    key: String,
+    value: String,
+}
+
+fn items(tags: &[(String, String)]) -> Vec<TagItem> {
+    let item = |(key, value): &(String, String)| TagItem {
+        key: key.clone(),
+        value: value.clone(),
+    };
+    tags.iter().map(item).collect()
+}
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreateSecurityGroupRequest,
+) -> Result<CreateSecurityGroupResponse, Refusal> {
+    required(&request.group_name, "GroupName")?;
+    required(&request.group_description, "GroupDescription")?;
+    let id = id::security_group();
+    let tags = request
+        .tag_specification
+        .into_iter()
+        .flat_map(|one| one.tag);
+    let tags = pairs(tags.collect());
+    let (name, vpc) = (request.group_name, request.vpc_id);
+    let state = document::change(api, &id, |state, _| {
+        let own = network(state);
+        if let Some(other) = vpc.as_ref().filter(|vpc| **vpc != own) {
+            return Err(not_found("InvalidVpcID.NotFound", "vpc ID", other));
+        }
+        if groups(state)?.iter().any(|group| group.name == name) {
+            let text = format!("The security group '{name}' already exists for VPC '{own}'");
+            return Err(Fault::new("InvalidGroup.Duplicate", text).into());
+        }
+        Ok(Some(SecurityGroup {
+            id: id.clone(),
+            name: name.clone(),
+            description: request.group_description.clone(),
+            tags: tags.clone(),
+            rules: vec![Rule::everywhere(id::security_group_rule())],
+        }))
+    });
+    let arn = format!("security-group/{id}");
+    Ok(CreateSecurityGroupResponse {
+        security_group_arn: state.await?.arns().of("ec2", &arn),
+        group_id: id,
+        tag_set: items(&tags),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeSecurityGroupsRequest {
+    group_id: Vec<String>,
+    group_name: Vec<String>,
+    filter: Vec<Filter>,
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribedGroup {
+    group_id: String,
+    group_name: String,
+    group_description: String,
+    security_group_arn: String,
+    owner_id: String,
+    vpc_id: String,
+    tag_set: Vec<TagItem>,
+    ip_permissions: Vec<permission::Described>,
+    ip_permissions_egress: Vec<permission::Described>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DescribeSecurityGroupsResponse {
+    security_group_info: Vec<DescribedGroup>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeSecurityGroupsRequest,
+) -> Result<DescribeSecurityGroupsResponse, Refusal> {
+    let state = api.read().await?;
+    let (all, vpc) = (groups(&state)?, network(&state));
+    let account = &state.identity.account;
+    for id in &request.group_id {
+        if all.iter().all(|group| group.id != *id) {
+            return Err(unknown(id));
+        }
+    }
+    for name in &request.group_name {
+        if all.iter().all(|group| group.name != *name) {
+            return Err(unknown(name));
+        }
+    }
+    let mut found = Vec::new();
+    for group in all {
+        let named = |names: &[String], own: &String| names.is_empty() || names.contains(own);
+        let fits = fits(&request.filter, |name| {
+            Some(match name {
+                "group-id" => vec![group.id.clone()],
+                "group-name" => vec![group.name.clone()],
+                "description" => vec![group.description.clone()],
+                "vpc-id" => vec![vpc.clone()],
+                "owner-id" => vec![account.clone()],
+                name => return of_tags(&group.tags, name),
+            })
+        })?;
+        if !fits || !named(&request.group_id, &group.id) || !named(&request.group_name, &group.name)
+        {
+            continue;
+        }
+        let arn = format!("security-group/{}", group.id);
+        found.push(DescribedGroup {
+            security_group_arn: state.arns().of("ec2", &arn),
+            owner_id: account.clone(),
+            vpc_id: vpc.clone(),
+            tag_set: items(&group.tags),
+            ip_permissions: permissions(&group.rules, false, account),
+            ip_permissions_egress: permissions(&group.rules, true, account),
+            group_id: group.id,
+            group_name: group.name,
+            group_description: group.description,
+        });
+    }
+    Ok(DescribeSecurityGroupsResponse {
+        security_group_info: found,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DeleteSecurityGroupRequest {
+    group_id: Option<String>,
+    group_name: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DeleteSecurityGroupResponse {
+    #[serde(rename = "return")]
+    done: bool,
+    group_id: String,
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteSecurityGroupRequest,
+) -> Result<DeleteSecurityGroupResponse, Refusal> {
+    let id = named(&*api.read().await?, request.group_id, request.group_name)?;
+    let deleted = document::change(api, &id, |state, known: Option<SecurityGroup>| {
+        if id == default_group(state).id {
+            let text = format!(
+                "the specified group: \"{id}\" name: \"{DEFAULT}\" cannot be deleted by a user"
+            );
+            return Err(Fault::new("CannotDelete", text).into());
+        }
+        known.ok_or_else(|| unknown(&id))?;
+        if let Some(user) = user_of(state, &id)? {
+            let text = format!("resource {id} has a dependent object: {user}");
+            return Err(Fault::new("DependencyViolation", text).into());
+        }
+        Ok(None)
+    });
+    deleted.await?;
+    Ok(DeleteSecurityGroupResponse {
+        done: true,
+        group_id: id,
+    })
+}
+
+/// Returns what needs a group, if anything does.
+fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
+    let is_named = |names: &[String]| names.iter().any(|name| name == id);
+    let mut balancers = state.load_balancers.values();
+    let balancer = balancers.find(|one| is_named(&one.settings.security_groups));
+    if let Some(balancer) = balancer {
+        return Ok(Some(format!("load balancer {}", balancer.name)));
+    }
+    let mut services = state.services.values();
+    let service = services.find(|one| {
+        one.status == ServiceStatus::Active && is_named(one.spec.settings.security_groups())
+    });
+    if let Some(service) = service {
+        return Ok(Some(format!("service {}", service.id)));
+    }
+    // It would fall into the default group.
+    let mut tasks = state
+        .tasks
+        .values()
+        .filter(|task| !task.stopped() && task.assigned_address.is_some());
+    if let Some(task) = tasks.find(|task| is_named(&task.settings.security_groups)) {
+        return Ok(Some(format!("task {}", task.id)));
+    }
+    let mut groups = document::all::<SecurityGroup>(state)?.into_iter();
+    let group = groups
+        .find(|group| group.id != id && group.rules.iter().any(|rule| rule.is_from_group(id)));
+    Ok(group.map(|group| format!("security group {}", group.id)))
+}

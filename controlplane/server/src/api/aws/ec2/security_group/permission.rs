@@ -1,0 +1,353 @@
+//! The rules of a security group. Clients write several of them as one permission: a protocol with ports, and everybody who may use
+//! them.
+
+use std::net::IpAddr;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::security_group::{ALL_PROTOCOLS, Peer, Rule};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::{TagItem, items};
+use crate::id;
+
+/// One rule as its own operations describe it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::api::aws::ec2) struct TargetRule {
+    security_group_rule_id: String,
+    security_group_rule_arn: String,
+    group_id: String,
+    group_owner_id: String,
+    is_egress: bool,
+    ip_protocol: String,
+    from_port: i32,
+    to_port: i32,
+    cidr_ipv4: Option<String>,
+    cidr_ipv6: Option<String>,
+    prefix_list_id: Option<String>,
+    referenced_group_info: Option<GroupPair>,
+    description: Option<String>,
+    tag_set: Vec<TagItem>,
+}
+
+impl TargetRule {
+    pub(super) fn is(&self, id: &str) -> bool {
+        self.security_group_rule_id == id
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct IpRange {
+    cidr_ip: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Ipv6Range {
+    cidr_ipv6: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UserIdGroupPair {
+    group_id: String,
+    description: Option<String>,
+    #[serde(rename = "UserId")]
+    _user_id: Option<String>,
+    #[serde(rename = "VpcId")]
+    _vpc_id: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PrefixList {
+    prefix_list_id: String,
+    description: Option<String>,
+}
+
+/// A permission in a request.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct Permission {
+    ip_protocol: Option<String>,
+    from_port: Option<i32>,
+    to_port: Option<i32>,
+    ip_ranges: Vec<IpRange>,
+    ipv6_ranges: Vec<Ipv6Range>,
+    groups: Vec<UserIdGroupPair>,
+    prefix_list_ids: Vec<PrefixList>,
+}
+
+impl Permission {
+    /// Returns one for a single range of addresses.
+    pub(super) fn plain(
+        ip_protocol: Option<String>,
+        from_port: Option<i32>,
+        to_port: Option<i32>,
+        range: Option<String>,
+    ) -> Self {
+        let range = range.map(|cidr_ip| IpRange {
+            cidr_ip,
+            description: None,
+        });
+        Self {
+            ip_protocol,
+            from_port,
+            to_port,
+            ip_ranges: range.into_iter().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns one for the peers that are named: a range of IPv4 and of IPv6, a group, and a prefix list.
+    pub(super) fn of_one(
+        (ip_protocol, from_port, to_port): (Option<String>, Option<i32>, Option<i32>),
+        [ipv4, ipv6, group, list]: [Option<String>; 4],
+        description: &Option<String>,
+    ) -> Self {
+        let ipv4 = ipv4.map(|cidr_ip| IpRange {
+            cidr_ip,
+            description: description.clone(),
+        });
+        let ipv6 = ipv6.map(|cidr_ipv6| Ipv6Range {
+            cidr_ipv6,
+            description: description.clone(),
+        });
+        let group = group.map(|group_id| UserIdGroupPair {
+            group_id,
+            description: description.clone(),
+            ..UserIdGroupPair::default()
+        });
+        let list = list.map(|prefix_list_id| PrefixList {
+            prefix_list_id,
+            description: description.clone(),
+        });
+        Self {
+            ip_protocol,
+            from_port,
+            to_port,
+            ip_ranges: ipv4.into_iter().collect(),
+            ipv6_ranges: ipv6.into_iter().collect(),
+            groups: group.into_iter().collect(),
+            prefix_list_ids: list.into_iter().collect(),
+        }
+    }
+
+    /// Returns a rule for each peer.
+    pub(super) fn rules(self, egress: bool) -> Result<Vec<Rule>, Fault> {
+        let protocol = match self.ip_protocol.as_deref().unwrap_or_default() {
+            "" | ALL_PROTOCOLS | "all" => ALL_PROTOCOLS.to_owned(),
+            "6" => "tcp".to_owned(),
+            "17" => "udp".to_owned(),
+            "1" => "icmp".to_owned(),
+            "58" => "icmpv6".to_owned(),
+            other => other.to_ascii_lowercase(),
+        };
+        let ports = match protocol.as_str() {
+            ALL_PROTOCOLS => (None, None),
+            "tcp" | "udp" => {
+                let ports = (self.from_port.unwrap_or(0), self.to_port.unwrap_or(0));
+                if !(0..=65535).contains(&ports.0) || !(ports.0..=65535).contains(&ports.1) {
+                    let text = format!("Invalid port range: {} to {}", ports.0, ports.1);
+                    return Err(Fault::new("InvalidParameterValue", text));
+                }
+                (Some(ports.0), Some(ports.1))
+            }
+            _ => (self.from_port, self.to_port),
+        };
+        let mut peers = Vec::new();
+        for range in self.ip_ranges {
+            check_range(&range.cidr_ip, 32)?;
+            peers.push((Peer::Ipv4(range.cidr_ip), range.description));
+        }
+        for range in self.ipv6_ranges {
+            check_range(&range.cidr_ipv6, 128)?;
+            peers.push((Peer::Ipv6(range.cidr_ipv6), range.description));
+        }
+        let groups = self.groups.into_iter();
+        peers.extend(groups.map(|one| (Peer::Group(one.group_id), one.description)));
+        let lists = self.prefix_list_ids.into_iter();
+        peers.extend(lists.map(|one| (Peer::PrefixList(one.prefix_list_id), one.description)));
+        let rule = |(peer, description)| Rule {
+            protocol: protocol.clone(),
+            from: ports.0,
+            to: ports.1,
+            description,
+            ..Rule::of_all_protocols(id::security_group_rule(), egress, peer)
+        };
+        Ok(peers.into_iter().map(rule).collect())
+    }
+}
+
+fn check_range(text: &str, longest: u8) -> Result<(), Fault> {
+    let parts = text.split_once('/');
+    let is_range = parts.is_some_and(|(address, length)| {
+        let fits = |address: IpAddr| address.is_ipv4() == (longest == 32);
+        address.parse().is_ok_and(fits) && length.parse::<u8>().is_ok_and(|one| one <= longest)
+    });
+    if is_range {
+        return Ok(());
+    }
+    let text = format!("CIDR block {text} is malformed");
+    Err(Fault::new("InvalidParameterValue", text))
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribedRange {
+    cidr_ip: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribedIpv6Range {
+    cidr_ipv6: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct GroupPair {
+    group_id: String,
+    user_id: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribedPrefixList {
+    prefix_list_id: String,
+    description: Option<String>,
+}
+
+/// A permission in an answer.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Described {
+    ip_protocol: String,
+    from_port: Option<i32>,
+    to_port: Option<i32>,
+    ip_ranges: Vec<DescribedRange>,
+    ipv6_ranges: Vec<DescribedIpv6Range>,
+    groups: Vec<GroupPair>,
+    prefix_list_ids: Vec<DescribedPrefixList>,
+}
+
+/// Describes the rules of one direction, those with the same ports as one permission.
+pub(super) fn permissions(rules: &[Rule], egress: bool, account: &str) -> Vec<Described> {
+    let mut told: Vec<Described> = Vec::new();
+    for rule in rules.iter().filter(|rule| rule.egress == egress) {
+        let same = |one: &Described| {
+            (&one.ip_protocol, one.from_port, one.to_port) == (&rule.protocol, rule.from, rule.to)
+        };
+        let at = told.iter().position(same).unwrap_or_else(|| {
+            told.push(Described {
+                ip_protocol: rule.protocol.clone(),
+                from_port: rule.from,
+                to_port: rule.to,
+                ..Described::default()
+            });
+            told.len() - 1
+        });
+        let (permission, description) = (&mut told[at], rule.description.clone());
+        match rule.peer.clone() {
+            Peer::Ipv4(cidr_ip) => permission.ip_ranges.push(DescribedRange {
+                cidr_ip,
+                description,
+            }),
+            Peer::Ipv6(cidr_ipv6) => permission.ipv6_ranges.push(DescribedIpv6Range {
+                cidr_ipv6,
+                description,
+            }),
+            Peer::Group(group_id) => permission.groups.push(GroupPair {
+                group_id,
+                user_id: account.to_owned(),
+                description,
+            }),
+            Peer::PrefixList(prefix_list_id) => {
+                permission.prefix_list_ids.push(DescribedPrefixList {
+                    prefix_list_id,
+                    description,
+                });
+            }
+        }
+    }
+    told
+}
+
+/// Describes one rule.
+pub(super) fn describe_rule(rule: &Rule, group: &str, state: &ClusterState) -> TargetRule {
+    let peer = |wanted: fn(&Peer) -> Option<&String>| wanted(&rule.peer).cloned();
+    let arn = format!("security-group-rule/{}", rule.id);
+    let account = &state.identity.account;
+    TargetRule {
+        security_group_rule_arn: state.arns().of("ec2", &arn),
+        security_group_rule_id: rule.id.clone(),
+        group_id: group.to_owned(),
+        group_owner_id: account.clone(),
+        is_egress: rule.egress,
+        ip_protocol: rule.protocol.clone(),
+        from_port: rule.from.unwrap_or(-1),
+        to_port: rule.to.unwrap_or(-1),
+        cidr_ipv4: peer(|peer| match peer {
+            Peer::Ipv4(range) => Some(range),
+            _ => None,
+        }),
+        cidr_ipv6: peer(|peer| match peer {
+            Peer::Ipv6(range) => Some(range),
+            _ => None,
+        }),
+        prefix_list_id: peer(|peer| match peer {
+            Peer::PrefixList(id) => Some(id),
+            _ => None,
+        }),
+        referenced_group_info: peer(|peer| match peer {
+            Peer::Group(id) => Some(id),
+            _ => None,
+        })
+        .map(|group_id| GroupPair {
+            group_id,
+            user_id: account.clone(),
+            description: None,
+        }),
+        description: rule.description.clone(),
+        tag_set: items(&rule.tags),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tcp(port: i32, range: &str) -> Permission {
+        let protocol = Some("6".to_owned());
+        Permission::plain(protocol, Some(port), Some(port), Some(range.to_owned()))
+    }
+
+    #[test]
+    fn rules_with_the_same_ports_are_one_permission() {
+        let mut rules = tcp(80, "10.0.0.0/8").rules(false).unwrap();
+        rules.extend(tcp(80, "192.168.0.0/16").rules(false).unwrap());
+        rules.extend(tcp(443, "10.0.0.0/8").rules(false).unwrap());
+        rules.push(Rule::everywhere(id::security_group_rule()));
+        let told = permissions(&rules, false, "1");
+        let ports: Vec<_> = told.iter().map(|one| one.from_port).collect();
+        assert_eq!(ports, [Some(80), Some(443)]);
+        assert_eq!(told[0].ip_ranges.len(), 2);
+        assert_eq!(permissions(&rules, true, "1").len(), 1);
+        assert!(rules[0].to_string().contains("TCP, from port: 80"));
+    }
+
+    #[test]
+    fn what_is_no_range_is_refused() {
+        for range in ["10.0.0.0", "10.0.0.0/33", "::/0", "everywhere/0"] {
+            assert!(tcp(80, range).rules(false).is_err(), "{range}");
+        }
+        assert!(tcp(70_000, "0.0.0.0/0").rules(false).is_err());
+    }
+}

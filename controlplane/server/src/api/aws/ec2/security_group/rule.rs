@@ -1,0 +1,349 @@
+//! The rules of security groups: added, taken away and changed one by one, or as the permissions in which older clients write them.
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::security_group::Rule;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::permission::{Permission, TargetRule, describe_rule};
+use super::{TagSpecification, change, groups, named};
+use crate::api::Api;
+use crate::api::aws::ec2::filter::{Filter, fits};
+use crate::api::aws::ec2::not_found;
+use crate::api::aws::ec2::tag::Done;
+use crate::convert::tag::{self, pairs};
+use crate::error::Refusal;
+
+const MOST_RULES: usize = 200;
+
+fn missing() -> Refusal {
+    let text = "The specified rule does not exist in this security group.";
+    Fault::new("InvalidPermission.NotFound", text).into()
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesRequest {
+    security_group_rule_id: Vec<String>,
+    filter: Vec<Filter>,
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesResponse {
+    security_group_rule_set: Vec<TargetRule>,
+}
+
+pub(in crate::api::aws::ec2) async fn describe_rules(
+    api: &Api,
+    request: DescribeSecurityGroupRulesRequest,
+) -> Result<DescribeSecurityGroupRulesResponse, Refusal> {
+    let state = api.read().await?;
+    let wanted = &request.security_group_rule_id;
+    let mut found = Vec::new();
+    for group in groups(&state)? {
+        for rule in &group.rules {
+            let fits = fits(&request.filter, |name| match name {
+                "group-id" => Some(vec![group.id.clone()]),
+                "security-group-rule-id" => Some(vec![rule.id.clone()]),
+                _ => None,
+            })?;
+            if fits && (wanted.is_empty() || wanted.contains(&rule.id)) {
+                found.push(describe_rule(rule, &group.id, &state));
+            }
+        }
+    }
+    let unknown = |id: &&String| found.iter().all(|rule| !rule.is(id));
+    if let Some(id) = wanted.iter().find(unknown) {
+        let code = "InvalidSecurityGroupRuleId.NotFound";
+        return Err(not_found(code, "security group rule ID", id));
+    }
+    Ok(DescribeSecurityGroupRulesResponse {
+        security_group_rule_set: found,
+    })
+}
+
+/// What changes the rules of a group. The members beside `IpPermissions` are one more permission, as old clients write it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api::aws::ec2) struct AuthorizeSecurityGroupIngressRequest {
+    group_id: Option<String>,
+    group_name: Option<String>,
+    ip_permissions: Vec<Permission>,
+    ip_protocol: Option<String>,
+    from_port: Option<i32>,
+    to_port: Option<i32>,
+    cidr_ip: Option<String>,
+    security_group_rule_id: Vec<String>,
+    tag_specification: Vec<TagSpecification>,
+}
+
+pub(in crate::api::aws::ec2) type AuthorizeSecurityGroupEgressRequest =
+    AuthorizeSecurityGroupIngressRequest;
+pub(in crate::api::aws::ec2) type RevokeSecurityGroupIngressRequest =
+    AuthorizeSecurityGroupIngressRequest;
+pub(in crate::api::aws::ec2) type RevokeSecurityGroupEgressRequest =
+    AuthorizeSecurityGroupIngressRequest;
+
+impl AuthorizeSecurityGroupIngressRequest {
+    /// Returns the group's id and the rules that are meant.
+    fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), Refusal> {
+        if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
+            let (from, to) = (self.from_port, self.to_port);
+            let own = Permission::plain(self.ip_protocol.take(), from, to, self.cidr_ip.take());
+            self.ip_permissions.push(own);
+        }
+        let mut rules = Vec::new();
+        for permission in self.ip_permissions {
+            rules.extend(permission.rules(egress)?);
+        }
+        Ok((named(state, self.group_id, self.group_name)?, rules))
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::api::aws::ec2) struct AuthorizeResponse {
+    #[serde(rename = "return")]
+    done: bool,
+    security_group_rule_set: Vec<TargetRule>,
+}
+
+pub(in crate::api::aws::ec2) async fn authorize_ingress(
+    api: &Api,
+    request: AuthorizeSecurityGroupIngressRequest,
+) -> Result<AuthorizeResponse, Refusal> {
+    authorize(api, request, false).await
+}
+
+pub(in crate::api::aws::ec2) async fn authorize_egress(
+    api: &Api,
+    request: AuthorizeSecurityGroupEgressRequest,
+) -> Result<AuthorizeResponse, Refusal> {
+    authorize(api, request, true).await
+}
+
+async fn authorize(
+    api: &Api,
+    mut request: AuthorizeSecurityGroupIngressRequest,
+    egress: bool,
+) -> Result<AuthorizeResponse, Refusal> {
+    let state = api.read().await?;
+    let tags = std::mem::take(&mut request.tag_specification).into_iter();
+    let tags = pairs(tags.flat_map(|one| one.tag).collect());
+    let (id, mut rules) = request.read(&state, egress)?;
+    for rule in &mut rules {
+        rule.tags.clone_from(&tags);
+    }
+    let group = change(api, &id, |group| {
+        for rule in &rules {
+            if group.rules.iter().any(|known| known.allows_the_same(rule)) {
+                let text = format!("the specified rule \"{rule}\" already exists");
+                return Err(Fault::new("InvalidPermission.Duplicate", text).into());
+            }
+            group.rules.push(rule.clone());
+        }
+        if group.rules.len() > MOST_RULES {
+            let text = format!("A security group may have {MOST_RULES} rules");
+            return Err(Fault::new("RulesPerSecurityGroupLimitExceeded", text).into());
+        }
+        Ok(())
+    });
+    let group = group.await?;
+    let told = rules
+        .iter()
+        .map(|rule| describe_rule(rule, &group.id, &state));
+    Ok(AuthorizeResponse {
+        done: true,
+        security_group_rule_set: told.collect(),
+    })
+}
+
+pub(in crate::api::aws::ec2) async fn revoke_ingress(
+    api: &Api,
+    request: RevokeSecurityGroupIngressRequest,
+) -> Result<Done, Refusal> {
+    revoke(api, request, false).await
+}
+
+pub(in crate::api::aws::ec2) async fn revoke_egress(
+    api: &Api,
+    request: RevokeSecurityGroupEgressRequest,
+) -> Result<Done, Refusal> {
+    revoke(api, request, true).await
+}
+
+async fn revoke(
+    api: &Api,
+    mut request: AuthorizeSecurityGroupIngressRequest,
+    egress: bool,
+) -> Result<Done, Refusal> {
+    let ids = std::mem::take(&mut request.security_group_rule_id);
+    let (id, rules) = request.read(&*api.read().await?, egress)?;
+    let revoked = change(api, &id, |group| {
+        for rule in &rules {
+            let known = |one: &Rule| one.allows_the_same(rule);
+            let at = group.rules.iter().position(known).ok_or_else(missing)?;
+            group.rules.remove(at);
+        }
+        for id in &ids {
+            let known = |one: &Rule| one.id == *id;
+            let at = group.rules.iter().position(known).ok_or_else(missing)?;
+            group.rules.remove(at);
+        }
+        Ok(())
+    });
+    revoked.await?;
+    Ok(Done { done: true })
+}
+
+/// A rule as its own operations write it, with one peer.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct SecurityGroupRule {
+    ip_protocol: Option<String>,
+    from_port: Option<i32>,
+    to_port: Option<i32>,
+    cidr_ipv4: Option<String>,
+    cidr_ipv6: Option<String>,
+    prefix_list_id: Option<String>,
+    referenced_group_id: Option<String>,
+    description: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct SecurityGroupRuleUpdate {
+    security_group_rule_id: String,
+    security_group_rule: SecurityGroupRule,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api::aws::ec2) struct ModifySecurityGroupRulesRequest {
+    group_id: String,
+    security_group_rule: Vec<SecurityGroupRuleUpdate>,
+}
+
+/// Puts other rules in the place of those with these ids.
+pub(in crate::api::aws::ec2) async fn modify(
+    api: &Api,
+    request: ModifySecurityGroupRulesRequest,
+) -> Result<Done, Refusal> {
+    let mut wanted = Vec::new();
+    for update in request.security_group_rule {
+        let rule = update.security_group_rule;
+        let permission = Permission::of_one(
+            (rule.ip_protocol, rule.from_port, rule.to_port),
+            [
+                rule.cidr_ipv4,
+                rule.cidr_ipv6,
+                rule.referenced_group_id,
+                rule.prefix_list_id,
+            ],
+            &rule.description,
+        );
+        wanted.push((update.security_group_rule_id, permission.rules(false)?));
+    }
+    let modified = change(api, &request.group_id, |group| {
+        for (id, rules) in &wanted {
+            let [rule] = rules.as_slice() else {
+                let text = format!("Rule {id} must have exactly one source or destination");
+                return Err(Fault::new("InvalidParameterValue", text).into());
+            };
+            let mut known = group.rules.iter_mut();
+            let known = known.find(|one| one.id == *id).ok_or_else(missing)?;
+            known.become_like(rule);
+        }
+        Ok(())
+    });
+    modified.await?;
+    Ok(Done { done: true })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct SecurityGroupRuleDescription {
+    security_group_rule_id: String,
+    description: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api::aws::ec2) struct UpdateSecurityGroupRuleDescriptionsIngressRequest {
+    group_id: Option<String>,
+    group_name: Option<String>,
+    ip_permissions: Vec<Permission>,
+    security_group_rule_description: Vec<SecurityGroupRuleDescription>,
+}
+
+pub(in crate::api::aws::ec2) type UpdateSecurityGroupRuleDescriptionsEgressRequest =
+    UpdateSecurityGroupRuleDescriptionsIngressRequest;
+
+pub(in crate::api::aws::ec2) async fn describe_ingress(
+    api: &Api,
+    request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
+) -> Result<Done, Refusal> {
+    update_descriptions(api, request, false).await
+}
+
+pub(in crate::api::aws::ec2) async fn describe_egress(
+    api: &Api,
+    request: UpdateSecurityGroupRuleDescriptionsEgressRequest,
+) -> Result<Done, Refusal> {
+    update_descriptions(api, request, true).await
+}
+
+async fn update_descriptions(
+    api: &Api,
+    request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
+    egress: bool,
+) -> Result<Done, Refusal> {
+    let mut rules = Vec::new();
+    for permission in request.ip_permissions {
+        rules.extend(permission.rules(egress)?);
+    }
+    let by_id = request.security_group_rule_description;
+    let id = named(&*api.read().await?, request.group_id, request.group_name)?;
+    let described = change(api, &id, |group| {
+        for rule in &rules {
+            let mut known = group.rules.iter_mut();
+            let known = known.find(|one| one.allows_the_same(rule));
+            known.ok_or_else(missing)?.become_like(rule);
+        }
+        for one in &by_id {
+            let mut known = group.rules.iter_mut();
+            let known = known.find(|rule| rule.id == one.security_group_rule_id);
+            let description = one.description.clone();
+            known.ok_or_else(missing)?.description = description.filter(|text| !text.is_empty());
+        }
+        Ok(())
+    });
+    described.await?;
+    Ok(Done { done: true })
+}
+
+/// Changes the tags of a rule, whose group is looked for.
+pub(in crate::api::aws::ec2) async fn tag(
+    api: &Api,
+    id: &str,
+    added: &[(String, String)],
+    removed: &[String],
+) -> Result<(), Refusal> {
+    let all = groups(&*api.read().await?)?.into_iter();
+    let mut owners = all.filter(|group| group.rules.iter().any(|rule| rule.id == id));
+    let unknown = || {
+        let code = "InvalidSecurityGroupRuleId.NotFound";
+        not_found(code, "security group rule ID", id)
+    };
+    let owner = owners.next().ok_or_else(unknown)?;
+    let tagged = change(api, &owner.id, |group| {
+        let mut rules = group.rules.iter_mut();
+        let rule = rules.find(|rule| rule.id == id).ok_or_else(unknown)?;
+        tag::change(&mut rule.tags, added.to_vec(), removed);
+        Ok(())
+    });
+    tagged.await.map(drop)
+}

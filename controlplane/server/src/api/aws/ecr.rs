@@ -1,0 +1,356 @@
+//! Amazon ECR over the cluster's registry; its repositories are in this file. Nobody calls it by gRPC: its messages are beside their handlers.
+
+pub(in crate::api) mod cache;
+mod image;
+mod layer;
+mod login;
+mod policy;
+mod scan;
+mod tag;
+pub(crate) mod token;
+
+use std::collections::BTreeMap;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::repository::{Encryption, Exclusion, Repository, Scanning};
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::api::page::{Wanted, page};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::given;
+use crate::convert::seconds;
+use crate::convert::tag::{Tag, pairs};
+use crate::error::Refusal;
+use crate::store::document;
+
+operations! {
+    [aws(Ecr)] {
+        GetAuthorizationToken: login::authorize, read_secret(Global(Operator));
+        CreateRepository: create, write(Global(Operator)).on(&[on::repository]);
+        DescribeRepositories: describe, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        DeleteRepository: delete, write(Global(Operator)).on(&[on::repository]);
+        PutImageScanningConfiguration: put_scanning, write(Global(Operator)).on(&[on::repository]);
+        PutImageTagMutability: put_mutability, write(Global(Operator)).on(&[on::repository]);
+        PutLifecyclePolicy: policy::put_lifecycle_policy, write(Global(Operator)).on(&[on::repository]);
+        GetLifecyclePolicy: policy::get_lifecycle_policy, read(Global(Operator)).on(&[on::repository]);
+        DeleteLifecyclePolicy: policy::delete_lifecycle_policy, write(Global(Operator)).on(&[on::repository]);
+        SetRepositoryPolicy: policy::set_policy, write(Global(Operator)).on(&[on::repository]);
+        GetRepositoryPolicy: policy::get_policy, read(Global(Operator)).on(&[on::repository]);
+        DeleteRepositoryPolicy: policy::delete_policy, write(Global(Operator)).on(&[on::repository]);
+        ListTagsForResource: tag::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        TagResource: tag::add, write(Global(Operator)).on(&[on::repository]);
+        UntagResource: tag::remove, write(Global(Operator)).on(&[on::repository]);
+        PutImage: image::put, write(Global(Operator)).on(&[on::repository]);
+        BatchGetImage: image::get, read(Global(Operator)).on(&[on::repository]);
+        ListImages: image::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        DescribeImages: image::describe, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        ListImageReferrers: image::list_referrers, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        BatchDeleteImage: image::delete, write(Global(Operator)).on(&[on::repository]);
+        BatchCheckLayerAvailability: layer::check, read(Global(Operator)).on(&[on::repository]);
+        InitiateLayerUpload: layer::initiate, write(Global(Operator)).on(&[on::repository]);
+        UploadLayerPart: layer::upload_part, write(Global(Operator)).on(&[on::repository]);
+        CompleteLayerUpload: layer::complete, write(Global(Operator)).on(&[on::repository]);
+        GetDownloadUrlForLayer: layer::download_url, read(Global(Operator)).on(&[on::repository]);
+        StartImageScan: scan::start, write(Global(Operator)).on(&[on::repository]);
+        DescribeImageScanFindings: scan::describe, read(InAnyCluster(Viewer)).on(&[on::repository]);
+        CreatePullThroughCacheRule: cache::create, write(Global(Operator)).also(needs::to_send_credential);
+        DescribePullThroughCacheRules: cache::describe, read(InAnyCluster(Viewer));
+        UpdatePullThroughCacheRule: cache::update, write(Global(Operator)).also(needs::to_send_credential);
+        DeletePullThroughCacheRule: cache::delete, write(Global(Operator));
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Described {
+    repository_arn: String,
+    registry_id: String,
+    repository_name: String,
+    repository_uri: String,
+    created_at: f64,
+    image_tag_mutability: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    image_tag_mutability_exclusion_filters: Vec<Exclusion>,
+    image_scanning_configuration: Scanning,
+    encryption_configuration: Encryption,
+}
+
+#[derive(Debug, Serialize)]
+struct OneRepository {
+    repository: Described,
+}
+
+/// What has nothing to say.
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+fn told(state: &ClusterState, host: &str, repository: &Repository) -> Described {
+    let name = &repository.name;
+    Described {
+        repository_arn: arn(state, name),
+        registry_id: state.identity.account.clone(),
+        repository_name: name.clone(),
+        repository_uri: format!("{host}/{name}"),
+        created_at: seconds(repository.created_at),
+        image_tag_mutability: repository.mutability.clone(),
+        image_tag_mutability_exclusion_filters: repository.exclusions.clone(),
+        image_scanning_configuration: repository.scanning.clone(),
+        encryption_configuration: repository.encryption.clone(),
+    }
+}
+
+fn arn(state: &ClusterState, name: &str) -> String {
+    state.arns().of("ecr", &format!("repository/{name}"))
+}
+
+fn unknown(name: &str) -> Refusal {
+    unknown_repository(name).into()
+}
+
+fn found(state: &ClusterState, name: &str) -> Result<Repository, Refusal> {
+    Ok(Repository::find(state, name)?)
+}
+
+/// Returns an object with the members that name a repository, and without those that are null.
+fn about(state: &ClusterState, repository: &str, mut members: Value) -> Value {
+    members["registryId"] = state.identity.account.as_str().into();
+    members["repositoryName"] = repository.into();
+    without_nulls(members)
+}
+
+fn without_nulls(mut value: Value) -> Value {
+    if let Some(members) = value.as_object_mut() {
+        members.retain(|_, member| !member.is_null());
+    }
+    value
+}
+
+/// Returns one page of a list with unique keys, in the order of these. ECR allows longer pages than are sent here.
+fn page_of<T>(
+    items: impl Iterator<Item = (String, T)>,
+    token: Option<&str>,
+    most: Option<i32>,
+) -> Result<(Vec<T>, Option<String>), Refusal> {
+    let mut items: BTreeMap<_, _> = items.collect();
+    let (keys, next) = page(
+        items.keys().cloned(),
+        &Wanted::hundred(token, most.map(|most| most.min(100))),
+    )?;
+    Ok((
+        keys.iter().filter_map(|key| items.remove(key)).collect(),
+        next,
+    ))
+}
+
+pub(in crate::api) async fn change(
+    api: &Api,
+    name: &str,
+    change: impl Fn(&mut Repository) -> Result<(), Refusal> + Sync,
+) -> Result<Repository, Refusal> {
+    let state = document::change(api, name, |_, known: Option<Repository>| {
+        let mut repository = known.ok_or_else(|| unknown(name))?;
+        change(&mut repository)?;
+        Ok(Some(repository))
+    });
+    found(&*state.await?, name)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct CreateRepositoryRequest {
+    repository_name: Option<String>,
+    image_tag_mutability: Option<String>,
+    image_tag_mutability_exclusion_filters: Vec<Exclusion>,
+    image_scanning_configuration: Option<Scanning>,
+    encryption_configuration: Option<Encryption>,
+    tags: Vec<Tag>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneRepository, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?.to_owned();
+    let mut repository = Repository {
+        scanning: request.image_scanning_configuration.unwrap_or_default(),
+        encryption: request.encryption_configuration.unwrap_or_default(),
+        tags: pairs(request.tags),
+        ..Repository::new(&name, clock::now())?
+    };
+    repository.set_mutability(
+        request.image_tag_mutability.as_deref(),
+        &request.image_tag_mutability_exclusion_filters,
+    )?;
+    let state = api.read().await?;
+    let host = login::host(api, &state).await?;
+    add(api, &repository).await?;
+    Ok(OneRepository {
+        repository: told(&state, &host, &repository),
+    })
+}
+
+/// Keeps a new repository.
+pub(in crate::api) async fn add(api: &Api, repository: &Repository) -> Result<(), Refusal> {
+    let name = &repository.name;
+    let added = document::change(api, name, |state, known: Option<Repository>| {
+        if known.is_some() {
+            let id = &state.identity.account;
+            let text = format!(
+                "The repository with name '{name}' already exists in the registry with id '{id}'"
+            );
+            return Err(Fault::new("RepositoryAlreadyExistsException", text).into());
+        }
+        Ok(Some(repository.clone()))
+    });
+    added.await.map(drop)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct DescribeRepositoriesRequest {
+    repository_names: Vec<String>,
+    next_token: Option<String>,
+    max_results: Option<i32>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribeRepositoriesResponse {
+    repositories: Vec<Described>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+async fn describe(
+    api: &Api,
+    request: DescribeRepositoriesRequest,
+) -> Result<DescribeRepositoriesResponse, Refusal> {
+    let state = api.read().await?;
+    let host = login::host(api, &state).await?;
+    let (names, next_token) = if request.repository_names.is_empty() {
+        let names = state.documents_of(DocumentKind::Repository);
+        let most = request.max_results.map(|most| most.min(100));
+        let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+        page(names.map(|(name, _)| name.to_owned()), &wanted)?
+    } else {
+        (request.repository_names, None)
+    };
+    let one = |name: &String| Ok(told(&state, &host, &found(&state, name)?));
+    let repositories = names.iter().map(one).collect::<Result<_, Refusal>>()?;
+    Ok(DescribeRepositoriesResponse {
+        repositories,
+        next_token,
+    })
+}
+
+/// Names one repository; each operation reads what it needs besides.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct DeleteRepositoryRequest {
+    repository_name: Option<String>,
+    force: bool,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let before = found(&*api.read().await?, name)?;
+    let state = api
+        .services
+        .registry
+        .change(
+            RepositoryChange::Delete {
+                force: request.force,
+            }
+            .of(name),
+        )
+        .await?;
+    let host = login::host(api, &state).await?;
+    Ok(OneRepository {
+        repository: told(&state, &host, &before),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PutImageScanningConfigurationRequest {
+    repository_name: Option<String>,
+    /// Clients leave `false` out.
+    image_scanning_configuration: Option<Scanning>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+/// What a repository says after one of its settings was read or changed.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Said {
+    registry_id: String,
+    repository_name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    image_scanning_configuration: Option<Scanning>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    image_tag_mutability: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lifecycle_policy_text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_text: Option<String>,
+}
+
+fn said(api: &Api, repository: &Repository) -> Said {
+    Said {
+        registry_id: api.newest().identity.account.clone(),
+        repository_name: repository.name.clone(),
+        ..Said::default()
+    }
+}
+
+async fn put_scanning(
+    api: &Api,
+    request: PutImageScanningConfigurationRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let scanning = request.image_scanning_configuration.unwrap_or_default();
+    let changed = change(api, name, |repository| {
+        repository.scanning = scanning.clone();
+        Ok(())
+    });
+    let repository = changed.await?;
+    Ok(Said {
+        image_scanning_configuration: Some(repository.scanning.clone()),
+        ..said(api, &repository)
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PutImageTagMutabilityRequest {
+    repository_name: Option<String>,
+    image_tag_mutability: Option<String>,
+    image_tag_mutability_exclusion_filters: Vec<Exclusion>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+async fn put_mutability(api: &Api, request: PutImageTagMutabilityRequest) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let (mutability, exclusions) = (
+        request.image_tag_mutability,
+        request.image_tag_mutability_exclusion_filters,
+    );
+    let changed = change(api, name, |repository| {
+        Ok(repository.set_mutability(mutability.as_deref(), &exclusions)?)
+    });
+    let repository = changed.await?;
+    Ok(Said {
+        image_tag_mutability: Some(repository.mutability.clone()),
+        ..said(api, &repository)
+    })
+}

@@ -1,0 +1,151 @@
+//! Policies of repositories: which images go, and who may have them.
+
+use roadstead_core::Rejection;
+use roadstead_core::policy::Policy;
+use roadstead_wire::Fault;
+use serde::Deserialize;
+
+use super::{Repository, Said, change, found, said};
+use crate::api::Api;
+use crate::convert::given;
+use crate::error::Refusal;
+use crate::registry::lifecycle;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct PutLifecyclePolicyRequest {
+    repository_name: Option<String>,
+    lifecycle_policy_text: Option<String>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+pub(super) async fn put_lifecycle_policy(
+    api: &Api,
+    request: PutLifecyclePolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let text = given(
+        request.lifecycle_policy_text.as_deref(),
+        "lifecyclePolicyText",
+    )?;
+    lifecycle::lifecycle_policy(text)?;
+    let changed = change(api, name, |repository| {
+        repository.lifecycle_policy = Some(text.to_owned());
+        Ok(())
+    });
+    lifecycle_policy(api, &changed.await?)
+}
+
+fn lifecycle_policy(api: &Api, repository: &Repository) -> Result<Said, Refusal> {
+    let text = repository.lifecycle_policy.clone().ok_or_else(|| {
+        let text = format!(
+            "Lifecycle policy does not exist for the repository with name '{}'",
+            repository.name
+        );
+        Fault::new("LifecyclePolicyNotFoundException", text)
+    })?;
+    Ok(Said {
+        lifecycle_policy_text: Some(text),
+        ..said(api, repository)
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct GetLifecyclePolicyRequest {
+    repository_name: Option<String>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+pub(super) async fn get_lifecycle_policy(
+    api: &Api,
+    request: GetLifecyclePolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    lifecycle_policy(api, &found(&*api.read().await?, name)?)
+}
+
+pub(super) type DeleteLifecyclePolicyRequest = GetLifecyclePolicyRequest;
+
+pub(super) async fn delete_lifecycle_policy(
+    api: &Api,
+    request: DeleteLifecyclePolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let before = lifecycle_policy(api, &found(&*api.read().await?, name)?)?;
+    let changed = change(api, name, |repository| {
+        repository.lifecycle_policy = None;
+        Ok(())
+    });
+    changed.await?;
+    Ok(before)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct SetRepositoryPolicyRequest {
+    repository_name: Option<String>,
+    policy_text: Option<String>,
+    #[serde(rename = "force")]
+    _force: Option<bool>,
+    #[serde(rename = "registryId")]
+    _registry_id: Option<String>,
+}
+
+pub(super) async fn set_policy(
+    api: &Api,
+    request: SetRepositoryPolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let text = given(request.policy_text.as_deref(), "policyText")?;
+    let read = serde_json::from_str::<Policy>(text).map_err(|error| error.to_string());
+    read.and_then(|policy| policy.check(true))
+        .map_err(|why| Rejection::invalid(format!("policyText is not valid: {why}")))?;
+    let changed = change(api, name, |repository| {
+        repository.policy = Some(text.to_owned());
+        Ok(())
+    });
+    policy(api, &changed.await?)
+}
+
+fn policy(api: &Api, repository: &Repository) -> Result<Said, Refusal> {
+    let text = repository.policy.clone().ok_or_else(|| {
+        let text = format!(
+            "Repository policy does not exist for the repository with name '{}'",
+            repository.name
+        );
+        Fault::new("RepositoryPolicyNotFoundException", text)
+    })?;
+    Ok(Said {
+        policy_text: Some(text),
+        ..said(api, repository)
+    })
+}
+
+pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
+
+pub(super) async fn get_policy(
+    api: &Api,
+    request: GetRepositoryPolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    policy(api, &found(&*api.read().await?, name)?)
+}
+
+pub(super) type DeleteRepositoryPolicyRequest = GetLifecyclePolicyRequest;
+
+pub(super) async fn delete_policy(
+    api: &Api,
+    request: DeleteRepositoryPolicyRequest,
+) -> Result<Said, Refusal> {
+    let name = given(request.repository_name.as_deref(), "repositoryName")?;
+    let before = policy(api, &found(&*api.read().await?, name)?)?;
+    let changed = change(api, name, |repository| {
+        repository.policy = None;
+        Ok(())
+    });
+    changed.await?;
+    Ok(before)
+}

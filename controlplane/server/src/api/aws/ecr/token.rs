@@ -1,0 +1,74 @@
+//! Passwords of the registry. No state has them: a token holds whose it is, sealed with the key that all servers have.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use roadstead_core::id::AccessKeyId;
+use roadstead_core::principal::Principal;
+use roadstead_core::{ClusterState, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::error::Refusal;
+use crate::{clock, sealing};
+
+/// The name with which AWS's guides log in.
+pub(crate) const USER: &str = "AWS";
+/// The scope of a password. That of a download is its path.
+pub(crate) const EVERYTHING: &str = "*";
+/// As in ECR.
+pub(crate) const VALID: Duration = Duration::from_hours(12);
+
+#[derive(Serialize, Deserialize)]
+struct Token {
+    principal: Principal,
+    until: Timestamp,
+    /// Those that its user had. One of them has asked for it, so it ends with any of them.
+    access_keys: Vec<AccessKeyId>,
+}
+
+/// Makes a token for the caller. It has no colon, at which the AWS CLI would split it.
+pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
+    let (state, principal) = (api.newest(), Principal::clone(&api.context.caller));
+    let keys = state.access_keys.iter().filter(|(_, key)| {
+        api.context.dialect.is_aws() && !key.inactive && Principal::of_key(&state, key) == principal
+    });
+    let token = Token {
+        access_keys: keys.map(|(id, _)| id.clone()).collect(),
+        principal,
+        until: clock::now().after(VALID),
+    };
+    let content = rmp_serde::to_vec_named(&token).expect("a token can be written");
+    Ok(URL_SAFE_NO_PAD.encode(
+        api.services
+            .sealing
+            .seal(&sealing::registry_token(scope), &content)
+            .await?
+            .bytes,
+    ))
+}
+
+/// Returns whose token it is, if a server has made it for this scope and it still holds.
+pub(crate) async fn open(
+    api: &Api,
+    state: &ClusterState,
+    token: &str,
+    scope: &str,
+) -> Option<Principal> {
+    let sealed = URL_SAFE_NO_PAD.decode(token).ok()?;
+    let content = api
+        .services
+        .sealing
+        .open_with(
+            &sealing::registry_token(scope),
+            &sealed,
+            state.sealing_key.as_ref()?,
+        )
+        .await
+        .ok()?;
+    let token: Token = rmp_serde::from_slice(&content).ok()?;
+    let is_active = |id| token.principal.has_key(state, id);
+    (clock::now() < token.until && token.access_keys.iter().all(is_active))
+        .then_some(token.principal)
+}

@@ -1,0 +1,137 @@
+//! Account settings of Amazon ECS. They are kept for their clients: ARNs are long and tags are taken whatever they say. Nobody calls these
+//! operations by gRPC: their messages are here.
+
+use roadstead_core::Rejection;
+use roadstead_core::document::account_setting::Setting;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, operations};
+use crate::convert::given;
+use crate::error::Refusal;
+use crate::store::document::{self};
+
+operations! {
+    [aws(Ecs)] {
+        PutAccountSetting: put, write(Global(Admin));
+        PutAccountSettingDefault: put, write(Global(Admin));
+        ListAccountSettings: list, read(Global(Viewer));
+        DeleteAccountSetting: delete, write(Global(Admin));
+    }
+}
+
+/// Those that Amazon ECS has, with what they are until somebody changes them.
+const KNOWN: [(&str, &str); 11] = [
+    ("awsvpcTrunking", "disabled"),
+    ("containerInsights", "disabled"),
+    ("containerInstanceLongArnFormat", "enabled"),
+    ("defaultLogDriverMode", "non-blocking"),
+    ("dualStackIPv6", "enabled"),
+    ("fargateFIPSMode", "disabled"),
+    ("fargateTaskRetirementWaitPeriod", "7"),
+    ("guardDutyActivate", "off"),
+    ("serviceLongArnFormat", "enabled"),
+    ("tagResourceAuthorization", "off"),
+    ("taskLongArnFormat", "enabled"),
+];
+
+#[derive(Debug, Serialize)]
+struct OneSetting {
+    setting: Setting,
+}
+
+fn root(api: &Api) -> String {
+    format!("arn:aws:iam::{}:root", api.newest().identity.account)
+}
+
+fn usual(api: &Api, name: &str) -> Result<Setting, Refusal> {
+    let found = KNOWN.iter().find(|(known, _)| *known == name);
+    let (name, value) = found.ok_or_else(|| {
+        let names: Vec<&str> = KNOWN.iter().map(|(name, _)| *name).collect();
+        let names = names.join(", ");
+        Rejection::invalid(format!("name must be one of {names}, not {name}."))
+    })?;
+    Ok(Setting {
+        name: (*name).to_owned(),
+        value: (*value).to_owned(),
+        principal_arn: root(api),
+        r#type: "user".to_owned(),
+    })
+}
+
+/// A setting is for the whole account.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PutAccountSettingRequest {
+    name: Option<String>,
+    value: Option<String>,
+    #[serde(rename = "principalArn")]
+    _principal_arn: Option<String>,
+}
+
+async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<OneSetting, Refusal> {
+    let name = given(request.name.as_deref(), "name")?;
+    let value = given(request.value.as_deref(), "value")?;
+    let setting = Setting {
+        value: value.to_owned(),
+        ..usual(api, name)?
+    };
+    let put = document::change(api, name, |_, _: Option<Setting>| Ok(Some(setting.clone())));
+    put.await?;
+    Ok(OneSetting { setting })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ListAccountSettingsRequest {
+    name: Option<String>,
+    value: Option<String>,
+    effective_settings: Option<bool>,
+    #[serde(rename = "principalArn")]
+    _principal_arn: Option<String>,
+    /// Settings come whole, so that there is no next page.
+    #[serde(rename = "maxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+struct ListAccountSettingsResponse {
+    settings: Vec<Setting>,
+}
+
+async fn list(
+    api: &Api,
+    request: ListAccountSettingsRequest,
+) -> Result<ListAccountSettingsResponse, Refusal> {
+    let mut settings = document::all::<Setting>(&*api.read().await?)?;
+    if request.effective_settings.unwrap_or(false) {
+        for (name, _) in KNOWN {
+            if settings.iter().all(|one| one.name != name) {
+                settings.push(usual(api, name)?);
+            }
+        }
+        settings.sort_by(|one, other| one.name.cmp(&other.name));
+    }
+    settings.retain(|one| {
+        request.name.as_ref().is_none_or(|name| one.name == *name)
+            && request
+                .value
+                .as_ref()
+                .is_none_or(|value| one.value == *value)
+    });
+    Ok(ListAccountSettingsResponse { settings })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct DeleteAccountSettingRequest {
+    name: Option<String>,
+    #[serde(rename = "principalArn")]
+    _principal_arn: Option<String>,
+}
+
+async fn delete(api: &Api, request: DeleteAccountSettingRequest) -> Result<OneSetting, Refusal> {
+    let name = given(request.name.as_deref(), "name")?;
+    let setting = usual(api, name)?;
+    document::change::<Setting>(api, name, |_, _| Ok(None)).await?;
+    Ok(OneSetting { setting })
+}

@@ -1,0 +1,174 @@
+//! Attributes of container instances, and settings of clusters by their own operation. Nobody calls these by gRPC: their messages are
+//! here.
+
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::ecs::{ClusterSetting, UpdateClusterRequest, UpdateClusterResponse};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::cluster;
+use crate::api::{Api, operations};
+use crate::convert::name;
+use crate::convert::within;
+use crate::error::Refusal;
+
+/// As ECS takes them.
+const MOST_AT_ONCE: usize = 10;
+
+operations! {
+    [aws(Ecs)] {
+        ListAttributes: list, read(InCluster(Viewer)).on(&[on::ecs::cluster]).in_cluster();
+        PutAttributes: put, write(InCluster(Operator)).on(&[on::ecs::attribute_target, on::ecs::cluster]).in_cluster();
+        DeleteAttributes: remove,
+            write(InCluster(Operator)).on(&[on::ecs::attribute_target, on::ecs::cluster]).in_cluster();
+        UpdateClusterSettings: update_cluster_settings, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ListAttributesRequest {
+    cluster: Option<String>,
+    target_type: Option<String>,
+    attribute_name: Option<String>,
+    attribute_value: Option<String>,
+    /// Attributes come whole, so that there is no next page.
+    #[serde(rename = "maxResults")]
+    _max_results: Option<i32>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Attribute {
+    name: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    value: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target_type: Option<String>,
+    target_id: String,
+}
+
+#[derive(Debug, Serialize)]
+struct ListAttributesResponse {
+    attributes: Vec<Attribute>,
+}
+
+async fn list(
+    api: &Api,
+    request: ListAttributesRequest,
+) -> Result<ListAttributesResponse, Refusal> {
+    if request.target_type.as_deref() != Some("container-instance") {
+        return Err(Rejection::invalid("targetType must be container-instance.").into());
+    }
+    let cluster = name::cluster(request.cluster.as_deref());
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    let arns = state.arns();
+    let hosts = state.container_instances.values();
+    let hosts =
+        hosts.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let all = hosts.flat_map(|host| {
+        let arn = arns.container_instance(&cluster, &host.id);
+        let attributes = host.all_attributes().into_iter();
+        attributes.map(move |(name, value)| Attribute {
+            name: name.to_owned(),
+            value: value.to_owned(),
+            target_type: None,
+            target_id: arn.clone(),
+        })
+    });
+    let wanted = all.filter(|one| {
+        let (name, value) = (&request.attribute_name, &request.attribute_value);
+        name.as_ref().is_none_or(|name| one.name == *name)
+            && value.as_ref().is_none_or(|value| one.value == *value)
+    });
+    Ok(ListAttributesResponse {
+        attributes: wanted.collect(),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct PutAttributesRequest {
+    cluster: Option<String>,
+    attributes: Vec<Attribute>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct DeleteAttributesRequest {
+    cluster: Option<String>,
+    attributes: Vec<Attribute>,
+}
+
+async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesResponse, Refusal> {
+    change(api, request.cluster.as_deref(), request.attributes, |one| {
+        (vec![(one.name.clone(), one.value.clone())], Vec::new())
+    })
+    .await
+}
+
+async fn remove(
+    api: &Api,
+    request: DeleteAttributesRequest,
+) -> Result<ListAttributesResponse, Refusal> {
+    change(api, request.cluster.as_deref(), request.attributes, |one| {
+        (Vec::new(), vec![one.name.clone()])
+    })
+    .await
+}
+
+/// What is added to the attributes of an instance, and the names of those that go.
+type Change = (Vec<(String, String)>, Vec<String>);
+
+/// Changes all of these attributes, or none.
+async fn change(
+    api: &Api,
+    cluster: Option<&str>,
+    attributes: Vec<Attribute>,
+    decide: impl Fn(&Attribute) -> Change,
+) -> Result<ListAttributesResponse, Refusal> {
+    within(attributes.len(), MOST_AT_ONCE, "attributes")?;
+    let cluster = name::cluster(cluster);
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    let mut commands = Vec::new();
+    for attribute in &attributes {
+        let target = name::container_instance(Some(&attribute.target_id));
+        let target =
+            target.map_err(|_| Rejection::invalid("targetId must name a container instance."))?;
+        let known = state.container_instances.get(&target);
+        if known.is_none_or(|one| one.cluster != cluster) {
+            let text = format!("There is no container instance {target} in cluster {cluster}.");
+            return Err(Fault::new("TargetNotFoundException", text).into());
+        }
+        let (added, removed) = decide(attribute);
+        commands.push(Command::ChangeAttributes {
+            container_instance: target,
+            added,
+            removed,
+        });
+    }
+    api.write_whole(commands).await?;
+    Ok(ListAttributesResponse { attributes })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct UpdateClusterSettingsRequest {
+    cluster: Option<String>,
+    settings: Vec<ClusterSetting>,
+}
+
+async fn update_cluster_settings(
+    api: &Api,
+    request: UpdateClusterSettingsRequest,
+) -> Result<UpdateClusterResponse, Refusal> {
+    let request = UpdateClusterRequest {
+        service_connect_defaults: None,
+        cluster: request.cluster,
+        settings: request.settings,
+    };
+    cluster::update(api, request).await
+}

@@ -1,0 +1,209 @@
+//! Operations on clusters.
+
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::cluster::Cluster;
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::ecs::{
+    self, ClusterSetting, CreateClusterRequest, CreateClusterResponse, DeleteClusterRequest,
+    DeleteClusterResponse, DescribeClustersRequest, DescribeClustersResponse, ListClustersRequest,
+    ListClustersResponse, UpdateClusterRequest, UpdateClusterResponse,
+};
+
+use crate::api::aws::cloud_map;
+use crate::api::page::{Wanted, page};
+use crate::api::{Api, missing};
+use crate::convert::service::settings as convert;
+use crate::convert::within;
+use crate::convert::{count, name};
+use crate::error::Refusal;
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreateClusterRequest,
+) -> Result<CreateClusterResponse, Refusal> {
+    let name = name::cluster(request.cluster_name.as_deref());
+    let mut commands = vec![Command::CreateCluster {
+        cluster: name.clone(),
+    }];
+    let (settings, tags) = (settings(request.settings), convert::tags(&request.tags));
+    let state = api.read().await?;
+    // One that is there stays as it is.
+    if state.active_cluster(&name).is_err() && (!settings.is_empty() || !tags.is_empty()) {
+        commands.push(Command::UpdateCluster {
+            cluster: name.clone(),
+            settings: Some(settings),
+            tags: Some(tags),
+        });
+    }
+    if !request.capacity_providers.is_empty() {
+        let strategy = &request.default_capacity_provider_strategy;
+        commands.push(Command::PutClusterCapacityProviders {
+            cluster: name.clone(),
+            providers: request.capacity_providers,
+            default_strategy: convert::capacity_providers(strategy)?,
+        });
+    }
+    commands.extend(default_namespace(
+        &state,
+        &name,
+        request.service_connect_defaults,
+    )?);
+    let state = api.write_whole(commands).await?;
+    Ok(CreateClusterResponse {
+        cluster: found(&state, &name, &ALL),
+    })
+}
+
+pub(super) async fn update(
+    api: &Api,
+    request: UpdateClusterRequest,
+) -> Result<UpdateClusterResponse, Refusal> {
+    let name = name::cluster(request.cluster.as_deref());
+    let update = Command::UpdateCluster {
+        cluster: name.clone(),
+        settings: Some(settings(request.settings)).filter(|settings| !settings.is_empty()),
+        tags: None,
+    };
+    let mut commands = vec![update];
+    commands.extend(default_namespace(
+        &*api.read().await?,
+        &name,
+        request.service_connect_defaults,
+    )?);
+    let state = api.write_whole(commands).await?;
+    Ok(UpdateClusterResponse {
+        cluster: found(&state, &name, &ALL),
+    })
+}
+
+/// An empty name takes the default away.
+fn default_namespace(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    defaults: Option<ecs::ServiceConnectDefaults>,
+) -> Result<Vec<Command>, Refusal> {
+    let Some(defaults) = defaults else {
+        return Ok(Vec::new());
+    };
+    let named = defaults.namespace.filter(|text| !text.is_empty());
+    let (namespace, creation) = named
+        .map(|text| cloud_map::namespace::for_cluster(state, &text))
+        .transpose()?
+        .unzip();
+    let set = Command::SetDefaultNamespace {
+        cluster: cluster.clone(),
+        namespace,
+    };
+    Ok(creation.flatten().into_iter().chain([set]).collect())
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteClusterRequest,
+) -> Result<DeleteClusterResponse, Refusal> {
+    let name = name::cluster(request.cluster.as_deref());
+    let state = api
+        .write(Command::DeleteCluster {
+            cluster: name.clone(),
+        })
+        .await?;
+    Ok(DeleteClusterResponse {
+        cluster: found(&state, &name, &[]),
+    })
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    mut request: DescribeClustersRequest,
+) -> Result<DescribeClustersResponse, Refusal> {
+    within(request.clusters.len(), 100, "clusters")?;
+    let state = api.read().await?;
+    if request.clusters.is_empty() {
+        request.clusters.push("default".to_owned());
+    }
+    let include: Vec<&str> = request.include.iter().map(String::as_str).collect();
+    let mut response = DescribeClustersResponse::default();
+    for reference in request.clusters {
+        let name = name::cluster(Some(&reference));
+        match found(&state, &name, &include) {
+            Some(cluster) => response.clusters.push(cluster),
+            None => response.failures.push(missing(state.arns().cluster(&name))),
+        }
+    }
+    Ok(response)
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListClustersRequest,
+) -> Result<ListClustersResponse, Refusal> {
+    let state = api.read().await?;
+    let arns = state.arns();
+    let active = state.clusters.values().filter(|cluster| cluster.active);
+    let all = active.map(|cluster| arns.cluster(&cluster.name));
+    let (cluster_arns, next_token) = page(
+        all,
+        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+    )?;
+    Ok(ListClustersResponse {
+        cluster_arns,
+        next_token,
+    })
+}
+
+/// What a description has only when it is asked for.
+pub(super) const ALL: [&str; 2] = ["SETTINGS", "TAGS"];
+/// Of a cluster of which nothing is said.
+const DEFAULT_SETTING: (&str, &str) = ("containerInsights", "disabled");
+
+fn settings(given: Vec<ClusterSetting>) -> Vec<(String, String)> {
+    let text = Option::unwrap_or_default;
+    let given = given.into_iter();
+    given.map(|one| (text(one.name), text(one.value))).collect()
+}
+
+pub(super) fn found(
+    state: &ClusterState,
+    name: &ClusterName,
+    include: &[&str],
+) -> Option<ecs::Cluster> {
+    let cluster = state.clusters.get(name)?;
+    let mut described = to_proto(state, cluster);
+    if include.contains(&"TAGS") {
+        described.tags = convert::tags_to_proto(&cluster.tags);
+    }
+    if include.contains(&"SETTINGS") {
+        let setting = |name: &str, value: &str| ClusterSetting {
+            name: Some(name.to_owned()),
+            value: Some(value.to_owned()),
+        };
+        let said = cluster.settings.iter();
+        described.settings = said.map(|(name, value)| setting(name, value)).collect();
+        if described.settings.is_empty() {
+            let (name, value) = DEFAULT_SETTING;
+            described.settings.push(setting(name, value));
+        }
+    }
+    Some(described)
+}
+
+fn to_proto(state: &ClusterState, cluster: &Cluster) -> ecs::Cluster {
+    let counts = state.cluster_counts(&cluster.name);
+    ecs::Cluster {
+        cluster_arn: Some(state.arns().cluster(&cluster.name)),
+        cluster_name: Some(cluster.name.to_string()),
+        status: Some(if cluster.active { "ACTIVE" } else { "INACTIVE" }.to_owned()),
+        registered_container_instances_count: Some(count(counts.container_instances)),
+        running_tasks_count: Some(count(counts.running_tasks)),
+        pending_tasks_count: Some(count(counts.pending_tasks)),
+        active_services_count: Some(count(counts.active_services)),
+        capacity_providers: cluster.capacity_providers.clone(),
+        service_connect_defaults: cluster.default_namespace.clone().map(|arn| {
+            ecs::ServiceConnectDefaults {
+                namespace: Some(arn),
+            }
+        }),
+        default_capacity_provider_strategy: convert::strategy_to_proto(&cluster.default_strategy),
+        ..ecs::Cluster::default()
+    }
+}

@@ -1,0 +1,169 @@
+//! `ExecuteCommand`, as the AWS CLI and its session plugin ask for it: an address and a token, with which the plugin comes back.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use roadstead_core::document::user;
+use roadstead_core::principal::Principal;
+use roadstead_core::{ClusterState, Rejection, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::task;
+use crate::api::roadstead::live::container_of;
+use crate::api::{Api, operations};
+use crate::convert::given;
+use crate::error::Refusal;
+use crate::{clock, id};
+
+operations! {
+    [aws(Ecs)] {
+        ExecuteCommand: execute,
+            write(InCluster(Operator)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster().also(needs::to_execute);
+    }
+}
+
+/// The plugin comes at once.
+const VALID: Duration = Duration::from_secs(60);
+/// Under this name tokens are sealed.
+const NAME: &str = "execute-command";
+/// What only a shell understands.
+const OF_SHELLS: [char; 17] = [
+    '|', '&', ';', '<', '>', '(', ')', '$', '`', '\\', '"', '\'', '*', '?', '[', '#', '~',
+];
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ExecuteCommandRequest {
+    cluster: Option<String>,
+    task: Option<String>,
+    container: Option<String>,
+    command: Option<String>,
+    interactive: Option<bool>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Session {
+    session_id: String,
+    stream_url: String,
+    token_value: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ExecuteCommandResponse {
+    cluster_arn: String,
+    task_arn: String,
+    container_arn: String,
+    container_name: String,
+    interactive: bool,
+    session: Session,
+}
+
+/// What a token allows.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Allowed {
+    pub(crate) cluster: String,
+    pub(crate) task: String,
+    pub(crate) container: String,
+    pub(crate) command: Vec<String>,
+    /// Who asked.
+    pub(crate) caller: String,
+    /// The name and the unique id of who asked, if that is a user.
+    user: Option<(String, String)>,
+    until: Timestamp,
+}
+
+impl Allowed {
+    /// Returns whether the user who asked is gone.
+    pub(crate) fn is_withdrawn(&self, state: &ClusterState) -> bool {
+        let user = self.user.as_ref();
+        user.is_some_and(|(name, id)| user::unique_id(state, name).as_ref() != Some(id))
+    }
+}
+
+async fn execute(
+    api: &Api,
+    request: ExecuteCommandRequest,
+) -> Result<ExecuteCommandResponse, Refusal> {
+    let command = given(request.command.as_deref(), "command")?;
+    if !request.interactive.unwrap_or(false) {
+        return Err(Rejection::invalid("Interactive is the only mode supported currently.").into());
+    }
+    let state = api.read().await?;
+    let task = task::find(&state, request.cluster.as_deref(), request.task.as_deref())?;
+    let container = container_of(
+        &state,
+        task,
+        request.container.filter(|name| !name.is_empty()),
+    )?;
+    let session_id = format!("ecs-execute-command-{}", id::hex32());
+    let allowed = Allowed {
+        cluster: task.cluster.to_string(),
+        task: task.id.to_string(),
+        container: container.clone(),
+        command: arguments(command),
+        caller: api.context.caller.arn(&state),
+        user: match &api.context.caller {
+            Principal::User(name) => user::unique_id(&state, name).map(|id| (name.clone(), id)),
+            Principal::Operator(_) | Principal::Session(_) => None,
+        },
+        until: clock::now().after(VALID),
+    };
+    let content = rmp_serde::to_vec_named(&allowed).expect("a token can be written");
+    let sealed = api.services.sealing.seal(NAME, &content).await?;
+    let arns = state.arns();
+    Ok(ExecuteCommandResponse {
+        cluster_arn: arns.cluster(&task.cluster),
+        task_arn: arns.task(&task.cluster, &task.id),
+        container_arn: arns.container(&task.cluster, &task.id, &container),
+        container_name: container,
+        interactive: true,
+        session: Session {
+            stream_url: format!(
+                "{}/v1/data-channel/{session_id}?role=publish_subscribe",
+                api.context.address
+            ),
+            token_value: format!("{}.{}", sealed.with, URL_SAFE_NO_PAD.encode(sealed.bytes)),
+            session_id,
+        },
+    })
+}
+
+/// A plain command needs no shell, which not every image has.
+fn arguments(command: &str) -> Vec<String> {
+    if command.contains(OF_SHELLS) {
+        return ["sh", "-c", command].map(str::to_owned).into();
+    }
+    command.split_whitespace().map(str::to_owned).collect()
+}
+
+/// Returns what a token allows, if it still does.
+pub(crate) async fn allowed(api: &Api, token: &str) -> Option<Allowed> {
+    let (with, bytes) = token.split_once('.')?;
+    let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;
+    if api.newest().sealing_key.as_deref() != Some(with) {
+        return None;
+    }
+    let content = api
+        .services
+        .sealing
+        .open_with(NAME, &bytes, with)
+        .await
+        .ok()?;
+    let allowed: Allowed = rmp_serde::from_slice(&content).ok()?;
+    (clock::now() < allowed.until && !allowed.is_withdrawn(&api.newest())).then_some(allowed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_needs_a_shell_gets_one() {
+        assert_eq!(arguments("/bin/sh"), ["/bin/sh"]);
+        assert_eq!(arguments("cat  /etc/hosts"), ["cat", "/etc/hosts"]);
+        assert_eq!(arguments("ls | wc"), ["sh", "-c", "ls | wc"]);
+    }
+}

@@ -1,0 +1,95 @@
+//! RunTask: places standalone tasks and starts them.
+
+pub(in crate::api) mod chosen;
+
+use roadstead_core::scheduler::check_constraints;
+use roadstead_core::{Command, Exception, Rejection};
+use roadstead_proto::ecs::{RunTaskRequest, RunTaskResponse};
+
+use crate::api::Api;
+use crate::clock;
+use crate::convert::task as convert;
+use crate::error::Refusal;
+use crate::launch::{Wanted, check_instances, resolve};
+
+/// A placement that another write has overtaken is made afresh so many times.
+const TRIES: usize = 5;
+
+pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, Refusal> {
+    carry_out(api, Wanted::read(request)?).await
+}
+
+async fn carry_out(api: &Api, mut wanted: Wanted) -> Result<RunTaskResponse, Refusal> {
+    for _ in 1..TRIES {
+        match attempt(&mut wanted, api).await {
+            Err(Attempt::Overtaken) => {}
+            Err(Attempt::Refused(refusal)) => return Err(refusal),
+            Ok(response) => return Ok(response),
+        }
+    }
+    match attempt(&mut wanted, api).await {
+        Ok(response) => Ok(response),
+        Err(Attempt::Refused(refusal)) => Err(refusal),
+        Err(Attempt::Overtaken) => Err(Rejection::client(
+            "Other requests took the resources while this one was being placed. Try again.",
+        )
+        .into()),
+    }
+}
+
+enum Attempt {
+    Overtaken,
+    Refused(Refusal),
+}
+
+impl<E: Into<Refusal>> From<E> for Attempt {
+    fn from(error: E) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
+async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Attempt> {
+    let state = api.read().await?;
+    state.active_cluster(&wanted.cluster)?;
+    if let Some(response) = wanted.repeated(&state)? {
+        return Ok(response);
+    }
+    let id = resolve(&state, wanted.definition.as_deref())?;
+    // Whoever asks was allowed to run this revision, and no newer one.
+    wanted.definition = Some(id.to_string());
+    let definition = &state.task_definitions[&id];
+    wanted.check_overrides(definition)?;
+    check_constraints(
+        &wanted.constraints,
+        &definition.content.placement_constraints,
+    )?;
+    check_instances(&state, &wanted.cluster)?;
+    let (tasks, failures) = wanted.place(&state, definition);
+    if tasks.is_empty() {
+        return Ok(RunTaskResponse {
+            tasks: Vec::new(),
+            failures,
+        });
+    }
+    let ids: Vec<_> = tasks.iter().map(|task| task.id.clone()).collect();
+    let written = api
+        .node
+        .write(Command::StartTasks {
+            tasks,
+            at: clock::now(),
+        })
+        .await?;
+    match written {
+        Err(rejection) if rejection.exception == Exception::Stale => {
+            return Err(Attempt::Overtaken);
+        }
+        Err(rejection) => return Err(rejection.into()),
+        Ok(()) => {}
+    }
+    let state = api.node.newest();
+    let started = ids.iter().filter_map(|id| state.tasks.get(id));
+    let tasks = started
+        .map(|task| convert::to_proto(&state, task))
+        .collect();
+    Ok(RunTaskResponse { tasks, failures })
+}

@@ -1,0 +1,75 @@
+//! StartTask: one task on each container instance that a user has chosen. Nobody calls it by gRPC: its messages are here.
+
+use roadstead_core::Rejection;
+use roadstead_proto::ecs::{
+    NetworkConfiguration, RunTaskRequest, RunTaskResponse, Tag, TaskOverride,
+};
+use serde::Deserialize;
+
+use crate::api::aws::ecs::run_task::carry_out;
+use crate::api::{Api, operations};
+use crate::convert::name;
+use crate::convert::within;
+use crate::error::Refusal;
+use crate::launch::Wanted;
+
+operations! {
+    [aws(Ecs)] {
+        StartTask: start, write(InCluster(Operator)).on(&[on::ecs::definition]).in_cluster().also(needs::to_run);
+    }
+}
+
+const MOST_INSTANCES: usize = 10;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct StartTaskRequest {
+    cluster: Option<String>,
+    container_instances: Vec<String>,
+    #[serde(rename = "enableECSManagedTags")]
+    enable_ecs_managed_tags: Option<bool>,
+    enable_execute_command: Option<bool>,
+    group: Option<String>,
+    network_configuration: Option<NetworkConfiguration>,
+    overrides: Option<TaskOverride>,
+    propagate_tags: Option<String>,
+    started_by: Option<String>,
+    tags: Vec<Tag>,
+    task_definition: Option<String>,
+}
+
+async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, Refusal> {
+    within(
+        request.container_instances.len(),
+        MOST_INSTANCES,
+        "containerInstances",
+    )?;
+    let instances = request.container_instances.iter();
+    let instances = instances.map(|one| name::container_instance(Some(one)));
+    let instances = instances.collect::<Result<Vec<_>, _>>()?;
+    if instances.is_empty() {
+        let text = "containerInstances must name 1 to 10 container instances.";
+        return Err(Rejection::invalid(text).into());
+    }
+    let wanted = Wanted::read(RunTaskRequest {
+        cluster: request.cluster,
+        task_definition: request.task_definition,
+        group: request.group,
+        overrides: request.overrides,
+        started_by: request.started_by,
+        network_configuration: request.network_configuration,
+        enable_ecs_managed_tags: request.enable_ecs_managed_tags,
+        enable_execute_command: request.enable_execute_command,
+        propagate_tags: request.propagate_tags,
+        tags: request.tags,
+        ..RunTaskRequest::default()
+    })?;
+    carry_out(
+        api,
+        Wanted {
+            instances,
+            ..wanted
+        },
+    )
+    .await
+}

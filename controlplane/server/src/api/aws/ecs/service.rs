@@ -1,0 +1,210 @@
+//! Operations on services.
+
+use roadstead_core::id::ServiceId;
+use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
+use roadstead_core::{ClusterState, Command, Rejection, arn};
+use roadstead_proto::ecs::{
+    self, CreateServiceRequest, CreateServiceResponse, DeleteServiceRequest, DeleteServiceResponse,
+    DescribeServicesRequest, DescribeServicesResponse, ListServicesRequest, ListServicesResponse,
+    UpdateServiceRequest, UpdateServiceResponse,
+};
+
+use crate::api::page::{Wanted, page};
+use crate::api::{Api, missing};
+use crate::convert::service::{discovery, settings};
+use crate::convert::within;
+use crate::convert::{name, placement, service as convert};
+use crate::error::Refusal;
+use crate::launch::resolve;
+use crate::{clock, id};
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreateServiceRequest,
+) -> Result<CreateServiceResponse, Refusal> {
+    let cluster = name::cluster(request.cluster.as_deref());
+    let service = name::service(request.service_name.as_deref())
+        .map_err(|_| Rejection::invalid("serviceName must not be empty."))?;
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    let definition = resolve(&state, request.task_definition.as_deref())?;
+    let definition = state.task_definitions.get(&definition);
+    let definition = definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
+    let mut spec = convert::spec_from_request(&request, definition)?;
+    let connect = request.service_connect_configuration.as_ref();
+    spec.settings.service_connect = discovery::service_connect(&state, &cluster, connect)?;
+    spec.settings.registries =
+        discovery::registries(&state, &request.service_registries)?.unwrap_or_default();
+    check_alarms(api, &state, &spec.rollout)?;
+    let id = ServiceId { cluster, service };
+    let spec = placement::with_default_rebalancing(&state, &id, spec);
+    let command = Command::CreateService {
+        id: id.clone(),
+        spec,
+        deployment: id::deployment(),
+        at: clock::now(),
+    };
+    let state = api.write(command).await?;
+    Ok(CreateServiceResponse {
+        service: found(&state, &id),
+    })
+}
+
+pub(super) async fn update(
+    api: &Api,
+    request: UpdateServiceRequest,
+) -> Result<UpdateServiceResponse, Refusal> {
+    let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
+    let state = api.read().await?;
+    state.service(&id)?;
+    let named = request.task_definition.as_deref();
+    let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
+    let mut update = convert::update_from_request(&request, definition)?;
+    let connect = request.service_connect_configuration.as_ref();
+    update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;
+    update.settings.registries = discovery::registries(&state, &request.service_registries)?;
+    check_alarms(api, &state, &update.rollout)?;
+    let command = Command::UpdateService {
+        id: id.clone(),
+        update,
+        deployment: id::deployment(),
+        at: clock::now(),
+    };
+    let state = api.write(command).await?;
+    Ok(UpdateServiceResponse {
+        service: found(&state, &id),
+    })
+}
+
+/// A mistyped alarm would guard nothing. AWS's tools may name one that they create after the service.
+fn check_alarms(
+    api: &Api,
+    state: &ClusterState,
+    rollout: &RolloutConfiguration,
+) -> Result<(), Rejection> {
+    let Some(alarms) = rollout
+        .enabled_alarms()
+        .filter(|_| !api.context.dialect.is_aws())
+    else {
+        return Ok(());
+    };
+    let is_known = |name: &String| {
+        let id = DocumentId {
+            kind: DocumentKind::MetricAlarm,
+            name: name.clone(),
+        };
+        state.documents.contains_key(&id) || state.alarms.contains_key(name)
+    };
+    match alarms.names.iter().find(|name| !is_known(name)) {
+        Some(name) => Err(Rejection::invalid(format!(
+            "There is no alarm {name}. Create it first; `ctl alarm list` shows those that there are."
+        ))),
+        None => Ok(()),
+    }
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteServiceRequest,
+) -> Result<DeleteServiceResponse, Refusal> {
+    let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
+    let force = request.force.unwrap_or(false);
+    let state = api
+        .write(Command::DeleteService {
+            id: id.clone(),
+            force,
+            at: clock::now(),
+        })
+        .await?;
+    Ok(DeleteServiceResponse {
+        service: found(&state, &id),
+    })
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeServicesRequest,
+) -> Result<DescribeServicesResponse, Refusal> {
+    within(request.services.len(), 10, "services")?;
+    if request.services.is_empty() {
+        return Err(Rejection::invalid("services must name 1 to 10 services.").into());
+    }
+    let state = api.read().await?;
+    state.active_cluster(&name::cluster(request.cluster.as_deref()))?;
+    let mut response = DescribeServicesResponse::default();
+    for service in &request.services {
+        let id = reference(request.cluster.as_deref(), Some(service))?;
+        match found(&state, &id) {
+            Some(service) if !response.services.contains(&service) => {
+                response.services.push(service);
+            }
+            Some(_) => {}
+            None => response.failures.push(missing(state.arns().service(&id))),
+        }
+    }
+    Ok(response)
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListServicesRequest,
+) -> Result<ListServicesResponse, Refusal> {
+    let cluster = name::cluster(request.cluster.as_deref());
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    let arns = state.arns();
+    let launch_type = settings::launch_type(request.launch_type.as_deref())?;
+    let launch_type = launch_type.map(settings::launch_type_name);
+    let scheduling = placement::scheduling(request.scheduling_strategy.as_deref())?;
+    let listed = state.services.values().filter(|service| {
+        let own = settings::launch_type_to_proto(&service.spec.settings);
+        service.id.cluster == cluster
+            && service.status == ServiceStatus::Active
+            && service.spec.settings.managed_daemon().is_none()
+            && scheduling
+                .as_ref()
+                .is_none_or(|wanted| *wanted == service.spec.settings.scheduling)
+            && launch_type.is_none_or(|wanted| own.as_deref() == Some(wanted))
+    });
+    let all = listed.map(|service| arns.service(&service.id));
+    let (service_arns, next_token) = page(
+        all,
+        &Wanted {
+            token: request.next_token.as_deref(),
+            most: request.max_results,
+            default: 10,
+            descending: false,
+        },
+    )?;
+    Ok(ListServicesResponse {
+        service_arns,
+        next_token,
+    })
+}
+
+pub(in crate::api) fn reference(
+    cluster: Option<&str>,
+    service: Option<&str>,
+) -> Result<ServiceId, Rejection> {
+    let cluster = name::cluster(cluster);
+    let parts = service.and_then(arn::resource);
+    if let Some(["service", of, _]) = parts.as_deref()
+        && *of != cluster.as_str()
+    {
+        return Err(Rejection::invalid(format!(
+            "The identifier is of a service in cluster {of}, and the request is for cluster {cluster}."
+        )));
+    }
+    Ok(ServiceId {
+        cluster,
+        service: name::service(service)?,
+    })
+}
+
+fn found(state: &ClusterState, id: &ServiceId) -> Option<ecs::Service> {
+    state
+        .services
+        .get(id)
+        .map(|service| convert::to_proto(state, service))
+}

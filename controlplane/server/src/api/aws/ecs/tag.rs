@@ -1,0 +1,139 @@
+//! Tags of ECS's resources, by their ARNs. Nobody calls these operations by gRPC: their messages are here.
+
+use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{ClusterState, Command, Rejection, arn};
+use serde::{Deserialize, Serialize};
+
+use super::capacity_provider;
+use crate::api::aws::daemon;
+use crate::api::{Api, operations};
+use crate::convert::given;
+use crate::convert::name;
+use crate::error::Refusal;
+
+operations! {
+    [aws(Ecs)] {
+        TagResource: tag, write(InCluster(Operator)).on(&[on::ecs::arn]);
+        UntagResource: untag, write(InCluster(Operator)).on(&[on::ecs::arn]).in_cluster();
+        ListTagsForResource: list, read(InCluster(Viewer)).on(&[on::ecs::arn]);
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Tag {
+    key: String,
+    value: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct TagResourceRequest {
+    resource_arn: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+    let tags = request.tags.into_iter().map(|tag| (tag.key, tag.value));
+    change(api, request.resource_arn, tags.collect(), Vec::new()).await
+}
+
+async fn change(
+    api: &Api,
+    arn: Option<String>,
+    added: Vec<(String, String)>,
+    removed: Vec<String>,
+) -> Result<Nothing, Refusal> {
+    let arn = arn.as_deref();
+    if let Some(name) = provider(arn) {
+        capacity_provider::change_tags(api, name, &added, &removed).await?;
+        return Ok(Nothing {});
+    }
+    let command = Command::Tag {
+        resource: resource(&*api.read().await?, arn)?,
+        added,
+        removed,
+    };
+    api.write(command).await?;
+    Ok(Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct UntagResourceRequest {
+    resource_arn: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+    change(api, request.resource_arn, Vec::new(), request.tag_keys).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ListTagsForResourceRequest {
+    resource_arn: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct ListTagsForResourceResponse {
+    tags: Vec<Tag>,
+}
+
+async fn list(
+    api: &Api,
+    request: ListTagsForResourceRequest,
+) -> Result<ListTagsForResourceResponse, Refusal> {
+    let state = api.read().await?;
+    let arn = request.resource_arn.as_deref();
+    let tags = match provider(arn) {
+        Some(name) => capacity_provider::tags(&state, name)?,
+        None => state.tags(&resource(&state, arn)?)?.to_vec(),
+    };
+    let tags = tags.into_iter().map(|(key, value)| Tag { key, value });
+    Ok(ListTagsForResourceResponse {
+        tags: tags.collect(),
+    })
+}
+
+/// Returns the name of a capacity provider, whose tags are kept with it.
+fn provider(arn: Option<&str>) -> Option<&str> {
+    match arn::resource(arn?)?.as_slice() {
+        ["capacity-provider", name] => Some(*name),
+        _ => None,
+    }
+}
+
+/// Tasks and container instances get theirs when they begin.
+fn resource(state: &ClusterState, arn: Option<&str>) -> Result<Tagged, Rejection> {
+    let arn = given(arn, "resourceArn")?;
+    match arn::resource(arn).as_deref() {
+        Some(["cluster", _]) => Ok(Tagged::Cluster(name::cluster(Some(arn)))),
+        Some(["daemon", ..]) => Ok(Tagged::Service(
+            daemon::find(state, Some(arn))?.0.id.clone(),
+        )),
+        Some(["daemon-task-definition", _]) => Ok(Tagged::TaskDefinition(
+            daemon::definition::find(state, Some(arn))?.id.clone(),
+        )),
+        Some(["service", cluster, service]) => Ok(Tagged::Service(ServiceId {
+            cluster: ClusterName::new(*cluster),
+            service: ServiceName::new(*service),
+        })),
+        Some(["task-definition", _]) => match name::task_definition(Some(arn))? {
+            (family, Some(revision)) => Ok(Tagged::TaskDefinition(TaskDefinitionId {
+                family,
+                revision,
+            })),
+            (family, None) => Err(Rejection::invalid(format!(
+                "resourceArn must end in a revision, such as {family}:1."
+            ))),
+        },
+        _ => Err(Rejection::invalid(format!(
+            "resourceArn may be that of a cluster, a service, a daemon, a task definition or a capacity provider, not {arn}."
+        ))),
+    }
+}

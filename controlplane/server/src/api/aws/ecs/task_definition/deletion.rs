@@ -1,0 +1,73 @@
+//! DeleteTaskDefinitions. Nobody calls it by gRPC: its messages are here.
+
+use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::ecs::{Failure, TaskDefinition};
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::within;
+use crate::convert::{name, task_definition as convert};
+use crate::error::Refusal;
+
+operations! {
+    [aws(Ecs)] {
+        DeleteTaskDefinitions: delete, write(Global(Operator)).on(&[on::ecs::definition]);
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct DeleteTaskDefinitionsRequest {
+    task_definitions: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DeleteTaskDefinitionsResponse {
+    task_definitions: Vec<TaskDefinition>,
+    failures: Vec<Failure>,
+}
+
+async fn delete(
+    api: &Api,
+    request: DeleteTaskDefinitionsRequest,
+) -> Result<DeleteTaskDefinitionsResponse, Refusal> {
+    within(request.task_definitions.len(), 10, "taskDefinitions")?;
+    let mut ids = Vec::new();
+    for reference in &request.task_definitions {
+        let (family, revision) = name::task_definition(Some(reference))?;
+        let revision = revision.ok_or_else(|| {
+            Rejection::client(format!("Revision is missing. Write {family}:REVISION."))
+        })?;
+        ids.push(TaskDefinitionId { family, revision });
+    }
+    if ids.is_empty() {
+        let text = "taskDefinitions must name 1 to 10 revisions.";
+        return Err(Rejection::invalid(text).into());
+    }
+    let at = clock::now();
+    let commands = ids.iter().cloned();
+    let commands = commands.map(|id| Command::DeleteTaskDefinition { id, at });
+    let (outcomes, state) = api.write_each(commands.collect()).await?;
+    let arns = state.arns();
+    let (mut deleted, mut failures) = (Vec::new(), Vec::new());
+    for (id, outcome) in ids.iter().zip(outcomes) {
+        match outcome {
+            Ok(()) => {
+                let known = state.task_definitions.get(id);
+                deleted.extend(known.map(|one| convert::to_proto(&arns, one)));
+            }
+            Err(rejection) => failures.push(Failure {
+                arn: Some(arns.task_definition(id)),
+                reason: Some(rejection.message),
+                detail: None,
+            }),
+        }
+    }
+    Ok(DeleteTaskDefinitionsResponse {
+        task_definitions: deleted,
+        failures,
+    })
+}

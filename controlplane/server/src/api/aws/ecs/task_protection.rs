@@ -1,0 +1,129 @@
+//! Protects tasks from their own service. Nobody calls these operations by gRPC: their messages are here.
+
+use std::time::Duration;
+
+use roadstead_core::id::TaskId;
+use roadstead_core::state::task::Task;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::ecs::Failure;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, missing, operations};
+use crate::clock;
+use crate::convert::within;
+use crate::convert::{name, seconds};
+use crate::error::Refusal;
+
+operations! {
+    [aws(Ecs)] {
+        GetTaskProtection: get, read(InCluster(Viewer)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
+        UpdateTaskProtection: update, write(InCluster(Operator)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
+    }
+}
+
+const USUAL_MINUTES: i32 = 120;
+const MOST_MINUTES: i32 = 2880;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct GetTaskProtectionRequest {
+    cluster: Option<String>,
+    tasks: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ProtectedTask {
+    task_arn: String,
+    protection_enabled: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiration_date: Option<f64>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct TaskProtections {
+    protected_tasks: Vec<ProtectedTask>,
+    failures: Vec<Failure>,
+}
+
+/// Returns the tasks of services that are named, and why others are none.
+fn named(
+    state: &ClusterState,
+    cluster: Option<&str>,
+    tasks: &[String],
+) -> Result<(Vec<TaskId>, Vec<Failure>), Rejection> {
+    within(tasks.len(), 10, "tasks")?;
+    let cluster = name::cluster(cluster);
+    state.active_cluster(&cluster)?;
+    let (mut found, mut failures) = (Vec::new(), Vec::new());
+    for reference in tasks {
+        let id = name::task(Some(reference))?;
+        let arn = state.arns().task(&cluster, &id);
+        match state.tasks.get(&id).filter(|task| task.cluster == cluster) {
+            None => failures.push(missing(arn)),
+            Some(task) if task.service.is_none() || task.stopped() => failures.push(Failure {
+                arn: Some(arn),
+                reason: Some("TASK_NOT_VALID".to_owned()),
+                detail: Some("only a running task of a service can be protected".to_owned()),
+            }),
+            Some(_) => found.push(id),
+        }
+    }
+    Ok((found, failures))
+}
+
+fn told(state: &ClusterState, tasks: &[TaskId], failures: Vec<Failure>) -> TaskProtections {
+    let now = clock::now();
+    let one = |task: &Task| {
+        let until = task.protection(now);
+        ProtectedTask {
+            task_arn: state.arns().task(&task.cluster, &task.id),
+            protection_enabled: until.is_some(),
+            expiration_date: until.map(seconds),
+        }
+    };
+    let tasks = tasks.iter().filter_map(|id| state.tasks.get(id));
+    TaskProtections {
+        protected_tasks: tasks.map(|task| one(task)).collect(),
+        failures,
+    }
+}
+
+async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<TaskProtections, Refusal> {
+    let state = api.read().await?;
+    let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
+    Ok(told(&state, &tasks, failures))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct UpdateTaskProtectionRequest {
+    cluster: Option<String>,
+    tasks: Vec<String>,
+    protection_enabled: Option<bool>,
+    expires_in_minutes: Option<i32>,
+}
+
+async fn update(
+    api: &Api,
+    request: UpdateTaskProtectionRequest,
+) -> Result<TaskProtections, Refusal> {
+    let minutes = request.expires_in_minutes.unwrap_or(USUAL_MINUTES);
+    if !(1..=MOST_MINUTES).contains(&minutes) {
+        let text = format!("expiresInMinutes must be 1 to {MOST_MINUTES}.");
+        return Err(Rejection::invalid(text).into());
+    }
+    let state = api.read().await?;
+    let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
+    let length = Duration::from_secs(u64::from(minutes.unsigned_abs()) * 60);
+    let command = Command::ProtectTasks {
+        tasks: tasks.clone(),
+        until: request
+            .protection_enabled
+            .unwrap_or(false)
+            .then(|| clock::now().after(length)),
+    };
+    let state = api.write(command).await?;
+    Ok(told(&state, &tasks, failures))
+}

@@ -1,0 +1,60 @@
+//! Elastic Load Balancing v2 over gRPC: each operation and the handler that carries it out.
+
+mod listener;
+pub(in crate::api) mod load_balancer;
+pub(in crate::api) mod report;
+mod rule;
+mod tag;
+mod target_group;
+
+use roadstead_core::Command;
+use roadstead_core::state::tagged::Tagged;
+use roadstead_proto::elb as wire;
+
+use crate::api::operations;
+
+operations! {
+    [aws(ElasticLoadBalancing), grpc(elb::elb_rpc)] {
+        CreateLoadBalancer: load_balancer::create, write(Global(Operator));
+        DescribeLoadBalancers: load_balancer::describe, read(InAnyCluster(Viewer)).on(&[on::elb::load_balancer]);
+        DeleteLoadBalancer: load_balancer::delete, write(Global(Operator)).on(&[on::elb::load_balancer]);
+        CreateTargetGroup: target_group::create, write(Global(Operator));
+        DescribeTargetGroups: target_group::describe,
+            read(InAnyCluster(Viewer)).on(&[on::elb::target_group, on::elb::load_balancer]);
+        ModifyTargetGroup: target_group::modify, write(Global(Operator)).on(&[on::elb::target_group]);
+        ModifyTargetGroupAttributes: target_group::modify_attributes,
+            write(Global(Operator)).on(&[on::elb::target_group]);
+        DescribeTargetGroupAttributes: target_group::describe_attributes,
+            read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
+        DeleteTargetGroup: target_group::delete, write(Global(Operator)).on(&[on::elb::target_group]);
+        DescribeTargetHealth: target_group::health, read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
+        CreateListener: listener::create, write(Global(Operator)).on(&[on::elb::load_balancer]);
+        DescribeListeners: listener::describe,
+            read(InAnyCluster(Viewer)).on(&[on::elb::listener, on::elb::load_balancer]);
+        ModifyListener: listener::modify, write(Global(Operator)).on(&[on::elb::listener]);
+        AddListenerCertificates: listener::add_certificates, write(Global(Operator)).on(&[on::elb::listener]);
+        RemoveListenerCertificates: listener::remove_certificates, write(Global(Operator)).on(&[on::elb::listener]);
+        DescribeListenerCertificates: listener::describe_certificates,
+            read(InAnyCluster(Viewer)).on(&[on::elb::listener]);
+        ModifyListenerAttributes: listener::modify_attributes, write(Global(Operator)).on(&[on::elb::listener]);
+        DescribeListenerAttributes: listener::describe_attributes, read(InAnyCluster(Viewer)).on(&[on::elb::listener]);
+        DeleteListener: listener::delete, write(Global(Operator)).on(&[on::elb::listener]);
+        CreateRule: rule::create, write(Global(Operator)).on(&[on::elb::listener]);
+        DescribeRules: rule::describe, read(InAnyCluster(Viewer)).on(&[on::elb::rule, on::elb::listener]);
+        ModifyRule: rule::modify, write(Global(Operator)).on(&[on::elb::rule]);
+        SetRulePriorities: rule::set_priorities, write(Global(Operator)).on(&[on::elb::prioritized_rule]);
+        DeleteRule: rule::delete, write(Global(Operator)).on(&[on::elb::rule]);
+    }
+}
+
+/// Returns the command that gives something new its tags, if there are any.
+pub(in crate::api) fn tags(resource: Tagged, tags: Vec<wire::Tag>) -> Option<Command> {
+    let tags = tags.into_iter();
+    let pair = |tag: wire::Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
+    let added: Vec<_> = tags.map(pair).collect();
+    (!added.is_empty()).then(|| Command::Tag {
+        resource,
+        added,
+        removed: Vec::new(),
+    })
+}

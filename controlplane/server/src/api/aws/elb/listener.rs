@@ -1,0 +1,276 @@
+//! Operations on listeners.
+
+use roadstead_core::id::ListenerRef;
+use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::weights::Weights;
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_proto::elb::{
+    AddListenerCertificatesRequest, AddListenerCertificatesResponse, Certificate,
+    CreateListenerRequest, CreateListenerResponse, DeleteListenerRequest, DeleteListenerResponse,
+    DescribeListenerAttributesRequest, DescribeListenerAttributesResponse,
+    DescribeListenerCertificatesRequest, DescribeListenerCertificatesResponse,
+    DescribeListenersRequest, DescribeListenersResponse, Listener, ModifyListenerAttributesRequest,
+    ModifyListenerAttributesResponse, ModifyListenerRequest, ModifyListenerResponse,
+    RemoveListenerCertificatesRequest, RemoveListenerCertificatesResponse,
+};
+
+use super::report;
+use crate::api::Api;
+use crate::api::aws::elb::tags;
+use crate::convert::within;
+use crate::convert::{action, listener as convert, listener_attribute, name, protocol};
+use crate::error::Refusal;
+use crate::id;
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreateListenerRequest,
+) -> Result<CreateListenerResponse, Refusal> {
+    let wanted = protocol::Wanted {
+        protocol: request.protocol.as_deref(),
+        certificates: &request.certificates,
+        mutual_authentication: request.mutual_authentication.as_ref(),
+    };
+    let protocol = wanted.create()?;
+    let load_balancer = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    let port = port(request.port.unwrap_or_default())?;
+    let default = action::from_proto(&request.default_actions)?;
+    let mut attributes = listener_attribute::from_proto(&request.attributes)?;
+    attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
+    ListenerAttributes::default().changed(attributes.clone())?;
+    let id = ListenerRef {
+        load_balancer,
+        listener: id::listener(),
+    };
+    let before = report::newest(&api.node, &api.services.reigns).await;
+    let mut commands = vec![Command::CreateListener {
+        id: id.clone(),
+        port,
+        protocol,
+        attributes,
+        default,
+    }];
+    commands.extend(tags(Tagged::Listener(id.clone()), request.tags));
+    let state = api.write_whole(commands).await?;
+    let leader = (&*api.node, &api.services.reigns);
+    if let Some(why) = report::refusal(leader, port, state.routing_version, &before).await {
+        let force = false;
+        api.write(Command::DeleteListener { id, force }).await?;
+        return Err(cannot_open(port, &why).into());
+    }
+    let listener = convert::to_proto(&state.arns(), state.listener(&id)?.as_ref());
+    Ok(CreateListenerResponse {
+        listeners: told(api, vec![listener]),
+    })
+}
+
+fn port(given: i32) -> Result<u16, Rejection> {
+    let port = u16::try_from(given).ok().filter(|port| *port > 0);
+    port.ok_or_else(|| Rejection::validation("port must be 1 to 65535"))
+}
+
+fn cannot_open(port: u16, why: &str) -> Rejection {
+    let message = format!(
+        "A load balancer cannot open port {port}: {why}. Stop what has the port on its host, or choose another port."
+    );
+    Rejection::new(Exception::ResourceInUse, message)
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeListenersRequest,
+) -> Result<DescribeListenersResponse, Refusal> {
+    within(request.listener_arns.len(), 100, "listenerArns")?;
+    let state = api.read().await?;
+    let arns = state.arns();
+    let weights = Weights::of(&state);
+    if !request.listener_arns.is_empty() {
+        let find = |arn: &String| {
+            let id = name::listener(Some(arn))?;
+            Ok::<_, Rejection>(convert::to_proto(
+                &arns,
+                &weights.described(state.listener(&id)?),
+            ))
+        };
+        let listeners: Result<Vec<_>, Rejection> = request.listener_arns.iter().map(find).collect();
+        return Ok(DescribeListenersResponse {
+            listeners: told(api, listeners?),
+        });
+    }
+    let of = request
+        .load_balancer_arn
+        .as_deref()
+        .map(|arn| name::load_balancer(Some(arn)))
+        .transpose()?;
+    if let Some(name) = of
+        .as_ref()
+        .filter(|name| !state.load_balancers.contains_key(*name))
+    {
+        let message = format!("Load balancer '{name}' not found");
+        return Err(Rejection::new(Exception::LoadBalancerNotFound, message).into());
+    }
+    let listed = state
+        .listeners
+        .values()
+        .filter(|one| of.as_ref().is_none_or(|name| one.id.load_balancer == *name));
+    let listed = listed.map(|one| convert::to_proto(&arns, &weights.described(one)));
+    Ok(DescribeListenersResponse {
+        listeners: told(api, listed.collect()),
+    })
+}
+
+/// Changes what is given, and keeps the rest.
+pub(super) async fn modify(
+    api: &Api,
+    request: ModifyListenerRequest,
+) -> Result<ModifyListenerResponse, Refusal> {
+    let listener = changed(api, request).await?;
+    Ok(ModifyListenerResponse {
+        listeners: told(api, vec![listener]),
+    })
+}
+
+/// Leaves out what AWS has no member for: an operation of its own tells the attributes.
+fn told(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
+    if api.context.dialect.is_aws() {
+        for listener in &mut listeners {
+            listener.attributes.clear();
+        }
+    }
+    listeners
+}
+
+async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, Refusal> {
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let default = match request.default_actions.as_slice() {
+        [] => None,
+        actions => Some(action::from_proto(actions)?),
+    };
+    let wanted = protocol::Wanted {
+        protocol: request.protocol.as_deref(),
+        certificates: &request.certificates,
+        mutual_authentication: request.mutual_authentication.as_ref(),
+    };
+    let mut attributes = listener_attribute::from_proto(&request.attributes)?;
+    attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
+    let port = request.port.map(port).transpose()?;
+    let decide = |state: &ClusterState| {
+        let listener = state.listener(&id)?;
+        // Before the log: what is refused there has filled it.
+        listener.attributes.clone().changed(attributes.clone())?;
+        let known = &listener.protocol;
+        let protocol = wanted.modify(known)?;
+        Ok(Command::ModifyListener {
+            id: id.clone(),
+            protocol: protocol.map(|protocol| (protocol, known.clone())),
+            attributes: attributes.clone(),
+            default: default.clone(),
+            port,
+            force: api.context.dialect.forces_deletes(),
+        })
+    };
+    let earlier = api.read().await?.listener(&id)?.port;
+    let moves = port.filter(|port| *port != earlier);
+    let before = match moves {
+        Some(_) => report::newest(&api.node, &api.services.reigns).await,
+        None => Vec::new(),
+    };
+    let state = api.change(decide).await?;
+    if let Some(port) = moves {
+        let leader = (&*api.node, &api.services.reigns);
+        if let Some(why) = report::refusal(leader, port, state.routing_version, &before).await {
+            let back = Command::ModifyListener {
+                id,
+                protocol: None,
+                attributes: Vec::new(),
+                default: None,
+                port: Some(earlier),
+                force: false,
+            };
+            api.write(back).await?;
+            return Err(cannot_open(port, &why).into());
+        }
+    }
+    Ok(convert::to_proto(&state.arns(), state.listener(&id)?))
+}
+
+pub(super) async fn modify_attributes(
+    api: &Api,
+    request: ModifyListenerAttributesRequest,
+) -> Result<ModifyListenerAttributesResponse, Refusal> {
+    let change = ModifyListenerRequest {
+        listener_arn: request.listener_arn,
+        attributes: request.attributes,
+        ..ModifyListenerRequest::default()
+    };
+    Ok(ModifyListenerAttributesResponse {
+        attributes: changed(api, change).await?.attributes,
+    })
+}
+
+pub(super) async fn describe_attributes(
+    api: &Api,
+    request: DescribeListenerAttributesRequest,
+) -> Result<DescribeListenerAttributesResponse, Refusal> {
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let state = api.read().await?;
+    Ok(DescribeListenerAttributesResponse {
+        attributes: listener_attribute::to_proto(&state.listener(&id)?.attributes),
+    })
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteListenerRequest,
+) -> Result<DeleteListenerResponse, Refusal> {
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let force = api.context.dialect.forces_deletes();
+    api.write(Command::DeleteListener { id, force }).await?;
+    Ok(DeleteListenerResponse {})
+}
+
+pub(super) async fn add_certificates(
+    api: &Api,
+    request: AddListenerCertificatesRequest,
+) -> Result<AddListenerCertificatesResponse, Refusal> {
+    within(request.certificates.len(), 25, "certificates")?;
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let certificates = protocol::certificates(&request.certificates)?;
+    let command = Command::AddListenerCertificates {
+        id,
+        certificates: certificates.clone(),
+    };
+    let arns = api.write(command).await?.arns();
+    let added = certificates.iter().map(|id| Certificate {
+        certificate_arn: Some(arns.certificate(id)),
+        is_default: Some(false),
+    });
+    Ok(AddListenerCertificatesResponse {
+        certificates: added.collect(),
+    })
+}
+
+pub(super) async fn remove_certificates(
+    api: &Api,
+    request: RemoveListenerCertificatesRequest,
+) -> Result<RemoveListenerCertificatesResponse, Refusal> {
+    within(request.certificates.len(), 25, "certificates")?;
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let certificates = protocol::certificates(&request.certificates)?;
+    api.write(Command::RemoveListenerCertificates { id, certificates })
+        .await?;
+    Ok(RemoveListenerCertificatesResponse {})
+}
+
+pub(super) async fn describe_certificates(
+    api: &Api,
+    request: DescribeListenerCertificatesRequest,
+) -> Result<DescribeListenerCertificatesResponse, Refusal> {
+    let id = name::listener(request.listener_arn.as_deref())?;
+    let state = api.read().await?;
+    let certificates = state.listener(&id)?.protocol.certificates();
+    Ok(DescribeListenerCertificatesResponse {
+        certificates: protocol::certificates_to_proto(&state.arns(), certificates),
+    })
+}

@@ -1,0 +1,124 @@
+//! The attributes of a load balancer as a whole: keys and values, as ELB has them. Deletion protection acts; the others are kept.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::Rejection;
+use serde::{Deserialize, Serialize};
+
+use super::change;
+use crate::api::Api;
+use crate::convert::name;
+use crate::error::Refusal;
+
+/// Those of an application load balancer, with what they are until somebody changes them.
+const KNOWN: [(&str, &str); 24] = [
+    ("access_logs.s3.bucket", ""),
+    ("access_logs.s3.enabled", "false"),
+    ("access_logs.s3.prefix", ""),
+    ("client_keep_alive.seconds", "3600"),
+    ("connection_logs.s3.bucket", ""),
+    ("connection_logs.s3.enabled", "false"),
+    ("connection_logs.s3.prefix", ""),
+    ("deletion_protection.enabled", "false"),
+    ("health_check_logs.s3.bucket", ""),
+    ("health_check_logs.s3.enabled", "false"),
+    ("health_check_logs.s3.prefix", ""),
+    ("idle_timeout.timeout_seconds", "60"),
+    ("ipv6.deny_all_igw_traffic", "false"),
+    ("load_balancing.cross_zone.enabled", "true"),
+    ("routing.http.desync_mitigation_mode", "defensive"),
+    ("routing.http.drop_invalid_header_fields.enabled", "false"),
+    ("routing.http.preserve_host_header.enabled", "false"),
+    (
+        "routing.http.x_amzn_tls_version_and_cipher_suite.enabled",
+        "false",
+    ),
+    ("routing.http.xff_client_port.enabled", "false"),
+    ("routing.http.xff_header_processing.mode", "append"),
+    ("routing.http2.enabled", "true"),
+    ("secondary_ips.auto_assigned.per_subnet", "0"),
+    ("waf.fail_open.enabled", "false"),
+    ("zonal_shift.config.enabled", "false"),
+];
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Attribute {
+    key: String,
+    value: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ModifyLoadBalancerAttributesRequest {
+    load_balancer_arn: Option<String>,
+    attributes: Vec<Attribute>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Attributes {
+    attributes: Vec<Attribute>,
+}
+
+pub(super) async fn modify(
+    api: &Api,
+    request: ModifyLoadBalancerAttributesRequest,
+) -> Result<Attributes, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    for attribute in &request.attributes {
+        check(attribute)?;
+    }
+    let settings = change(api, &name, |_, settings| {
+        for Attribute { key, value } in &request.attributes {
+            let usual = |(known, usual): &(&str, &str)| known == key && usual == value;
+            if KNOWN.iter().any(usual) {
+                settings.attributes.remove(key);
+            } else {
+                settings.attributes.insert(key.clone(), value.clone());
+            }
+        }
+        Ok(())
+    });
+    Ok(told(&settings.await?.attributes))
+}
+
+fn check(attribute: &Attribute) -> Result<(), Rejection> {
+    let Attribute { key, value } = attribute;
+    if !KNOWN.iter().any(|(known, _)| known == key) {
+        let text = format!("Load balancer attribute key '{key}' is not recognized");
+        return Err(Rejection::validation(text));
+    }
+    if key.ends_with("s3.enabled") && value == "true" {
+        let text = format!(
+            "{key} is not supported: there is no Amazon S3. The journal of each load balancer has its requests."
+        );
+        return Err(Rejection::validation(text));
+    }
+    Ok(())
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeLoadBalancerAttributesRequest {
+    load_balancer_arn: Option<String>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeLoadBalancerAttributesRequest,
+) -> Result<Attributes, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    let state = api.read().await?;
+    Ok(told(&state.load_balancer(&name)?.settings.attributes))
+}
+
+fn told(changed: &BTreeMap<String, String>) -> Attributes {
+    let attributes = KNOWN.iter().map(|(key, usual)| Attribute {
+        key: (*key).to_owned(),
+        value: changed.get(*key).map_or(*usual, String::as_str).to_owned(),
+    });
+    Attributes {
+        attributes: attributes.collect(),
+    }
+}

@@ -1,0 +1,145 @@
+//! Subnets and security groups of a load balancer. They are checked and kept: every host that balances load serves every listener.
+
+use roadstead_core::state::load_balancer::LoadBalancerSettings;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::elb::AvailabilityZone;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use super::{change, zones};
+use crate::api::Api;
+use crate::api::aws::ec2;
+use crate::convert::name;
+use crate::error::Refusal;
+
+/// Refuses subnets and security groups that are not there.
+pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), Refusal> {
+    let known = ec2::zones(state);
+    let unknown = |subnet: &&String| known.iter().all(|zone| zone.subnet != **subnet);
+    if let Some(subnet) = settings.subnets.iter().find(unknown) {
+        let text = format!("The subnet ID '{subnet}' does not exist");
+        return Err(Fault::new("SubnetNotFound", text).into());
+    }
+    for group in &settings.security_groups {
+        if !ec2::has_security_group(state, group)? {
+            let text = format!("The security group '{group}' does not exist");
+            return Err(Fault::new("InvalidSecurityGroup", text).into());
+        }
+    }
+    Ok(())
+}
+
+/// Reads the kinds of addresses. Listeners take both.
+pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, Rejection> {
+    const KNOWN: [&str; 3] = ["ipv4", "dualstack", "dualstack-without-public-ipv4"];
+    match given {
+        Some(other) if !KNOWN.contains(&other.as_str()) => Err(Rejection::validation(format!(
+            "IpAddressType '{other}' is unknown; use one of {}",
+            KNOWN.join(", ")
+        ))),
+        given => Ok(given),
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct SetSecurityGroupsRequest {
+    load_balancer_arn: Option<String>,
+    security_groups: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct SetSecurityGroupsResponse {
+    security_group_ids: Vec<String>,
+}
+
+pub(super) async fn set_security_groups(
+    api: &Api,
+    request: SetSecurityGroupsRequest,
+) -> Result<SetSecurityGroupsResponse, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    let wanted = LoadBalancerSettings {
+        security_groups: request.security_groups,
+        ..LoadBalancerSettings::default()
+    };
+    check(&*api.read().await?, &wanted)?;
+    let settings = change(api, &name, |_, settings| {
+        settings.security_groups.clone_from(&wanted.security_groups);
+        Ok(())
+    });
+    Ok(SetSecurityGroupsResponse {
+        security_group_ids: settings.await?.security_groups,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct SubnetMapping {
+    subnet_id: String,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct SetSubnetsRequest {
+    load_balancer_arn: Option<String>,
+    subnets: Vec<String>,
+    subnet_mappings: Vec<SubnetMapping>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct SetSubnetsResponse {
+    availability_zones: Vec<AvailabilityZone>,
+}
+
+pub(super) async fn set_subnets(
+    api: &Api,
+    request: SetSubnetsRequest,
+) -> Result<SetSubnetsResponse, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    let mut subnets = request.subnets;
+    let mapped = request.subnet_mappings.into_iter();
+    subnets.extend(mapped.map(|one| one.subnet_id));
+    let wanted = LoadBalancerSettings {
+        subnets,
+        ..LoadBalancerSettings::default()
+    };
+    check(&*api.read().await?, &wanted)?;
+    let settings = change(api, &name, |_, settings| {
+        settings.subnets.clone_from(&wanted.subnets);
+        Ok(())
+    });
+    let settings = settings.await?;
+    Ok(SetSubnetsResponse {
+        availability_zones: zones(&api.newest(), &settings.subnets),
+    })
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct SetIpAddressTypeRequest {
+    load_balancer_arn: Option<String>,
+    ip_address_type: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct SetIpAddressTypeResponse {
+    ip_address_type: Option<String>,
+}
+
+pub(super) async fn set_ip_address_type(
+    api: &Api,
+    request: SetIpAddressTypeRequest,
+) -> Result<SetIpAddressTypeResponse, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    let wanted = ip_address_type(request.ip_address_type)?;
+    let settings = change(api, &name, |_, settings| {
+        settings.ip_address_type.clone_from(&wanted);
+        Ok(())
+    });
+    Ok(SetIpAddressTypeResponse {
+        ip_address_type: settings.await?.ip_address_type,
+    })
+}

@@ -1,0 +1,102 @@
+//! What the load balancers say, which only the leader hears.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use roadstead_proto::console::DescribeTrafficRequest;
+use roadstead_proto::console::console_client::ConsoleClient;
+use roadstead_proto::elb::{TargetDescription, TargetHealth, TargetHealthDescription};
+use roadstead_proto::lb::NodeReport;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::api::Api;
+use crate::leader::Reigns;
+use crate::leader::forward;
+use crate::raft::Node;
+
+/// What the leader adds to an answer is left out after this.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Load balancers that are well open a port, or fail to, in a few milliseconds.
+const OPENING: Duration = Duration::from_secs(1);
+const LOOK: Duration = Duration::from_millis(20);
+
+/// Returns what the load balancers have reported last; nothing when the leader does not answer at once.
+pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeReport> {
+    if let Ok(reign) = reigns.current() {
+        let reports = reign.presence.reports();
+        return reports.iter().map(|one| one.as_ref().clone()).collect();
+    }
+    let asked = async {
+        let mut console = ConsoleClient::new(forward::channel(node).await?)
+            .max_decoding_message_size(forward::MAX_RESPONSE);
+        let request = forward::passed_on(DescribeTrafficRequest {});
+        console.describe_traffic(request).await.ok()
+    };
+    let answered = timeout(PATIENCE, asked).await.ok().flatten();
+    answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
+}
+
+/// Describes the remote targets of a group, each by the worst that a load balancer says. The state has no verdict on them.
+pub(super) async fn remote_health(
+    api: &Api,
+    group: &str,
+    addresses: &BTreeSet<SocketAddr>,
+) -> Vec<TargetHealthDescription> {
+    if addresses.is_empty() {
+        return Vec::new();
+    }
+    let reports = newest(&api.node, &api.services.reigns).await;
+    let described = addresses.iter().map(|address| {
+        let id = address.to_string();
+        let said = reports.iter().flat_map(|report| &report.targets);
+        let said = said.filter(|one| one.target_group_arn == group && one.target_id == id);
+        let worst = said.min_by_key(|one| one.state == "healthy");
+        let unwell = worst.filter(|one| !one.reason.is_empty());
+        TargetHealthDescription {
+            target: Some(TargetDescription {
+                id: Some(address.ip().to_string()),
+                port: Some(address.port().into()),
+            }),
+            target_health: Some(TargetHealth {
+                state: Some(worst.map_or("unavailable", |one| &one.state).to_owned()),
+                reason: unwell.map(|one| one.reason.clone()),
+                description: unwell.map(|one| one.description.clone()),
+            }),
+            ..TargetHealthDescription::default()
+        }
+    });
+    described.collect()
+}
+
+/// Waits until the load balancers have the table `revision` in force; returns what the first one says that cannot open
+/// `port`. One that said so `before` speaks of an older listener.
+pub(super) async fn refusal(
+    (node, reigns): (&Node, &Reigns),
+    port: u16,
+    revision: u64,
+    before: &[NodeReport],
+) -> Option<String> {
+    let told = |report: &NodeReport| {
+        let begin = format!("port {port} is not open: ");
+        let mut troubles = report.trouble.split("; ");
+        troubles.find_map(|one| Some(one.strip_prefix(&begin)?.to_owned()))
+    };
+    let before = before.iter().filter(|report| told(report).is_some());
+    let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
+    let until = Instant::now() + OPENING;
+    while Instant::now() < until {
+        let reports = newest(node, reigns).await;
+        let mut news = reports
+            .iter()
+            .filter(|report| !before.contains(&*report.node_id));
+        if let Some(refusal) = news.find_map(told) {
+            return Some(refusal);
+        }
+        if reports.iter().all(|one| one.table_revision >= revision) {
+            return None;
+        }
+        sleep(LOOK).await;
+    }
+    None
+}

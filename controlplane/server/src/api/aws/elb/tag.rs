@@ -1,0 +1,107 @@
+//! Tags of load balancers, target groups, listeners and rules, by their ARNs.
+
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{Command, Rejection, arn};
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::convert::name;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::within;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeTagsRequest {
+    resource_arns: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct TagDescription {
+    resource_arn: String,
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct DescribeTagsResponse {
+    tag_descriptions: Vec<TagDescription>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeTagsRequest,
+) -> Result<DescribeTagsResponse, Refusal> {
+    within(request.resource_arns.len(), 20, "ResourceArns")?;
+    let state = api.read().await?;
+    let one = |arn: String| {
+        Ok(TagDescription {
+            tags: tag::told(state.tags(&resource(&arn)?)?),
+            resource_arn: arn,
+        })
+    };
+    let described = request.resource_arns.into_iter().map(one);
+    Ok(DescribeTagsResponse {
+        tag_descriptions: described.collect::<Result<_, Rejection>>()?,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AddTagsRequest {
+    resource_arns: Vec<String>,
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Nothing {}
+
+pub(super) async fn add(api: &Api, request: AddTagsRequest) -> Result<Nothing, Refusal> {
+    change(api, &request.resource_arns, &pairs(request.tags), &[]).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct RemoveTagsRequest {
+    resource_arns: Vec<String>,
+    tag_keys: Vec<String>,
+}
+
+pub(super) async fn remove(api: &Api, request: RemoveTagsRequest) -> Result<Nothing, Refusal> {
+    change(api, &request.resource_arns, &[], &request.tag_keys).await
+}
+
+async fn change(
+    api: &Api,
+    arns: &[String],
+    added: &[(String, String)],
+    removed: &[String],
+) -> Result<Nothing, Refusal> {
+    within(arns.len(), 20, "ResourceArns")?;
+    let command = |arn: &String| {
+        Ok(Command::Tag {
+            resource: resource(arn)?,
+            added: added.to_vec(),
+            removed: removed.to_vec(),
+        })
+    };
+    let commands: Result<Vec<_>, Rejection> = arns.iter().map(command).collect();
+    api.write_whole(commands?).await?;
+    Ok(Nothing {})
+}
+
+fn resource(text: &str) -> Result<Tagged, Rejection> {
+    match arn::resource(text).and_then(|parts| parts.first().copied()) {
+        Some("loadbalancer") => name::load_balancer(Some(text)).map(Tagged::LoadBalancer),
+        Some("targetgroup") => name::target_group(Some(text)).map(Tagged::TargetGroup),
+        Some("listener") => name::listener(Some(text)).map(Tagged::Listener),
+        Some("listener-rule") => {
+            let (listener, id) = name::rule(Some(text))?;
+            Ok(Tagged::Rule(listener, id))
+        }
+        _ => Err(Rejection::validation(format!(
+            "'{text}' is not a valid ARN of a load balancer, target group, listener or rule"
+        ))),
+    }
+}

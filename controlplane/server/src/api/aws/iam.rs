@@ -1,0 +1,18 @@
+//! AWS Identity and Access Management: each operation and the handler that carries it out.
+
+pub(in crate::api) mod access_key;
+pub(in crate::api) mod identity_provider;
+pub(in crate::api) mod managed_policy;
+mod policy_document;
+pub(in crate::api) mod role;
+pub(in crate::api) mod user;
+
+use crate::api::operations;
+
+operations! {
+    [aws(Iam), grpc(iam::iam_rpc)] {
+        CreateAccessKey: access_key::create, write(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+        ListAccessKeys: access_key::list, read(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+        DeleteAccessKey: access_key::delete, write(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+    }
+}

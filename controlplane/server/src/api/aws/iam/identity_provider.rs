@@ -1,0 +1,344 @@
+//! Issuers of identities that the control plane trusts, such as GitHub for its workflows. Nobody calls these operations by gRPC: their
+//! messages are here.
+
+use roadstead_core::document::identity_provider::Provider;
+use roadstead_core::policy::Context;
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::date;
+use crate::convert::given;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::Refusal;
+use crate::issuer::{self, Claims, TokenError};
+use crate::store::document::{self};
+
+operations! {
+    [aws(Iam)] {
+        CreateOpenIDConnectProvider: create, write(Global(Admin)).on(&[on::iam::provider]);
+        GetOpenIDConnectProvider: get, read(Global(Admin)).on(&[on::iam::provider]);
+        ListOpenIDConnectProviders: list, read(Global(Admin));
+        UpdateOpenIDConnectProviderThumbprint: update_thumbprint, write(Global(Admin)).on(&[on::iam::provider]);
+        AddClientIDToOpenIDConnectProvider: add_client, write(Global(Admin)).on(&[on::iam::provider]);
+        RemoveClientIDFromOpenIDConnectProvider: remove_client, write(Global(Admin)).on(&[on::iam::provider]);
+        DeleteOpenIDConnectProvider: delete, write(Global(Admin)).on(&[on::iam::provider]);
+        TagOpenIDConnectProvider: add_tags, write(Global(Admin)).on(&[on::iam::provider]);
+        UntagOpenIDConnectProvider: remove_tags, write(Global(Admin)).on(&[on::iam::provider]);
+    }
+}
+
+const MOST_CLIENTS: usize = 100;
+
+/// Who a token says that somebody is.
+pub(in crate::api) struct Identity {
+    /// The ARN of the issuer, which trust policies name.
+    pub(in crate::api) provider: String,
+    pub(in crate::api) subject: String,
+    pub(in crate::api) context: Context,
+}
+
+/// Finds out who has a token, by the keys that its issuer publishes.
+pub(in crate::api) async fn identify(
+    api: &Api,
+    state: &ClusterState,
+    token: &str,
+) -> Result<Identity, Refusal> {
+    let invalid = |text: &str| Refusal::from(Fault::new("InvalidIdentityToken", text));
+    let issuer = issuer::claimed(token).ok_or_else(|| invalid("The token is no JSON Web Token"))?;
+    let url = issuer.trim_start_matches("https://");
+    let url = url.trim_end_matches('/').to_owned();
+    let provider = document::find::<Provider>(state, &url)?;
+    let provider = provider.ok_or_else(|| {
+        let text = format!("No OpenIDConnect provider found in your account for {issuer}");
+        invalid(&text)
+    })?;
+    let claims = api
+        .services
+        .issuers
+        .verify(&provider.url, token, clock::system_time())
+        .await;
+    let claims: Claims = claims.map_err(|error| match error {
+        TokenError::Expired => {
+            Refusal::from(Fault::new("ExpiredTokenException", error.to_string()))
+        }
+        TokenError::Unreachable(_) => {
+            Refusal::from(Fault::new("IDPCommunicationError", error.to_string()))
+        }
+        TokenError::Invalid(_) => invalid(&error.to_string()),
+    })?;
+    let audience = claims.texts("aud");
+    if !audience.iter().any(|one| provider.clients.contains(one)) {
+        return Err(invalid("Incorrect token audience"));
+    }
+    let keys = ["aud", "sub", "amr", "azp"].into_iter();
+    let known = keys.map(|key| (format!("{url}:{key}"), claims.texts(key)));
+    Ok(Identity {
+        provider: arn(state, &url),
+        subject: claims.texts("sub").pop().unwrap_or_default(),
+        context: known.filter(|(_, values)| !values.is_empty()).collect(),
+    })
+}
+
+fn arn(state: &ClusterState, url: &str) -> String {
+    let account = &state.identity.account;
+    format!("arn:aws:iam::{account}:oidc-provider/{url}")
+}
+
+fn of_arn(arn: Option<&str>) -> Result<&str, Rejection> {
+    let arn = given(arn, "OpenIDConnectProviderArn")?;
+    Ok(arn
+        .split_once(":oidc-provider/")
+        .map_or(arn, |(_, url)| url))
+}
+
+fn unknown(url: &str) -> Refusal {
+    let text = format!("OpenIDConnect Provider not found for {url}");
+    Rejection::new(Exception::NoSuchEntity, text).into()
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct CreateOpenIDConnectProviderRequest {
+    url: Option<String>,
+    #[serde(rename = "ClientIDList")]
+    client_ids: Vec<String>,
+    thumbprint_list: Vec<String>,
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct CreateOpenIDConnectProviderResponse {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tags: Vec<Tag>,
+}
+
+async fn create(
+    api: &Api,
+    request: CreateOpenIDConnectProviderRequest,
+) -> Result<CreateOpenIDConnectProviderResponse, Refusal> {
+    let given = given(request.url.as_deref(), "Url")?;
+    let url = given
+        .strip_prefix("https://")
+        .map(|url| url.trim_end_matches('/'));
+    let url = url.filter(|url| !url.is_empty() && url.len() <= 255);
+    let url = url.ok_or_else(|| {
+        Rejection::validation(format!(
+            "Url must begin with https://, as {given} does not."
+        ))
+    })?;
+    let provider = Provider {
+        url: url.to_owned(),
+        clients: request.client_ids,
+        thumbprints: request.thumbprint_list,
+        created_at: clock::now(),
+        tags: pairs(request.tags),
+    };
+    check(&provider)?;
+    let state = document::change(api, url, |_, known: Option<Provider>| match known {
+        None => Ok(Some(provider.clone())),
+        Some(_) => {
+            let text = format!("Provider with url {given} already exists.");
+            Err(Rejection::new(Exception::EntityAlreadyExists, text).into())
+        }
+    });
+    Ok(CreateOpenIDConnectProviderResponse {
+        arn: arn(&*state.await?, url),
+        tags: tag::told(&provider.tags),
+    })
+}
+
+fn check(provider: &Provider) -> Result<(), Rejection> {
+    if provider.clients.len() <= MOST_CLIENTS && provider.thumbprints.len() <= 5 {
+        return Ok(());
+    }
+    let text = format!("A provider may have {MOST_CLIENTS} client IDs and 5 thumbprints.");
+    Err(Rejection::new(Exception::LimitExceeded, text))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct GetOpenIDConnectProviderRequest {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct GetOpenIDConnectProviderResponse {
+    url: String,
+    #[serde(rename = "ClientIDList")]
+    client_ids: Vec<String>,
+    thumbprint_list: Vec<String>,
+    create_date: String,
+    tags: Vec<Tag>,
+}
+
+async fn get(
+    api: &Api,
+    request: GetOpenIDConnectProviderRequest,
+) -> Result<GetOpenIDConnectProviderResponse, Refusal> {
+    let url = of_arn(request.arn.as_deref())?;
+    let provider = document::find::<Provider>(&*api.read().await?, url)?;
+    let provider = provider.ok_or_else(|| unknown(url))?;
+    Ok(GetOpenIDConnectProviderResponse {
+        url: provider.url,
+        client_ids: provider.clients,
+        thumbprint_list: provider.thumbprints,
+        create_date: date(provider.created_at),
+        tags: tag::told(&provider.tags),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct ListOpenIDConnectProvidersRequest {}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Entry {
+    arn: String,
+}
+
+#[derive(Debug, Serialize)]
+struct ListOpenIDConnectProvidersResponse {
+    #[serde(rename = "OpenIDConnectProviderList")]
+    providers: Vec<Entry>,
+}
+
+async fn list(
+    api: &Api,
+    _request: ListOpenIDConnectProvidersRequest,
+) -> Result<ListOpenIDConnectProvidersResponse, Refusal> {
+    let state = api.read().await?;
+    let urls = state.documents_of(DocumentKind::IdentityProvider);
+    let entry = |(url, _): (&str, &str)| Entry {
+        arn: arn(&state, url),
+    };
+    Ok(ListOpenIDConnectProvidersResponse {
+        providers: urls.map(entry).collect(),
+    })
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+async fn change(
+    api: &Api,
+    arn: Option<&str>,
+    change: impl Fn(&mut Provider) + Sync,
+) -> Result<Nothing, Refusal> {
+    let url = of_arn(arn)?;
+    let changed = document::change(api, url, |_, known: Option<Provider>| {
+        let mut provider = known.ok_or_else(|| unknown(url))?;
+        change(&mut provider);
+        check(&provider)?;
+        Ok(Some(provider))
+    });
+    changed.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UpdateOpenIDConnectProviderThumbprintRequest {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: Option<String>,
+    thumbprint_list: Vec<String>,
+}
+
+async fn update_thumbprint(
+    api: &Api,
+    request: UpdateOpenIDConnectProviderThumbprintRequest,
+) -> Result<Nothing, Refusal> {
+    let thumbprints = request.thumbprint_list;
+    change(api, request.arn.as_deref(), |provider| {
+        provider.thumbprints.clone_from(&thumbprints);
+    })
+    .await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct AddClientIDToOpenIDConnectProviderRequest {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: Option<String>,
+    #[serde(rename = "ClientID")]
+    client_id: Option<String>,
+}
+
+type RemoveClientIDFromOpenIDConnectProviderRequest = AddClientIDToOpenIDConnectProviderRequest;
+
+async fn add_client(
+    api: &Api,
+    request: AddClientIDToOpenIDConnectProviderRequest,
+) -> Result<Nothing, Refusal> {
+    let client = given(request.client_id.as_deref(), "ClientID")?;
+    change(api, request.arn.as_deref(), |provider| {
+        if !provider.clients.iter().any(|one| one == client) {
+            provider.clients.push(client.to_owned());
+        }
+    })
+    .await
+}
+
+async fn remove_client(
+    api: &Api,
+    request: RemoveClientIDFromOpenIDConnectProviderRequest,
+) -> Result<Nothing, Refusal> {
+    let client = given(request.client_id.as_deref(), "ClientID")?;
+    change(api, request.arn.as_deref(), |provider| {
+        provider.clients.retain(|one| one != client);
+    })
+    .await
+}
+
+type DeleteOpenIDConnectProviderRequest = GetOpenIDConnectProviderRequest;
+
+async fn delete(
+    api: &Api,
+    request: DeleteOpenIDConnectProviderRequest,
+) -> Result<Nothing, Refusal> {
+    let url = of_arn(request.arn.as_deref())?;
+    let deleted = document::change::<Provider>(api, url, |_, _| Ok(None));
+    deleted.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagOpenIDConnectProviderRequest {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn add_tags(api: &Api, request: TagOpenIDConnectProviderRequest) -> Result<Nothing, Refusal> {
+    let added = pairs(request.tags);
+    change(api, request.arn.as_deref(), |provider| {
+        tag::change(&mut provider.tags, added.clone(), &[]);
+    })
+    .await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UntagOpenIDConnectProviderRequest {
+    #[serde(rename = "OpenIDConnectProviderArn")]
+    arn: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+async fn remove_tags(
+    api: &Api,
+    request: UntagOpenIDConnectProviderRequest,
+) -> Result<Nothing, Refusal> {
+    change(api, request.arn.as_deref(), |provider| {
+        tag::change(&mut provider.tags, Vec::new(), &request.tag_keys);
+    })
+    .await
+}

@@ -1,0 +1,345 @@
+//! Policies that roles and users share: those of AWS that Amazon ECS needs, and what people write. Nobody calls these operations by
+//! gRPC: their messages are here.
+
+mod version;
+
+use std::collections::BTreeSet;
+
+use roadstead_core::document::managed_policy::ManagedPolicy;
+use roadstead_core::document::managed_policy::{arn_of, short};
+use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::policy_document;
+use super::user;
+use crate::access::policies::{self, of_aws};
+use crate::api::{Api, operations};
+use crate::convert::date;
+use crate::convert::given;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::Refusal;
+use crate::store::document::{self};
+use crate::{clock, id};
+
+operations! {
+    [aws(Iam)] {
+        CreatePolicy: create, write(Global(Admin));
+        GetPolicy: get, read(Global(Admin)).on(&[on::iam::policy]);
+        ListPolicies: list, read(Global(Admin));
+        GetPolicyVersion: version::get, read(Global(Admin)).on(&[on::iam::policy]);
+        ListPolicyVersions: version::list, read(Global(Admin)).on(&[on::iam::policy]);
+        CreatePolicyVersion: version::create, write(Global(Admin)).on(&[on::iam::policy]);
+        DeletePolicyVersion: version::delete, write(Global(Admin)).on(&[on::iam::policy]);
+        DeletePolicy: delete, write(Global(Admin)).on(&[on::iam::policy]);
+        TagPolicy: add_tags, write(Global(Admin)).on(&[on::iam::policy]);
+        UntagPolicy: remove_tags, write(Global(Admin)).on(&[on::iam::policy]);
+    }
+}
+
+const LONGEST: usize = 6_144;
+
+/// Refuses a policy that is not there.
+pub(super) fn check_there(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
+    let of_aws = arn.strip_prefix(of_aws::PREFIX);
+    let meant = of_aws.and_then(of_aws::meant);
+    if meant.is_none() && policies::managed_policy(state, arn).is_some() {
+        return Ok(());
+    }
+    let meant = meant.map(|name| format!(" {}{name} may be meant.", of_aws::PREFIX));
+    let meant = meant.unwrap_or_default();
+    let text = format!("Policy {arn} does not exist or is not attachable.{meant}");
+    Err(Rejection::new(Exception::NoSuchEntity, text).into())
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct AttachedPolicy {
+    policy_name: String,
+    policy_arn: String,
+}
+
+/// What a role or a user has.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Attached {
+    attached_policies: Vec<AttachedPolicy>,
+    is_truncated: bool,
+}
+
+pub(super) fn attached(arns: &BTreeSet<String>) -> Attached {
+    let one = |arn: &String| AttachedPolicy {
+        policy_name: short(arn).to_owned(),
+        policy_arn: arn.clone(),
+    };
+    Attached {
+        attached_policies: arns.iter().map(one).collect(),
+        is_truncated: false,
+    }
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    policy_name: String,
+    policy_id: String,
+    arn: String,
+    path: String,
+    default_version_id: String,
+    attachment_count: usize,
+    is_attachable: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    description: Option<String>,
+    create_date: String,
+    update_date: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct OnePolicy {
+    policy: Described,
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+/// Counts the roles and users that have a policy.
+fn attachments(state: &ClusterState, arn: &str) -> usize {
+    let roles = state.roles.values();
+    let roles = roles.filter(|role| role.attached_policies.contains(arn));
+    roles.count() + user::with_policy(state, arn).count()
+}
+
+fn told(state: &ClusterState, policy: ManagedPolicy) -> Described {
+    let arn = arn_of(state, &policy);
+    Described {
+        attachment_count: attachments(state, &arn),
+        arn,
+        policy_name: policy.name,
+        policy_id: policy.id,
+        path: policy.path,
+        default_version_id: format!("v{}", policy.version),
+        is_attachable: true,
+        description: policy.description,
+        create_date: date(policy.created_at),
+        update_date: date(policy.changed_at),
+        tags: tag::told(&policy.tags),
+    }
+}
+
+/// Describes one of AWS's.
+fn told_of_aws(state: &ClusterState, arn: &str) -> Described {
+    let name = arn.trim_start_matches(of_aws::PREFIX);
+    let path = name
+        .rsplit_once('/')
+        .map_or("/".to_owned(), |(path, _)| format!("/{path}/"));
+    Described {
+        policy_name: short(arn).to_owned(),
+        policy_id: format!("ANPA{}", short(arn).to_ascii_uppercase()),
+        arn: arn.to_owned(),
+        path,
+        default_version_id: "v1".to_owned(),
+        attachment_count: attachments(state, arn),
+        is_attachable: true,
+        description: None,
+        create_date: date(Timestamp(0)),
+        update_date: date(Timestamp(0)),
+        tags: Vec::new(),
+    }
+}
+
+fn unknown(arn: &str) -> Refusal {
+    let text = format!("Policy {arn} was not found.");
+    Rejection::new(Exception::NoSuchEntity, text).into()
+}
+
+/// Finds a policy by its whole ARN: by that it was decided who may have it.
+fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, Refusal> {
+    let policy: Option<ManagedPolicy> = document::find(state, short(arn))?;
+    let policy = policy.filter(|policy| arn_of(state, policy) == arn);
+    policy.ok_or_else(|| unknown(arn))
+}
+
+async fn change(
+    api: &Api,
+    arn: &str,
+    change: impl Fn(&mut ManagedPolicy) + Sync,
+) -> Result<ManagedPolicy, Refusal> {
+    if arn.starts_with(of_aws::PREFIX) {
+        let text = format!("Policy {arn} is one of AWS's, and stays as it is.");
+        return Err(Rejection::validation(text).into());
+    }
+    let state = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
+        let known = known.filter(|policy| arn_of(state, policy) == arn);
+        let mut policy = known.ok_or_else(|| unknown(arn))?;
+        change(&mut policy);
+        Ok(Some(policy))
+    });
+    found(&*state.await?, arn)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct CreatePolicyRequest {
+    policy_name: Option<String>,
+    path: Option<String>,
+    policy_document: Option<String>,
+    description: Option<String>,
+    tags: Vec<Tag>,
+}
+
+fn checked(text: Option<String>) -> Result<String, Rejection> {
+    let text = text.unwrap_or_default();
+    policy_document::check(&text, false)?;
+    if text.len() > LONGEST {
+        let text = format!("Cannot exceed quota for PolicySize: {LONGEST}");
+        return Err(Rejection::new(Exception::LimitExceeded, text));
+    }
+    Ok(text)
+}
+
+async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, Refusal> {
+    let name = given(request.policy_name.as_deref(), "PolicyName")?;
+    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    if name.len() > 128 || !name.bytes().all(letter) {
+        let text = "PolicyName must have 1 to 128 letters, digits and _+=,.@-.";
+        return Err(Rejection::validation(text).into());
+    }
+    let now = clock::now();
+    let policy = ManagedPolicy {
+        name: name.to_owned(),
+        id: id::policy(),
+        path: request.path.unwrap_or_else(|| "/".to_owned()),
+        description: request.description,
+        document: checked(request.policy_document)?,
+        version: 1,
+        created_at: now,
+        changed_at: now,
+        tags: pairs(request.tags),
+    };
+    let state = document::change(api, name, |_, known: Option<ManagedPolicy>| match known {
+        None => Ok(Some(policy.clone())),
+        Some(_) => {
+            let text =
+                format!("A policy called {name} already exists. Duplicate names are not allowed.");
+            Err(Rejection::new(Exception::EntityAlreadyExists, text).into())
+        }
+    });
+    let policy = told(&*state.await?, policy);
+    Ok(OnePolicy { policy })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct GetPolicyRequest {
+    policy_arn: Option<String>,
+}
+
+async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let state = api.read().await?;
+    let policy = if arn.starts_with(of_aws::PREFIX) {
+        policies::managed_policy(&state, arn).ok_or_else(|| unknown(arn))?;
+        told_of_aws(&state, arn)
+    } else {
+        told(&state, found(&state, arn)?)
+    };
+    Ok(OnePolicy { policy })
+}
+
+/// Policies come whole, so that there is no next page.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListPoliciesRequest {
+    scope: Option<String>,
+    path_prefix: Option<String>,
+    only_attached: Option<bool>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListPoliciesResponse {
+    policies: Vec<Described>,
+    is_truncated: bool,
+}
+
+async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, Refusal> {
+    let state = api.read().await?;
+    let scope = request.scope.unwrap_or_else(|| "All".to_owned());
+    let mut policies: Vec<Described> = document::all(&state)?
+        .into_iter()
+        .map(|one| told(&state, one))
+        .collect();
+    if scope == "AWS" {
+        policies.clear();
+    }
+    if scope != "Local" {
+        policies.extend(of_aws::arns().map(|arn| told_of_aws(&state, &arn)));
+    }
+    let prefix = request.path_prefix.unwrap_or_default();
+    let only_attached = request.only_attached.unwrap_or(false);
+    policies.retain(|one| {
+        one.path.starts_with(&prefix) && (!only_attached || one.attachment_count > 0)
+    });
+    Ok(ListPoliciesResponse {
+        policies,
+        is_truncated: false,
+    })
+}
+
+type DeletePolicyRequest = GetPolicyRequest;
+
+async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let deleted = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
+        let own = arn_of(state, &known.ok_or_else(|| unknown(arn))?);
+        if own != arn {
+            return Err(unknown(arn));
+        }
+        let mut roles = state.roles.values();
+        let role = roles.find(|role| role.attached_policies.contains(&own));
+        let holder = role.map(|role| role.name.to_string());
+        if let Some(holder) = holder.or_else(|| user::with_policy(state, &own).next()) {
+            let text = format!("Cannot delete a policy attached to entities: {holder} has it.");
+            return Err(Rejection::new(Exception::DeleteConflict, text).into());
+        }
+        Ok(None)
+    });
+    deleted.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagPolicyRequest {
+    policy_arn: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn add_tags(api: &Api, request: TagPolicyRequest) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let added = pairs(request.tags);
+    let changed = change(api, arn, |policy| {
+        tag::change(&mut policy.tags, added.clone(), &[]);
+    });
+    changed.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UntagPolicyRequest {
+    policy_arn: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+async fn remove_tags(api: &Api, request: UntagPolicyRequest) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let changed = change(api, arn, |policy| {
+        tag::change(&mut policy.tags, Vec::new(), &request.tag_keys);
+    });
+    changed.await.map(|_| Nothing {})
+}

@@ -1,0 +1,142 @@
+//! Versions of policies: each has one, its newest.
+
+use roadstead_core::{Exception, Rejection, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::{ManagedPolicy, Nothing, change, checked, found, unknown};
+use crate::access::policies;
+use crate::access::policies::of_aws;
+use crate::api::Api;
+use crate::clock;
+use crate::convert::date;
+use crate::convert::given;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetPolicyVersionRequest {
+    policy_arn: Option<String>,
+    version_id: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Version {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    document: Option<String>,
+    version_id: String,
+    is_default_version: bool,
+    create_date: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct OneVersion {
+    policy_version: Version,
+}
+
+fn version(policy: &ManagedPolicy, with_document: bool) -> Version {
+    Version {
+        document: with_document.then(|| roadstead_wire::encoded(&policy.document)),
+        version_id: format!("v{}", policy.version),
+        is_default_version: true,
+        create_date: date(policy.changed_at),
+    }
+}
+
+pub(super) async fn get(
+    api: &Api,
+    request: GetPolicyVersionRequest,
+) -> Result<OneVersion, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let wanted = given(request.version_id.as_deref(), "VersionId")?;
+    let state = api.read().await?;
+    let policy_version = if arn.starts_with(of_aws::PREFIX) {
+        let text = policies::managed_policy(&state, arn).ok_or_else(|| unknown(arn))?;
+        Version {
+            document: Some(roadstead_wire::encoded(&text)),
+            version_id: "v1".to_owned(),
+            is_default_version: true,
+            create_date: date(Timestamp(0)),
+        }
+    } else {
+        version(&found(&state, arn)?, true)
+    };
+    if policy_version.version_id != wanted {
+        let text = format!("Policy {arn} version {wanted} does not exist.");
+        return Err(Rejection::new(Exception::NoSuchEntity, text).into());
+    }
+    Ok(OneVersion { policy_version })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ListPolicyVersionsRequest {
+    policy_arn: Option<String>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct ListPolicyVersionsResponse {
+    versions: Vec<Version>,
+    is_truncated: bool,
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListPolicyVersionsRequest,
+) -> Result<ListPolicyVersionsResponse, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let policy = found(&*api.read().await?, arn)?;
+    Ok(ListPolicyVersionsResponse {
+        versions: vec![version(&policy, false)],
+        is_truncated: false,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreatePolicyVersionRequest {
+    policy_arn: Option<String>,
+    policy_document: Option<String>,
+    set_as_default: Option<bool>,
+}
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreatePolicyVersionRequest,
+) -> Result<OneVersion, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    if !request.set_as_default.unwrap_or(false) {
+        let text = "SetAsDefault must be true: a policy has one version here, its newest.";
+        return Err(Rejection::validation(text).into());
+    }
+    let text = checked(request.policy_document)?;
+    let changed = change(api, arn, |policy| {
+        policy.document.clone_from(&text);
+        policy.version += 1;
+        policy.changed_at = clock::now();
+    });
+    let policy_version = version(&changed.await?, false);
+    Ok(OneVersion { policy_version })
+}
+
+pub(super) type DeletePolicyVersionRequest = GetPolicyVersionRequest;
+
+/// Older versions are gone already.
+pub(super) async fn delete(
+    api: &Api,
+    request: DeletePolicyVersionRequest,
+) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let policy = found(&*api.read().await?, arn)?;
+    if request.version_id == Some(format!("v{}", policy.version)) {
+        let text = "Cannot delete the default version of a policy.";
+        return Err(Rejection::new(Exception::DeleteConflict, text).into());
+    }
+    Ok(Nothing {})
+}

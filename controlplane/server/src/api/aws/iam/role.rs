@@ -1,0 +1,281 @@
+//! Operations on roles and their policies, in the words of Identity and Access Management. Nobody calls them by gRPC: their messages
+//! are here.
+
+mod policy;
+mod service_linked;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::id::RoleName;
+use roadstead_core::state::role::{Role as Kept, RoleChange};
+use roadstead_core::{ClusterState, Command, Rejection};
+use serde::{Deserialize, Serialize};
+
+use super::policy_document;
+use crate::api::{Api, operations};
+use crate::convert::date;
+use crate::convert::given;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::Refusal;
+use crate::{clock, id};
+
+operations! {
+    [aws(Iam)] {
+        CreateRole: create, write(Global(Admin)).on(&[on::iam::role]);
+        GetRole: get, read(Global(Admin)).on(&[on::iam::role]);
+        UpdateRole: update, write(Global(Admin)).on(&[on::iam::role]);
+        UpdateRoleDescription: describe, write(Global(Admin)).on(&[on::iam::role]);
+        UpdateAssumeRolePolicy: set_trust_policy, write(Global(Admin)).on(&[on::iam::role]);
+        DeleteRole: delete, write(Global(Admin)).on(&[on::iam::role]);
+        ListRoles: list, read(Global(Admin));
+        TagRole: add_tags, write(Global(Admin)).on(&[on::iam::role]);
+        UntagRole: untag, write(Global(Admin)).on(&[on::iam::role]);
+        PutRolePolicy: policy::put, write(Global(Admin)).on(&[on::iam::role]);
+        GetRolePolicy: policy::get, read(Global(Admin)).on(&[on::iam::role]);
+        DeleteRolePolicy: policy::delete, write(Global(Admin)).on(&[on::iam::role]);
+        ListRolePolicies: policy::list, read(Global(Admin)).on(&[on::iam::role]);
+        AttachRolePolicy: policy::attach, write(Global(Admin)).on(&[on::iam::role, on::iam::policy]);
+        DetachRolePolicy: policy::detach, write(Global(Admin)).on(&[on::iam::role, on::iam::policy]);
+        ListAttachedRolePolicies: policy::list_attached, read(Global(Admin)).on(&[on::iam::role]);
+        ListInstanceProfilesForRole: policy::list_instance_profiles, read(Global(Admin)).on(&[on::iam::role]);
+        CreateServiceLinkedRole: service_linked::create_linked, write(Global(Admin));
+        DeleteServiceLinkedRole: service_linked::delete_linked, write(Global(Admin)).on(&[on::iam::role]);
+        GetServiceLinkedRoleDeletionStatus: service_linked::deletion_status, read(Global(Admin));
+    }
+}
+
+const SHORTEST_SESSION: u32 = 3600;
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Role {
+    path: String,
+    role_name: String,
+    role_id: String,
+    arn: String,
+    create_date: String,
+    /// Encoded as in a URL.
+    assume_role_policy_document: String,
+    description: Option<String>,
+    max_session_duration: u32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct OneRole {
+    role: Role,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Nothing {}
+
+/// What names a role and what is to happen to it. Each operation reads the members that it has.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreateRoleRequest {
+    role_name: Option<String>,
+    path: Option<String>,
+    assume_role_policy_document: Option<String>,
+    description: Option<String>,
+    max_session_duration: Option<i32>,
+    tags: Vec<Tag>,
+}
+
+async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    let path = request.path.filter(|path| !path.is_empty());
+    let path = path.unwrap_or_else(|| "/".to_owned());
+    if !path.starts_with('/') || !path.ends_with('/') || path.len() > 512 {
+        return Err(Rejection::validation("Path must begin and end with a slash.").into());
+    }
+    let role = Kept {
+        name: name.clone(),
+        id: id::role(),
+        path,
+        description: request.description.filter(|text| !text.is_empty()),
+        trust_policy: document(request.assume_role_policy_document)?,
+        max_session_seconds: session(request.max_session_duration)?.unwrap_or(SHORTEST_SESSION),
+        tags: pairs(request.tags),
+        created_at: clock::now(),
+        inline_policies: BTreeMap::new(),
+        attached_policies: BTreeSet::new(),
+    };
+    let state = api.write(Command::CreateRole { role }).await?;
+    found(&state, &name)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetRoleRequest {
+    role_name: Option<String>,
+}
+
+async fn get(api: &Api, request: GetRoleRequest) -> Result<OneRole, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    found(&*api.read().await?, &name)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct UpdateRoleRequest {
+    role_name: Option<String>,
+    description: Option<String>,
+    max_session_duration: Option<i32>,
+}
+
+async fn update(api: &Api, request: UpdateRoleRequest) -> Result<Nothing, Refusal> {
+    let change = RoleChange::Describe {
+        description: request.description,
+        max_session_seconds: session(request.max_session_duration)?,
+    };
+    changed(api, request.role_name, change).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct UpdateRoleDescriptionRequest {
+    role_name: Option<String>,
+    description: Option<String>,
+}
+
+async fn describe(api: &Api, request: UpdateRoleDescriptionRequest) -> Result<OneRole, Refusal> {
+    let change = RoleChange::Describe {
+        description: Some(request.description.unwrap_or_default()),
+        max_session_seconds: None,
+    };
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    let state = api.write(Command::ChangeRole {
+        name: name.clone(),
+        change,
+    });
+    found(&*state.await?, &name)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct UpdateAssumeRolePolicyRequest {
+    role_name: Option<String>,
+    policy_document: Option<String>,
+}
+
+async fn set_trust_policy(
+    api: &Api,
+    request: UpdateAssumeRolePolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let change = RoleChange::SetTrustPolicy(document(request.policy_document)?);
+    changed(api, request.role_name, change).await
+}
+
+type DeleteRoleRequest = GetRoleRequest;
+
+async fn delete(api: &Api, request: DeleteRoleRequest) -> Result<Nothing, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    api.write(Command::DeleteRole { name }).await?;
+    Ok(Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ListRolesRequest {
+    path_prefix: Option<String>,
+    /// The name after which the page begins.
+    marker: Option<String>,
+    max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct ListRolesResponse {
+    roles: Vec<Role>,
+    is_truncated: bool,
+    marker: Option<String>,
+}
+
+async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse, Refusal> {
+    let state = api.read().await?;
+    let most = request.max_items.unwrap_or(100).clamp(1, 1000);
+    let most = usize::try_from(most).unwrap_or(1);
+    let (prefix, after) = (request.path_prefix, request.marker);
+    let mut roles = state.roles.values().filter(|role| {
+        let is_after = after
+            .as_ref()
+            .is_none_or(|after| role.name.as_str() > after.as_str());
+        is_after
+            && prefix
+                .as_ref()
+                .is_none_or(|prefix| role.path.starts_with(prefix))
+    });
+    let page: Vec<Role> = roles
+        .by_ref()
+        .take(most)
+        .map(|one| told(&state, one))
+        .collect();
+    let is_truncated = roles.next().is_some();
+    let last = page.last().map(|role| role.role_name.clone());
+    Ok(ListRolesResponse {
+        roles: page,
+        is_truncated,
+        marker: last.filter(|_| is_truncated),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct TagRoleRequest {
+    role_name: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn add_tags(api: &Api, request: TagRoleRequest) -> Result<Nothing, Refusal> {
+    changed(api, request.role_name, RoleChange::Tag(pairs(request.tags))).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct UntagRoleRequest {
+    role_name: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+async fn untag(api: &Api, request: UntagRoleRequest) -> Result<Nothing, Refusal> {
+    changed(api, request.role_name, RoleChange::Untag(request.tag_keys)).await
+}
+
+async fn changed(api: &Api, role: Option<String>, change: RoleChange) -> Result<Nothing, Refusal> {
+    let name = RoleName::new(given(role.as_deref(), "RoleName")?);
+    api.write(Command::ChangeRole { name, change }).await?;
+    Ok(Nothing {})
+}
+
+fn found(state: &ClusterState, name: &RoleName) -> Result<OneRole, Refusal> {
+    let role = told(state, state.role(name)?);
+    Ok(OneRole { role })
+}
+
+fn told(state: &ClusterState, role: &Kept) -> Role {
+    Role {
+        path: role.path.clone(),
+        role_name: role.name.to_string(),
+        role_id: role.id.clone(),
+        arn: state.arns().role(&role.path, &role.name),
+        create_date: date(role.created_at),
+        assume_role_policy_document: roadstead_wire::encoded(&role.trust_policy),
+        description: role.description.clone(),
+        max_session_duration: role.max_session_seconds,
+        tags: tag::told(&role.tags),
+    }
+}
+
+fn session(seconds: Option<i32>) -> Result<Option<u32>, Rejection> {
+    let seconds = seconds.map(u32::try_from).transpose();
+    seconds.map_err(|_| Rejection::validation("MaxSessionDuration must be 3600 to 43200 seconds."))
+}
+
+/// Checks a trust policy.
+fn document(text: Option<String>) -> Result<String, Rejection> {
+    let text = text.unwrap_or_default();
+    policy_document::check(&text, true)?;
+    Ok(text)
+}

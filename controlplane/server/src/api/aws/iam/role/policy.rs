@@ -1,0 +1,167 @@
+//! What a role may do: policies of its own, and those that others may have too.
+
+use roadstead_core::id::RoleName;
+use roadstead_core::state::role::RoleChange;
+use roadstead_core::{Exception, Rejection};
+use serde::{Deserialize, Serialize};
+
+use super::{Nothing, changed};
+use crate::api::Api;
+use crate::api::aws::iam::managed_policy;
+use crate::api::aws::iam::policy_document;
+use crate::convert::given;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct PutRolePolicyRequest {
+    role_name: Option<String>,
+    policy_name: Option<String>,
+    policy_document: Option<String>,
+}
+
+pub(super) async fn put(api: &Api, request: PutRolePolicyRequest) -> Result<Nothing, Refusal> {
+    let document = request.policy_document.unwrap_or_default();
+    policy_document::check(&document, false)?;
+    let change = RoleChange::PutPolicy {
+        name: given(request.policy_name.as_deref(), "PolicyName")?.to_owned(),
+        document,
+    };
+    changed(api, request.role_name, change).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetRolePolicyRequest {
+    role_name: Option<String>,
+    policy_name: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetRolePolicyResponse {
+    role_name: String,
+    policy_name: String,
+    policy_document: String,
+}
+
+pub(super) async fn get(
+    api: &Api,
+    request: GetRolePolicyRequest,
+) -> Result<GetRolePolicyResponse, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    let policy = given(request.policy_name.as_deref(), "PolicyName")?;
+    let state = api.read().await?;
+    let document = state.role(&name)?.inline_policies.get(policy);
+    let document = document.ok_or_else(|| {
+        let text = format!("The role policy with name {policy} cannot be found.");
+        Rejection::new(Exception::NoSuchEntity, text)
+    })?;
+    Ok(GetRolePolicyResponse {
+        role_name: name.to_string(),
+        policy_name: policy.to_owned(),
+        policy_document: roadstead_wire::encoded(document),
+    })
+}
+
+pub(super) type DeleteRolePolicyRequest = GetRolePolicyRequest;
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteRolePolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let policy = given(request.policy_name.as_deref(), "PolicyName")?.to_owned();
+    changed(api, request.role_name, RoleChange::DeletePolicy(policy)).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ListRolePoliciesRequest {
+    role_name: Option<String>,
+    /// A role's policies stand on one page.
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct ListRolePoliciesResponse {
+    policy_names: Vec<String>,
+    is_truncated: bool,
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListRolePoliciesRequest,
+) -> Result<ListRolePoliciesResponse, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    let state = api.read().await?;
+    Ok(ListRolePoliciesResponse {
+        policy_names: state.role(&name)?.inline_policies.keys().cloned().collect(),
+        is_truncated: false,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AttachRolePolicyRequest {
+    role_name: Option<String>,
+    policy_arn: Option<String>,
+}
+
+pub(super) async fn attach(
+    api: &Api,
+    request: AttachRolePolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    managed_policy::check_there(&*api.read().await?, arn)?;
+    let change = RoleChange::AttachPolicy(arn.to_owned());
+    changed(api, request.role_name, change).await
+}
+
+pub(super) type DetachRolePolicyRequest = AttachRolePolicyRequest;
+
+pub(super) async fn detach(
+    api: &Api,
+    request: DetachRolePolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?.to_owned();
+    changed(api, request.role_name, RoleChange::DetachPolicy(arn)).await
+}
+
+pub(super) type ListAttachedRolePoliciesRequest = ListRolePoliciesRequest;
+
+pub(super) async fn list_attached(
+    api: &Api,
+    request: ListAttachedRolePoliciesRequest,
+) -> Result<managed_policy::Attached, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    let state = api.read().await?;
+    Ok(managed_policy::attached(
+        &state.role(&name)?.attached_policies,
+    ))
+}
+
+pub(super) type ListInstanceProfilesForRoleRequest = ListRolePoliciesRequest;
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct ListInstanceProfilesForRoleResponse {
+    /// Hosts have certificates here, and no profiles.
+    instance_profiles: [(); 0],
+    is_truncated: bool,
+}
+
+pub(super) async fn list_instance_profiles(
+    api: &Api,
+    request: ListInstanceProfilesForRoleRequest,
+) -> Result<ListInstanceProfilesForRoleResponse, Refusal> {
+    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
+    api.read().await?.role(&name)?;
+    Ok(ListInstanceProfilesForRoleResponse {
+        instance_profiles: [],
+        is_truncated: false,
+    })
+}

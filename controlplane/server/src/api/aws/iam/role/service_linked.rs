@@ -1,0 +1,103 @@
+//! Roles that services of AWS have for themselves. Here services need none; Terraform and scripts make them all the same.
+
+use roadstead_core::{Exception, Rejection};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{CreateRoleRequest, DeleteRoleRequest, OneRole, create, delete};
+use crate::api::Api;
+use crate::convert::given;
+use crate::error::Refusal;
+
+const NAMES: [(&str, &str); 3] = [
+    ("ecs.amazonaws.com", "AWSServiceRoleForECS"),
+    (
+        "ecs.application-autoscaling.amazonaws.com",
+        "AWSServiceRoleForApplicationAutoScaling_ECSService",
+    ),
+    (
+        "elasticloadbalancing.amazonaws.com",
+        "AWSServiceRoleForElasticLoadBalancing",
+    ),
+];
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct CreateServiceLinkedRoleRequest {
+    #[serde(rename = "AWSServiceName")]
+    service: Option<String>,
+    #[serde(rename = "Description")]
+    description: Option<String>,
+}
+
+pub(super) async fn create_linked(
+    api: &Api,
+    request: CreateServiceLinkedRoleRequest,
+) -> Result<OneRole, Refusal> {
+    let service = given(request.service.as_deref(), "AWSServiceName")?;
+    let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == service) else {
+        let text = format!("{service} is not served here, and needs no role.");
+        return Err(Rejection::validation(text).into());
+    };
+    let trust = json!({
+        "Version": "2012-10-17",
+        "Statement": [{"Effect": "Allow", "Principal": {"Service": service}, "Action": "sts:AssumeRole"}],
+    });
+    let role = CreateRoleRequest {
+        role_name: Some((*name).to_owned()),
+        path: Some(format!("/aws-service-role/{service}/")),
+        assume_role_policy_document: Some(trust.to_string()),
+        description: request.description,
+        ..CreateRoleRequest::default()
+    };
+    create(api, role).await.map_err(|refusal| match refusal {
+        // As AWS says it.
+        Refusal::Rejected(known) if known.exception == Exception::EntityAlreadyExists => {
+            let text = format!("Service role name {name} has been taken in this account.");
+            Fault::new("InvalidInput", text).into()
+        }
+        refusal => refusal,
+    })
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct DeleteServiceLinkedRoleResponse {
+    deletion_task_id: String,
+}
+
+pub(super) type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
+
+/// It is done when this is answered.
+pub(super) async fn delete_linked(
+    api: &Api,
+    request: DeleteServiceLinkedRoleRequest,
+) -> Result<DeleteServiceLinkedRoleResponse, Refusal> {
+    let name = given(request.role_name.as_deref(), "RoleName")?;
+    let deletion_task_id = format!("task/aws-service-role/{name}");
+    delete(api, request).await?;
+    Ok(DeleteServiceLinkedRoleResponse { deletion_task_id })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct GetServiceLinkedRoleDeletionStatusRequest {
+    #[serde(rename = "DeletionTaskId")]
+    _deletion_task_id: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetServiceLinkedRoleDeletionStatusResponse {
+    status: &'static str,
+}
+
+pub(super) async fn deletion_status(
+    _api: &Api,
+    _request: GetServiceLinkedRoleDeletionStatusRequest,
+) -> Result<GetServiceLinkedRoleDeletionStatusResponse, Refusal> {
+    Ok(GetServiceLinkedRoleDeletionStatusResponse {
+        status: "SUCCEEDED",
+    })
+}

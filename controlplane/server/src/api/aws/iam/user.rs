@@ -1,0 +1,319 @@
+//! Users of Identity and Access Management. One that was created may do what its policies say. Nobody calls these operations by
+//! gRPC: their messages are here.
+
+pub(in crate::api) mod credential;
+mod policy;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(in crate::api) use roadstead_core::document::user::{User, arn};
+use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, operations};
+use crate::convert::date;
+use crate::convert::given;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::Refusal;
+use crate::store::document::{self};
+use crate::{clock, id};
+
+operations! {
+    [aws(Iam)] {
+        CreateUser: create, write(Global(Admin)).on(&[on::iam::user]);
+        GetUser: get, read(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+        ListUsers: list, read(Global(Admin));
+        UpdateUser: update, write(Global(Admin)).on(&[on::iam::user]);
+        DeleteUser: delete, write(Global(Admin)).on(&[on::iam::user]);
+        TagUser: add_tags, write(Global(Admin)).on(&[on::iam::user]);
+        UntagUser: remove_tags, write(Global(Admin)).on(&[on::iam::user]);
+        PutUserPolicy: policy::put_policy, write(Global(Admin)).on(&[on::iam::user]);
+        GetUserPolicy: policy::get_policy, read(Global(Admin)).on(&[on::iam::user]);
+        DeleteUserPolicy: policy::delete_policy, write(Global(Admin)).on(&[on::iam::user]);
+        ListUserPolicies: policy::list_policies, read(Global(Admin)).on(&[on::iam::user]);
+        AttachUserPolicy: policy::attach, write(Global(Admin)).on(&[on::iam::user, on::iam::policy]);
+        DetachUserPolicy: policy::detach, write(Global(Admin)).on(&[on::iam::user, on::iam::policy]);
+        ListAttachedUserPolicies: policy::list_attached, read(Global(Admin)).on(&[on::iam::user]);
+        ListGroupsForUser: list_groups, read(Global(Admin)).on(&[on::iam::user]);
+    }
+}
+
+/// AWS's limit, in characters.
+const LONGEST_POLICIES: usize = 2_048;
+const MOST_ATTACHED: usize = 20;
+
+/// Returns who has a policy.
+pub(super) fn with_policy(state: &ClusterState, arn: &str) -> impl Iterator<Item = String> {
+    let users = crate::store::document::readable::<User>(state).into_iter();
+    let found = users.filter(move |user| user.attached_policies.contains(arn));
+    found.map(|user| user.name)
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Described {
+    path: String,
+    user_name: String,
+    user_id: String,
+    arn: String,
+    create_date: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct OneUser {
+    user: Described,
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+fn told(state: &ClusterState, user: User) -> Described {
+    Described {
+        arn: arn(state, &user.name),
+        path: user.path,
+        user_name: user.name,
+        user_id: user.id,
+        create_date: date(user.created_at),
+        tags: tag::told(&user.tags),
+    }
+}
+
+fn unknown(name: &str) -> Refusal {
+    let text = format!("The user with name {name} cannot be found.");
+    Rejection::new(Exception::NoSuchEntity, text).into()
+}
+
+pub(in crate::api) fn found(state: &ClusterState, name: &str) -> Result<User, Refusal> {
+    document::find(state, name)?.ok_or_else(|| unknown(name))
+}
+
+async fn change(
+    api: &Api,
+    name: Option<&str>,
+    change: impl Fn(&mut User) -> Result<(), Refusal> + Sync,
+) -> Result<Nothing, Refusal> {
+    let name = given(name, "UserName")?;
+    let changed = document::change(api, name, |_, known: Option<User>| {
+        let mut user = known.ok_or_else(|| unknown(name))?;
+        change(&mut user)?;
+        let inline = user.inline_policies.iter();
+        let length: usize = inline.map(|(name, text)| name.len() + text.len()).sum();
+        if length > LONGEST_POLICIES || user.attached_policies.len() > MOST_ATTACHED {
+            let text = format!(
+                "User {name} may have {LONGEST_POLICIES} characters of inline policies and {MOST_ATTACHED} attached ones."
+            );
+            return Err(Rejection::new(Exception::LimitExceeded, text).into());
+        }
+        Ok(Some(user))
+    });
+    changed.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct CreateUserRequest {
+    user_name: Option<String>,
+    path: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    let tags = pairs(request.tags);
+    let state = document::change(api, name, |state, known: Option<User>| {
+        if known.is_some() {
+            let text = format!("User with name {name} already exists.");
+            return Err(Rejection::new(Exception::EntityAlreadyExists, text).into());
+        }
+        let user = new_user(state, name)?;
+        Ok(Some(User {
+            path: request.path.clone().unwrap_or(user.path),
+            tags: tags.clone(),
+            ..user
+        }))
+    });
+    let state = state.await?;
+    let user = told(&state, found(&state, name)?);
+    Ok(OneUser { user })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UpdateUserRequest {
+    user_name: Option<String>,
+    new_path: Option<String>,
+    new_user_name: Option<String>,
+}
+
+async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, Refusal> {
+    let name = request.user_name.as_deref();
+    if request.new_user_name.is_some() && request.new_user_name.as_deref() != name {
+        let text = "A user keeps its name: create another one, and delete this one.";
+        return Err(Rejection::validation(text).into());
+    }
+    let updated = change(api, name, |user| {
+        if let Some(path) = &request.new_path {
+            user.path.clone_from(path);
+        }
+        Ok(())
+    });
+    updated.await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct GetUserRequest {
+    user_name: Option<String>,
+}
+
+/// Without a name it is who asks, whom nobody needs to have created.
+async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
+    let state = api.read().await?;
+    let own = api.context.caller.name();
+    let name = request.user_name.as_deref().unwrap_or(own);
+    let user = match document::find(&state, name)? {
+        Some(user) => told(&state, user),
+        None if name == own => Described {
+            path: "/".to_owned(),
+            user_name: name.to_owned(),
+            user_id: api.context.caller.id(),
+            arn: api.context.caller.arn(&state),
+            create_date: date(Timestamp(0)),
+            tags: Vec::new(),
+        },
+        None => return Err(unknown(name)),
+    };
+    Ok(OneUser { user })
+}
+
+/// Users come whole, so that there is no next page.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListUsersRequest {
+    path_prefix: Option<String>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListUsersResponse {
+    users: Vec<Described>,
+    is_truncated: bool,
+}
+
+async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse, Refusal> {
+    let state = api.read().await?;
+    let prefix = request.path_prefix.unwrap_or_default();
+    let users = document::all::<User>(&state)?.into_iter();
+    let users = users.filter(|user| user.path.starts_with(&prefix));
+    Ok(ListUsersResponse {
+        users: users.map(|user| told(&state, user)).collect(),
+        is_truncated: false,
+    })
+}
+
+type DeleteUserRequest = GetUserRequest;
+
+async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    let deleted = document::change(api, name, |state, known: Option<User>| {
+        let user = known.ok_or_else(|| unknown(name))?;
+        // A key whose user is gone would be one of an operator.
+        let has_key = state.access_keys.values().any(|key| key.user == name);
+        let has_policy = !user.inline_policies.is_empty() || !user.attached_policies.is_empty();
+        if has_key || has_policy {
+            let what = if has_key { "access keys" } else { "policies" };
+            let text = format!("Cannot delete entity, must delete {what} of user {name} first.");
+            return Err(Rejection::new(Exception::DeleteConflict, text).into());
+        }
+        Ok(None)
+    });
+    deleted.await.map(|_| Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagUserRequest {
+    user_name: Option<String>,
+    tags: Vec<Tag>,
+}
+
+async fn add_tags(api: &Api, request: TagUserRequest) -> Result<Nothing, Refusal> {
+    let added = pairs(request.tags);
+    let tagged = change(api, request.user_name.as_deref(), |user| {
+        tag::change(&mut user.tags, added.clone(), &[]);
+        Ok(())
+    });
+    tagged.await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UntagUserRequest {
+    user_name: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+async fn remove_tags(api: &Api, request: UntagUserRequest) -> Result<Nothing, Refusal> {
+    let tagged = change(api, request.user_name.as_deref(), |user| {
+        tag::change(&mut user.tags, Vec::new(), &request.tag_keys);
+        Ok(())
+    });
+    tagged.await
+}
+
+type ListGroupsForUserRequest = policy::ListUserPoliciesRequest;
+
+/// There are no groups.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListGroupsForUserResponse {
+    groups: [(); 0],
+    is_truncated: bool,
+}
+
+async fn list_groups(
+    api: &Api,
+    request: ListGroupsForUserRequest,
+) -> Result<ListGroupsForUserResponse, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    found(&*api.read().await?, name)?;
+    Ok(ListGroupsForUserResponse {
+        groups: [],
+        is_truncated: false,
+    })
+}
+
+/// Returns a user without permissions.
+pub(in crate::api) fn new_user(state: &ClusterState, name: &str) -> Result<User, Rejection> {
+    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    if name.len() > 64 || !name.bytes().all(letter) {
+        return Err(Rejection::validation(
+            "UserName must have 1 to 64 letters, digits and _+=,.@-.",
+        ));
+    }
+    let mut keys = state.access_keys.iter();
+    // They may do everything, which the user's policies must not take away, nor seem to.
+    if let Some((id, _)) = keys.find(|(_, key)| key.user == name && !key.of_user) {
+        let text = format!(
+            "An operator has access key {id} with the name {name}. Delete it first, or choose another name."
+        );
+        return Err(Rejection::new(Exception::EntityAlreadyExists, text));
+    }
+    Ok(User {
+        name: name.to_owned(),
+        id: id::user(),
+        path: "/".to_owned(),
+        created_at: clock::now(),
+        tags: Vec::new(),
+        inline_policies: BTreeMap::new(),
+        attached_policies: BTreeSet::new(),
+        grants: Vec::new(),
+    })
+}

@@ -1,0 +1,106 @@
+//! What people sign in with in AWS. Nobody has any of it here, where they have access keys and certificates; Terraform asks for it before
+//! it deletes a user.
+
+use roadstead_core::{Exception, Rejection};
+use serde::{Deserialize, Serialize};
+
+use super::{Nothing, found};
+use crate::api::aws::iam::access_key;
+use crate::api::{Api, operations};
+use crate::convert::given;
+use crate::error::Refusal;
+
+operations! {
+    [aws(Iam)] {
+        ListMFADevices: list_devices, read(Global(Admin)).on(&[on::iam::user]);
+        ListVirtualMFADevices: list_virtual_devices, read(Global(Admin));
+        ListSSHPublicKeys: list_public_keys, read(Global(Admin)).on(&[on::iam::user]);
+        ListSigningCertificates: list_certificates, read(Global(Admin)).on(&[on::iam::user]);
+        ListServiceSpecificCredentials: list_passwords, read(Global(Admin)).on(&[on::iam::user]);
+        DeleteLoginProfile: delete_login_profile, write(Global(Admin)).on(&[on::iam::user]);
+        UpdateAccessKey: access_key::update, write(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct OfUser {
+    user_name: Option<String>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+async fn check(api: &Api, request: &OfUser) -> Result<(), Refusal> {
+    if let Some(name) = &request.user_name {
+        found(&*api.read().await?, name)?;
+    }
+    Ok(())
+}
+
+/// Writes an answer whose list has nothing in it.
+macro_rules! nothing {
+    ($($handler:ident: $name:ident, $list:literal;)+) => {
+        $(
+            #[derive(Debug, Serialize)]
+            struct $name {
+                #[serde(rename = $list)]
+                list: [(); 0],
+                #[serde(rename = "IsTruncated")]
+                is_truncated: bool,
+            }
+
+            async fn $handler(api: &Api, request: OfUser) -> Result<$name, Refusal> {
+                check(api, &request).await?;
+                Ok($name {
+                    list: [],
+                    is_truncated: false,
+                })
+            }
+        )+
+    };
+}
+
+nothing! {
+    list_devices: ListMFADevicesResponse, "MFADevices";
+    list_public_keys: ListSSHPublicKeysResponse, "SSHPublicKeys";
+    list_certificates: ListSigningCertificatesResponse, "Certificates";
+    list_passwords: ListServiceSpecificCredentialsResponse, "ServiceSpecificCredentials";
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListVirtualMFADevicesRequest {
+    #[serde(rename = "AssignmentStatus")]
+    _assignment_status: Option<String>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+struct ListVirtualMFADevicesResponse {
+    #[serde(rename = "VirtualMFADevices")]
+    devices: [(); 0],
+    #[serde(rename = "IsTruncated")]
+    is_truncated: bool,
+}
+
+async fn list_virtual_devices(
+    _api: &Api,
+    _request: ListVirtualMFADevicesRequest,
+) -> Result<ListVirtualMFADevicesResponse, Refusal> {
+    Ok(ListVirtualMFADevicesResponse {
+        devices: [],
+        is_truncated: false,
+    })
+}
+
+async fn delete_login_profile(api: &Api, request: OfUser) -> Result<Nothing, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    found(&*api.read().await?, name)?;
+    let text = format!("Login Profile for User {name} cannot be found.");
+    Err(Rejection::new(Exception::NoSuchEntity, text).into())
+}

@@ -1,0 +1,160 @@
+//! What a user may do: policies of its own, and those that others may have too.
+
+use roadstead_core::{Exception, Rejection};
+use serde::{Deserialize, Serialize};
+
+use super::{Nothing, change, found};
+use crate::api::Api;
+use crate::api::aws::iam::managed_policy;
+use crate::api::aws::iam::policy_document;
+use crate::convert::given;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct PutUserPolicyRequest {
+    user_name: Option<String>,
+    policy_name: Option<String>,
+    policy_document: Option<String>,
+}
+
+pub(super) async fn put_policy(
+    api: &Api,
+    request: PutUserPolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let name = given(request.policy_name.as_deref(), "PolicyName")?;
+    let text = request.policy_document.unwrap_or_default();
+    policy_document::check(&text, false)?;
+    let put = change(api, request.user_name.as_deref(), |user| {
+        user.inline_policies.insert(name.to_owned(), text.clone());
+        Ok(())
+    });
+    put.await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetUserPolicyRequest {
+    user_name: Option<String>,
+    policy_name: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetUserPolicyResponse {
+    user_name: String,
+    policy_name: String,
+    policy_document: String,
+}
+
+pub(super) fn no_policy(policy: &str) -> Refusal {
+    let text = format!("The user policy with name {policy} cannot be found.");
+    Rejection::new(Exception::NoSuchEntity, text).into()
+}
+
+pub(super) async fn get_policy(
+    api: &Api,
+    request: GetUserPolicyRequest,
+) -> Result<GetUserPolicyResponse, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    let policy = given(request.policy_name.as_deref(), "PolicyName")?;
+    let user = found(&*api.read().await?, name)?;
+    let text = user.inline_policies.get(policy);
+    Ok(GetUserPolicyResponse {
+        user_name: name.to_owned(),
+        policy_name: policy.to_owned(),
+        policy_document: roadstead_wire::encoded(text.ok_or_else(|| no_policy(policy))?),
+    })
+}
+
+pub(super) type DeleteUserPolicyRequest = GetUserPolicyRequest;
+
+pub(super) async fn delete_policy(
+    api: &Api,
+    request: DeleteUserPolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let policy = given(request.policy_name.as_deref(), "PolicyName")?;
+    let deleted = change(api, request.user_name.as_deref(), |user| {
+        let removed = user.inline_policies.remove(policy);
+        removed.map(drop).ok_or_else(|| no_policy(policy))
+    });
+    deleted.await
+}
+
+/// They stand on one page.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ListUserPoliciesRequest {
+    pub(super) user_name: Option<String>,
+    #[serde(rename = "Marker")]
+    _marker: Option<String>,
+    #[serde(rename = "MaxItems")]
+    _max_items: Option<i32>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct ListUserPoliciesResponse {
+    policy_names: Vec<String>,
+    is_truncated: bool,
+}
+
+pub(super) async fn list_policies(
+    api: &Api,
+    request: ListUserPoliciesRequest,
+) -> Result<ListUserPoliciesResponse, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    let user = found(&*api.read().await?, name)?;
+    Ok(ListUserPoliciesResponse {
+        policy_names: user.inline_policies.into_keys().collect(),
+        is_truncated: false,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AttachUserPolicyRequest {
+    user_name: Option<String>,
+    policy_arn: Option<String>,
+}
+
+pub(super) async fn attach(
+    api: &Api,
+    request: AttachUserPolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    managed_policy::check_there(&*api.read().await?, arn)?;
+    let attached = change(api, request.user_name.as_deref(), |user| {
+        user.attached_policies.insert(arn.to_owned());
+        Ok(())
+    });
+    attached.await
+}
+
+pub(super) type DetachUserPolicyRequest = AttachUserPolicyRequest;
+
+pub(super) async fn detach(
+    api: &Api,
+    request: DetachUserPolicyRequest,
+) -> Result<Nothing, Refusal> {
+    let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
+    let detached = change(api, request.user_name.as_deref(), |user| {
+        if user.attached_policies.remove(arn) {
+            return Ok(());
+        }
+        let text = format!("Policy {arn} was not found.");
+        Err(Rejection::new(Exception::NoSuchEntity, text).into())
+    });
+    detached.await
+}
+
+pub(super) type ListAttachedUserPoliciesRequest = ListUserPoliciesRequest;
+
+pub(super) async fn list_attached(
+    api: &Api,
+    request: ListAttachedUserPoliciesRequest,
+) -> Result<managed_policy::Attached, Refusal> {
+    let name = given(request.user_name.as_deref(), "UserName")?;
+    let user = found(&*api.read().await?, name)?;
+    Ok(managed_policy::attached(&user.attached_policies))
+}

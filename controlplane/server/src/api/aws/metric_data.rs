@@ -1,0 +1,162 @@
+//! Metrics of Amazon CloudWatch: listed here, read in `get`, written in `put`. Nobody calls it by gRPC: its messages are here.
+
+mod get;
+mod put;
+
+use roadstead_client::with_causes;
+use roadstead_store::metrics::MetricsError;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Api, operations};
+use crate::error::Refusal;
+use crate::metrics::{self, cloudwatch};
+
+operations! {
+    [aws(CloudWatch)] {
+        GetMetricData: get::data, read(InAnyCluster(Viewer));
+        GetMetricStatistics: get::statistics, read(InAnyCluster(Viewer));
+        ListMetrics: list, read(InAnyCluster(Viewer));
+        PutMetricData: put::put, read(Global(Operator));
+    }
+}
+
+const MOST_DIMENSIONS: usize = 30;
+const LONGEST_NAME: usize = 255;
+const LONGEST_VALUE: usize = 1024;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Dimension {
+    name: String,
+    value: String,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Metric {
+    namespace: String,
+    metric_name: String,
+    dimensions: Vec<Dimension>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListMetricsRequest {
+    namespace: Option<String>,
+    metric_name: Option<String>,
+    dimensions: Vec<Dimension>,
+    recently_active: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListMetricsResponse {
+    metrics: Vec<Metric>,
+}
+
+async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsResponse, Refusal> {
+    let hours = match request.recently_active.as_deref() {
+        None => 14 * 24,
+        Some("PT3H") => 3,
+        Some(_) => return Err(invalid("RecentlyActive must be PT3H.")),
+    };
+    at_most(request.dimensions.len(), MOST_DIMENSIONS, "Dimensions")?;
+    let since = metrics::now().saturating_sub(hours * 3600);
+    let listed = api.services.metrics.read(move |store| {
+        let fits = |wanted: Option<&str>, text: &str| wanted.is_none_or(|wanted| wanted == text);
+        let mut found = cloudwatch::list(store, since, |namespace, name| {
+            fits(request.namespace.as_deref(), namespace)
+                && fits(request.metric_name.as_deref(), name)
+        })?;
+        for Dimension { name, value } in &request.dimensions {
+            found.retain(|metric| {
+                metric
+                    .dimensions
+                    .get(name)
+                    .is_some_and(|own| value.is_empty() || own == value)
+            });
+        }
+        let metrics = found.into_iter().map(|metric| Metric {
+            namespace: metric.namespace,
+            metric_name: metric.name,
+            dimensions: metric
+                .dimensions
+                .into_iter()
+                .map(|(name, value)| Dimension { name, value })
+                .collect(),
+        });
+        Ok(ListMetricsResponse {
+            metrics: metrics.collect(),
+        })
+    });
+    listed.await
+}
+
+/// Checks the name of a metric against CloudWatch's limits.
+fn named(namespace: &str, name: &str, given: &[Dimension]) -> Result<cloudwatch::Metric, Refusal> {
+    at_most(given.len(), MOST_DIMENSIONS, "Dimensions")?;
+    let mut dimensions = cloudwatch::Dimensions::new();
+    for Dimension { name, value } in given {
+        let value = text(value, LONGEST_VALUE, "The Value of a dimension")?;
+        if dimensions
+            .insert(text(name, LONGEST_NAME, "The Name of a dimension")?, value)
+            .is_some()
+        {
+            return Err(invalid(format!("Dimension {name} is given twice.")));
+        }
+    }
+    Ok(cloudwatch::Metric {
+        namespace: text(namespace, LONGEST_NAME, "Namespace")?,
+        name: text(name, LONGEST_NAME, "MetricName")?,
+        dimensions,
+    })
+}
+
+fn text(text: &str, longest: usize, member: &str) -> Result<String, Refusal> {
+    if !(1..=longest).contains(&text.len()) || text.contains(char::is_control) {
+        return Err(invalid(format!(
+            "{member} must have 1 to {longest} characters, on one line."
+        )));
+    }
+    Ok(text.to_owned())
+}
+
+fn at_most(length: usize, most: usize, member: &str) -> Result<(), Refusal> {
+    if length > most {
+        return Err(invalid(format!(
+            "{member} may have at most {most} entries."
+        )));
+    }
+    Ok(())
+}
+
+/// Forms have dates where JSON and CBOR have seconds.
+fn time(text: &str, member: &str) -> Result<u64, Refusal> {
+    let seconds = metrics::parse_time(text).map(|milliseconds| milliseconds / 1000);
+    seconds.ok_or_else(|| {
+        invalid(format!(
+            "{member} must be a time in UTC, such as 2026-01-31T12:00:00Z."
+        ))
+    })
+}
+
+fn invalid(text: impl Into<String>) -> Refusal {
+    Fault::new("InvalidParameterValue", text).into()
+}
+
+impl From<MetricsError> for Refusal {
+    fn from(error: MetricsError) -> Self {
+        let text = with_causes(&error);
+        match error {
+            MetricsError::TooManyPoints(_)
+            | MetricsError::TooManySeries(_)
+            | MetricsError::TooManyAdded => invalid(text),
+            MetricsError::File(_) | MetricsError::Malformed | MetricsError::NoRoom => {
+                Fault::new("InternalServiceError", text)
+                    .with_status(http::StatusCode::INTERNAL_SERVER_ERROR)
+                    .into()
+            }
+        }
+    }
+}

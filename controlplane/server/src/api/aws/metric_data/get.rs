@@ -1,0 +1,255 @@
+//! `GetMetricData` and `GetMetricStatistics`. Answers come whole: a request for more than one holds is refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use roadstead_store::metrics::Tier;
+use serde::{Deserialize, Serialize};
+
+use super::{Dimension, LONGEST_NAME, Metric, at_most, invalid, named, text, time};
+use crate::api::Api;
+use crate::error::Refusal;
+use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
+
+/// CloudWatch's limits.
+const MOST_QUERIES: usize = 500;
+const MOST_DATAPOINTS: usize = 100_800;
+const MOST_PERIODS: u64 = 1440;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetMetricDataRequest {
+    metric_data_queries: Vec<MetricDataQuery>,
+    start_time: String,
+    end_time: String,
+    scan_by: Option<String>,
+    /// Points come whole, so that there is no next page.
+    #[serde(rename = "MaxDatapoints")]
+    _max_datapoints: Option<i32>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct MetricDataQuery {
+    id: String,
+    metric_stat: MetricStat,
+    label: Option<String>,
+    return_data: Option<bool>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct MetricStat {
+    metric: Metric,
+    period: i32,
+    stat: String,
+    unit: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetMetricDataResponse {
+    metric_data_results: Vec<MetricDataResult>,
+    messages: [(); 0],
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct MetricDataResult {
+    id: String,
+    label: String,
+    timestamps: Vec<u64>,
+    values: Vec<f64>,
+    status_code: &'static str,
+}
+
+pub(super) async fn data(
+    api: &Api,
+    request: GetMetricDataRequest,
+) -> Result<GetMetricDataResponse, Refusal> {
+    at_most(
+        request.metric_data_queries.len(),
+        MOST_QUERIES,
+        "MetricDataQueries",
+    )?;
+    let range = range(&request.start_time, &request.end_time)?;
+    let descending = match request.scan_by.as_deref() {
+        None | Some("TimestampDescending") => true,
+        Some("TimestampAscending") => false,
+        Some(_) => {
+            return Err(invalid(
+                "ScanBy must be TimestampDescending or TimestampAscending.",
+            ));
+        }
+    };
+    let (mut results, mut ids, mut count) = (Vec::new(), BTreeSet::new(), 0);
+    for asked in request.metric_data_queries {
+        if !ids.insert(text(&asked.id, LONGEST_NAME, "Id")?) {
+            return Err(invalid(format!("Id {} is given twice.", asked.id)));
+        }
+        let MetricStat {
+            metric,
+            period,
+            stat,
+            unit,
+        } = asked.metric_stat;
+        let query = query(&metric, &stat, period, &range)?;
+        if asked.return_data == Some(false) {
+            continue;
+        }
+        let (mut points, _) = api
+            .services
+            .metrics
+            .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
+            .await?;
+        count += points.len();
+        if count > MOST_DATAPOINTS {
+            return Err(invalid(format!(
+                "The answer has more than {MOST_DATAPOINTS} datapoints; choose a longer Period or a shorter time."
+            )));
+        }
+        if descending {
+            points.reverse();
+        }
+        let (timestamps, values) = points.iter().map(|point| (point.at, point.value)).unzip();
+        results.push(MetricDataResult {
+            id: asked.id,
+            label: asked.label.unwrap_or(metric.metric_name),
+            timestamps,
+            values,
+            status_code: "Complete",
+        });
+    }
+    Ok(GetMetricDataResponse {
+        metric_data_results: results,
+        messages: [],
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetMetricStatisticsRequest {
+    namespace: String,
+    metric_name: String,
+    dimensions: Vec<Dimension>,
+    start_time: String,
+    end_time: String,
+    period: i32,
+    statistics: Vec<String>,
+    extended_statistics: Vec<String>,
+    unit: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetMetricStatisticsResponse {
+    label: String,
+    datapoints: Vec<Datapoint>,
+}
+
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Datapoint {
+    timestamp: u64,
+    #[serde(flatten)]
+    statistics: BTreeMap<String, f64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    extended_statistics: BTreeMap<String, f64>,
+    unit: String,
+}
+
+pub(super) async fn statistics(
+    api: &Api,
+    request: GetMetricStatisticsRequest,
+) -> Result<GetMetricStatisticsResponse, Refusal> {
+    at_most(request.statistics.len(), 5, "Statistics")?;
+    at_most(request.extended_statistics.len(), 10, "ExtendedStatistics")?;
+    let names = [request.statistics, request.extended_statistics].concat();
+    if names.is_empty() {
+        return Err(invalid("Statistics or ExtendedStatistics is required."));
+    }
+    let range = range(&request.start_time, &request.end_time)?;
+    let metric = Metric {
+        namespace: request.namespace,
+        metric_name: request.metric_name,
+        dimensions: request.dimensions,
+    };
+    let mut datapoints = BTreeMap::<_, Datapoint>::new();
+    for name in names {
+        let query = query(&metric, &name, request.period, &range)?;
+        let periods = (range.end - range.start) / u64::from(query.period);
+        if periods > MOST_PERIODS {
+            return Err(invalid(format!(
+                "The request asks for {periods} datapoints, and the limit is {MOST_PERIODS}; choose a longer Period or a shorter time."
+            )));
+        }
+        let (is_extended, unit) = (
+            matches!(query.statistic, Statistic::Percentile(_)),
+            request.unit.clone(),
+        );
+        let (points, unit) = api
+            .services
+            .metrics
+            .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
+            .await?;
+        for point in points {
+            let told = datapoints.entry(point.at).or_default();
+            (told.timestamp, told.unit) = (point.at, unit.clone());
+            let values = if is_extended {
+                &mut told.extended_statistics
+            } else {
+                &mut told.statistics
+            };
+            values.insert(name.clone(), point.value);
+        }
+    }
+    Ok(GetMetricStatisticsResponse {
+        label: metric.metric_name,
+        datapoints: datapoints.into_values().collect(),
+    })
+}
+
+fn range(start: &str, end: &str) -> Result<Range<u64>, Refusal> {
+    let range = time(start, "StartTime")?..time(end, "EndTime")?;
+    if range.is_empty() {
+        return Err(invalid("StartTime must be before EndTime."));
+    }
+    Ok(range)
+}
+
+/// Widens the range to whole steps of the tier that answers.
+fn query(
+    metric: &Metric,
+    statistic: &str,
+    period: i32,
+    range: &Range<u64>,
+) -> Result<MetricQuery, Refusal> {
+    let period = u32::try_from(period).unwrap_or(0);
+    let divides = |step| period > 0 && u64::from(period) % step == 0;
+    let age = metrics::now().saturating_sub(range.start);
+    let step = Tier::choose(age, |step| step == Tier::MINUTES.step && divides(step)).step;
+    if !divides(step) {
+        return Err(invalid(format!(
+            "Period must be a multiple of {step} for this StartTime: points of 10 s are kept for a day, and of a minute for two weeks."
+        )));
+    }
+    let cloudwatch::Metric {
+        namespace,
+        name,
+        dimensions,
+    } = named(&metric.namespace, &metric.metric_name, &metric.dimensions)?;
+    let query = MetricQuery {
+        namespace,
+        name,
+        dimensions,
+        statistic: statistic.parse().map_err(invalid)?,
+        period,
+        range: range.start / step * step..range.end.next_multiple_of(step),
+    };
+    if matches!(query.statistic, Statistic::Percentile(_)) && !cloudwatch::has_percentiles(&query) {
+        return Err(invalid(
+            "Only TargetResponseTime of a TargetGroup or a LoadBalancer has percentiles; ask for Average or Maximum.",
+        ));
+    }
+    Ok(query)
+}

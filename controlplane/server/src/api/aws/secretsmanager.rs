@@ -1,0 +1,19 @@
+//! AWS Secrets Manager over gRPC: each operation and the handler that carries it out.
+
+pub(in crate::api) mod secret;
+pub(in crate::api) mod settings;
+
+use crate::api::operations;
+
+operations! {
+    [aws(SecretsManager), grpc(secretsmanager::secrets_manager_rpc)] {
+        CreateSecret: secret::create, write(Global(Operator)).on(&[on::secret]);
+        PutSecretValue: secret::put_value, write(Global(Operator)).on(&[on::secret]);
+        GetSecretValue: secret::get_value, read_secret(Global(Operator)).on(&[on::secret]);
+        DescribeSecret: secret::describe, read(Global(Viewer)).on(&[on::secret]);
+        ListSecrets: secret::list, read(Global(Viewer));
+        DeleteSecret: secret::delete, write(Global(Operator)).on(&[on::secret]);
+        RestoreSecret: secret::restore, write(Global(Operator)).on(&[on::secret]);
+        UpdateSecretVersionStage: secret::update_version_stage, write(Global(Operator)).on(&[on::secret]);
+    }
+}

@@ -1,0 +1,367 @@
+//! Operations on secrets. A value is sealed before it is written, and opened only for who asks for it.
+
+mod filter;
+pub(in crate::api) mod several;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_core::id::SecretName;
+use roadstead_core::state::sealed::MOST_VALUE_BYTES;
+use roadstead_core::state::secret::{CURRENT, Secret, SecretVersion};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_proto::secretsmanager::{
+    CreateSecretRequest, CreateSecretResponse, DeleteSecretRequest, DeleteSecretResponse,
+    DescribeSecretRequest, DescribeSecretResponse, GetSecretValueRequest, GetSecretValueResponse,
+    ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
+    RestoreSecretRequest, RestoreSecretResponse, UpdateSecretVersionStageRequest,
+    UpdateSecretVersionStageResponse,
+};
+
+use crate::api::Api;
+use crate::api::page::{Wanted, page};
+use crate::convert::given;
+use crate::convert::{seconds, secret as convert};
+use crate::error::Refusal;
+use crate::{clock, id, sealing};
+
+/// Days in which a deleted secret can be restored, unless a request says it.
+const LONGEST_RECOVERY: i64 = 30;
+
+/// A value as a request has it.
+struct Value {
+    bytes: Vec<u8>,
+    binary: bool,
+}
+
+pub(super) async fn create(
+    api: &Api,
+    request: CreateSecretRequest,
+) -> Result<CreateSecretResponse, Refusal> {
+    let name = SecretName::new(given(request.name.as_deref(), "Name")?);
+    let token = version_id(request.client_request_token)?;
+    if let Ok(known) = api.read().await?.secret(&name) {
+        known.check_name_is_free()?;
+        // Before anything is sealed for it.
+        return Err(Rejection::new(
+            Exception::ResourceExistsException,
+            format!("There is a secret {name} already; PutSecretValue gives it a new value."),
+        )
+        .into());
+    }
+    let version = match value(request.secret_string, request.secret_binary)? {
+        Some(value) => Some(version(api, &name, token, value).await?),
+        None => None,
+    };
+    let version_id = version.as_ref().map(|version| version.id.clone());
+    let mut commands = vec![Command::CreateSecret {
+        name: name.clone(),
+        description: request.description.filter(|text| !text.is_empty()),
+        version,
+        at: clock::now(),
+    }];
+    let text = Option::unwrap_or_default;
+    let tags = request.tags.into_iter();
+    let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
+    if !added.is_empty() {
+        commands.push(Command::Tag {
+            resource: Tagged::Secret(name.clone()),
+            added,
+            removed: Vec::new(),
+        });
+    }
+    let state = api.write_whole(commands).await?;
+    Ok(CreateSecretResponse {
+        arn: Some(state.arns().secret(&name)),
+        name: Some(name.to_string()),
+        version_id,
+    })
+}
+
+pub(super) async fn put_value(
+    api: &Api,
+    request: PutSecretValueRequest,
+) -> Result<PutSecretValueResponse, Refusal> {
+    let value = value(request.secret_string, request.secret_binary)?
+        .ok_or_else(|| Rejection::invalid("SecretString or SecretBinary is required."))?;
+    let id = version_id(request.client_request_token)?;
+    let state = api.read().await?;
+    let secret = found(&state, request.secret_id.as_deref())?;
+    secret.check_is_there()?;
+    let name = secret.name.clone();
+    let mut stages = request.version_stages;
+    if stages.is_empty() {
+        stages.push(CURRENT.to_owned());
+    }
+    // A request that is sent again is carried out once.
+    let repeated = match secret.version(&id) {
+        Some(known) => open(api, &name, known).await? == value.bytes,
+        None => false,
+    };
+    let state = if repeated {
+        state
+    } else {
+        let version = version(api, &name, id.clone(), value).await?;
+        let name = name.clone();
+        api.write(Command::PutSecretValue {
+            name,
+            version,
+            stages,
+        })
+        .await?
+    };
+    Ok(PutSecretValueResponse {
+        arn: Some(state.arns().secret(&name)),
+        version_stages: state.secret(&name)?.stages_of(&id),
+        name: Some(name.to_string()),
+        version_id: Some(id),
+    })
+}
+
+pub(super) async fn get_value(
+    api: &Api,
+    request: GetSecretValueRequest,
+) -> Result<GetSecretValueResponse, Refusal> {
+    let state = api.read().await?;
+    value_in(api, &state, request).await
+}
+
+async fn value_in(
+    api: &Api,
+    state: &Arc<ClusterState>,
+    request: GetSecretValueRequest,
+) -> Result<GetSecretValueResponse, Refusal> {
+    let secret = found(state, request.secret_id.as_deref())?;
+    secret.check_is_there()?;
+    let id = request.version_id.filter(|id| !id.is_empty());
+    let stage = request.version_stage.filter(|stage| !stage.is_empty());
+    let (version, what) = match (&id, &stage) {
+        (Some(id), None) => (secret.version(id), id.as_str()),
+        (Some(id), Some(stage)) => {
+            let staged = secret.staged(stage).filter(|version| version.id == *id);
+            (staged, id.as_str())
+        }
+        (None, stage) => {
+            let stage = stage.as_deref().unwrap_or(CURRENT);
+            (secret.staged(stage), stage)
+        }
+    };
+    let version = version.ok_or_else(|| {
+        Rejection::new(
+            Exception::ResourceNotFoundException,
+            format!("Secret {} has no version {what}.", secret.name),
+        )
+    })?;
+    let value = open(api, &secret.name, version).await?;
+    let (secret_string, secret_binary) = if version.binary {
+        (None, Some(value))
+    } else {
+        (Some(String::from_utf8_lossy(&value).into_owned()), None)
+    };
+    Ok(GetSecretValueResponse {
+        arn: Some(state.arns().secret(&secret.name)),
+        name: Some(secret.name.to_string()),
+        version_id: Some(version.id.clone()),
+        secret_binary,
+        secret_string,
+        version_stages: secret.stages_of(&version.id),
+        created_date: Some(seconds(version.created_at)),
+    })
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeSecretRequest,
+) -> Result<DescribeSecretResponse, Refusal> {
+    let state = api.read().await?;
+    let secret = found(&state, request.secret_id.as_deref())?;
+    Ok(convert::description(&state, secret))
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListSecretsRequest,
+) -> Result<ListSecretsResponse, Refusal> {
+    let state = api.read().await?;
+    let wanted = Wanted::hundred(request.next_token.as_deref(), request.max_results);
+    let mut there = Vec::new();
+    for secret in state.secrets.values() {
+        if secret.delete_at.is_none() && filter::fits(&request.filters, secret)? {
+            there.push(secret);
+        }
+    }
+    let (names, next_token) = page(there.iter().map(|one| one.name.to_string()), &wanted)?;
+    let secrets = names.into_iter().map(SecretName::new);
+    let secrets = secrets.filter_map(|name| state.secrets.get(&name));
+    Ok(ListSecretsResponse {
+        secret_list: secrets.map(|one| convert::entry(&state, one)).collect(),
+        next_token,
+    })
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteSecretRequest,
+) -> Result<DeleteSecretResponse, Refusal> {
+    let state = api.read().await?;
+    let force = request.force_delete_without_recovery.unwrap_or(false);
+    let secret = match found(&state, request.secret_id.as_deref()) {
+        // As in AWS, so that scripts may do it twice.
+        Err(gone) if force && api.context.dialect.is_aws() => {
+            let name = request.secret_id.filter(|id| !id.is_empty()).ok_or(gone)?;
+            return Ok(DeleteSecretResponse {
+                arn: Some(state.arns().secret(&SecretName::new(name.clone()))),
+                name: Some(name),
+                deletion_date: Some(seconds(clock::now())),
+            });
+        }
+        secret => secret?,
+    };
+    let name = secret.name.clone();
+    let (command, at) = match (force, request.recovery_window_in_days) {
+        (true, Some(_)) => {
+            let what = "You can't use ForceDeleteWithoutRecovery in conjunction with RecoveryWindowInDays.";
+            return Err(Rejection::invalid(what).into());
+        }
+        (true, None) => {
+            let (name, due) = (name.clone(), None);
+            (Command::DeleteSecret { name, due }, clock::now())
+        }
+        (false, days) => {
+            let days = days.unwrap_or(LONGEST_RECOVERY);
+            let days = u64::try_from(days)
+                .ok()
+                .filter(|days| (7..=30).contains(days));
+            let days = days
+                .ok_or_else(|| Rejection::invalid("RecoveryWindowInDays must be 7 to 30 days."))?;
+            secret.check_is_there()?;
+            let at = clock::now().after(Duration::from_secs(days * 24 * 60 * 60));
+            let delete_at = Some(at);
+            let name = name.clone();
+            (Command::ScheduleSecretDeletion { name, delete_at }, at)
+        }
+    };
+    api.write(command).await?;
+    Ok(DeleteSecretResponse {
+        arn: Some(state.arns().secret(&name)),
+        name: Some(name.to_string()),
+        deletion_date: Some(seconds(at)),
+    })
+}
+
+pub(super) async fn restore(
+    api: &Api,
+    request: RestoreSecretRequest,
+) -> Result<RestoreSecretResponse, Refusal> {
+    let state = api.read().await?;
+    let name = found(&state, request.secret_id.as_deref())?.name.clone();
+    let command = Command::ScheduleSecretDeletion {
+        name: name.clone(),
+        delete_at: None,
+    };
+    api.write(command).await?;
+    Ok(RestoreSecretResponse {
+        arn: Some(state.arns().secret(&name)),
+        name: Some(name.to_string()),
+    })
+}
+
+pub(super) async fn update_version_stage(
+    api: &Api,
+    request: UpdateSecretVersionStageRequest,
+) -> Result<UpdateSecretVersionStageResponse, Refusal> {
+    let state = api.read().await?;
+    let name = found(&state, request.secret_id.as_deref())?.name.clone();
+    let stage = given(request.version_stage.as_deref(), "VersionStage")?;
+    let command = Command::UpdateSecretVersionStage {
+        name: name.clone(),
+        stage: stage.to_owned(),
+        remove_from: request.remove_from_version_id.filter(|id| !id.is_empty()),
+        move_to: request.move_to_version_id.filter(|id| !id.is_empty()),
+        at: clock::now(),
+    };
+    api.write(command).await?;
+    Ok(UpdateSecretVersionStageResponse {
+        arn: Some(state.arns().secret(&name)),
+        name: Some(name.to_string()),
+    })
+}
+
+pub(super) fn found<'a>(
+    state: &'a Arc<ClusterState>,
+    secret_id: Option<&str>,
+) -> Result<&'a Secret, Rejection> {
+    let reference = given(secret_id, "SecretId")?;
+    state.find_secret(reference).ok_or_else(|| {
+        Rejection::new(
+            Exception::ResourceNotFoundException,
+            format!("There is no secret {reference}."),
+        )
+    })
+}
+
+fn value(text: Option<String>, binary: Option<Vec<u8>>) -> Result<Option<Value>, Rejection> {
+    let value = match (text, binary) {
+        (Some(_), Some(_)) => {
+            return Err(Rejection::invalid(
+                "A secret has SecretString or SecretBinary, not both.",
+            ));
+        }
+        (None, None) => return Ok(None),
+        (Some(text), None) => Value {
+            bytes: text.into_bytes(),
+            binary: false,
+        },
+        (None, Some(bytes)) => Value {
+            bytes,
+            binary: true,
+        },
+    };
+    check_value(&value.bytes)?;
+    Ok(Some(value))
+}
+
+/// Refuses a value that has nothing, or more than is taken.
+pub(in crate::api) fn check_value(value: &[u8]) -> Result<(), Rejection> {
+    let length = value.len();
+    if (1..=MOST_VALUE_BYTES).contains(&length) {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "The value has {length} bytes; it must have 1 to {MOST_VALUE_BYTES}."
+    )))
+}
+
+fn version_id(token: Option<String>) -> Result<String, Rejection> {
+    let Some(token) = token.filter(|token| !token.is_empty()) else {
+        return Ok(id::hex32());
+    };
+    let letters = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if (32..=64).contains(&token.len()) && token.bytes().all(letters) {
+        return Ok(token);
+    }
+    Err(Rejection::invalid(
+        "ClientRequestToken must have 32 to 64 letters, digits and hyphens.",
+    ))
+}
+
+async fn version(
+    api: &Api,
+    secret: &SecretName,
+    id: String,
+    value: Value,
+) -> Result<SecretVersion, Refusal> {
+    let name = sealing::secret(secret, &id);
+    Ok(SecretVersion {
+        value: api.services.sealing.seal(&name, &value.bytes).await?,
+        id,
+        binary: value.binary,
+        created_at: clock::now(),
+    })
+}
+
+async fn open(api: &Api, secret: &SecretName, version: &SecretVersion) -> Result<Vec<u8>, Refusal> {
+    let name = sealing::secret(secret, &version.id);
+    Ok(api.services.sealing.open(&name, &version.value).await?)
+}

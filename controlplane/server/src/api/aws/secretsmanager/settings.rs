@@ -1,0 +1,151 @@
+//! The operations of AWS Secrets Manager that nobody calls by gRPC: their messages are here.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::secretsmanager::PutSecretValueRequest;
+use serde::{Deserialize, Serialize};
+
+use super::secret;
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::tag::{Tag, pairs};
+use crate::error::Refusal;
+
+operations! {
+    [aws(SecretsManager)] {
+        UpdateSecret: update, write(Global(Operator)).on(&[on::secret]);
+        GetResourcePolicy: get_policy, read(Global(Operator)).on(&[on::secret]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::secret]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::secret]);
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UpdateSecretRequest {
+    secret_id: Option<String>,
+    client_request_token: Option<String>,
+    description: Option<String>,
+    secret_string: Option<String>,
+    /// Base64.
+    secret_binary: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct UpdateSecretResponse {
+    #[serde(rename = "ARN")]
+    arn: String,
+    name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version_id: Option<String>,
+}
+
+async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretResponse, Refusal> {
+    let secret_binary = request
+        .secret_binary
+        .map(|text| BASE64_STANDARD.decode(text));
+    let secret_binary = secret_binary
+        .transpose()
+        .map_err(|_| Rejection::invalid("SecretBinary must be in base64."))?;
+    let state = api.read().await?;
+    let known = secret::found(&state, request.secret_id.as_deref())?;
+    known.check_is_there()?;
+    let name = known.name.clone();
+    if request.description.is_some() {
+        let command = Command::DescribeSecret {
+            name: name.clone(),
+            description: request.description.filter(|text| !text.is_empty()),
+            at: clock::now(),
+        };
+        api.write(command).await?;
+    }
+    let mut version_id = None;
+    if request.secret_string.is_some() || secret_binary.is_some() {
+        let put = PutSecretValueRequest {
+            secret_id: Some(name.to_string()),
+            client_request_token: request.client_request_token,
+            secret_string: request.secret_string,
+            secret_binary,
+            ..PutSecretValueRequest::default()
+        };
+        version_id = secret::put_value(api, put).await?.version_id;
+    }
+    Ok(UpdateSecretResponse {
+        arn: state.arns().secret(&name),
+        name: name.to_string(),
+        version_id,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct GetResourcePolicyRequest {
+    secret_id: Option<String>,
+}
+
+/// A secret has no policy of its own.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct GetResourcePolicyResponse {
+    #[serde(rename = "ARN")]
+    arn: String,
+    name: String,
+}
+
+async fn get_policy(
+    api: &Api,
+    request: GetResourcePolicyRequest,
+) -> Result<GetResourcePolicyResponse, Refusal> {
+    let state = api.read().await?;
+    let name = &secret::found(&state, request.secret_id.as_deref())?.name;
+    Ok(GetResourcePolicyResponse {
+        arn: state.arns().secret(name),
+        name: name.to_string(),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagResourceRequest {
+    secret_id: Option<String>,
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct UntagResourceRequest {
+    secret_id: Option<String>,
+    tag_keys: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Nothing {}
+
+async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+    let added = pairs(request.tags);
+    change_tags(api, request.secret_id.as_deref(), added, Vec::new()).await
+}
+
+async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+    let id = request.secret_id.as_deref();
+    change_tags(api, id, Vec::new(), request.tag_keys).await
+}
+
+async fn change_tags(
+    api: &Api,
+    secret: Option<&str>,
+    added: Vec<(String, String)>,
+    removed: Vec<String>,
+) -> Result<Nothing, Refusal> {
+    let state = api.read().await?;
+    let name = secret::found(&state, secret)?.name.clone();
+    let command = Command::Tag {
+        resource: Tagged::Secret(name),
+        added,
+        removed,
+    };
+    api.write(command).await?;
+    Ok(Nothing {})
+}

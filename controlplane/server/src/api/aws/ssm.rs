@@ -1,0 +1,15 @@
+//! The parameters of AWS Systems Manager over gRPC: each operation and the handler that carries it out.
+
+pub(in crate::api) mod parameter;
+
+use crate::api::operations;
+
+operations! {
+    [aws(Ssm), grpc(ssm::ssm_rpc)] {
+        PutParameter: parameter::put, write(Global(Operator)).on(&[on::parameter]);
+        GetParameter: parameter::get, read_secret(Global(Operator)).on(&[on::parameter]);
+        GetParameters: parameter::get_several, read_secret(Global(Operator)).on(&[on::parameter]);
+        DescribeParameters: parameter::describe, read(Global(Viewer));
+        DeleteParameter: parameter::delete, write(Global(Operator)).on(&[on::parameter]);
+    }
+}

@@ -1,0 +1,236 @@
+//! Operations on parameters. Every value is sealed, whatever its type.
+
+mod filter;
+pub(in crate::api) mod tag;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use roadstead_core::id::ParameterName;
+use roadstead_core::state::parameter::{Declared, NewParameter, Parameter};
+use roadstead_core::state::tagged::Tagged;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::ssm::{
+    self, DeleteParameterRequest, DeleteParameterResponse, DescribeParametersRequest,
+    DescribeParametersResponse, GetParameterRequest, GetParameterResponse, GetParametersRequest,
+    GetParametersResponse, PutParameterRequest, PutParameterResponse,
+};
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::api::aws::secretsmanager::secret::check_value;
+use crate::api::page::{Wanted, page};
+use crate::convert::parameter as convert;
+use crate::convert::within;
+use crate::error::Refusal;
+use crate::{clock, sealing};
+
+const MOST_NAMES: usize = 10;
+const MOST_NAMES_ON_A_PAGE: i32 = 10;
+
+pub(super) async fn put(
+    api: &Api,
+    request: PutParameterRequest,
+) -> Result<PutParameterResponse, Refusal> {
+    let (name, written) = convert::name(request.name.as_deref())?;
+    let value = request.value.unwrap_or_default();
+    check_value(value.as_bytes())?;
+    let kind = request.r#type.as_deref().filter(|kind| !kind.is_empty());
+    if kind.is_none() && api.context.dialect.is_aws() && api.read().await?.parameter(&name).is_err()
+    {
+        let what = "A parameter type is required when you create a parameter.";
+        return Err(Rejection::validation(what).into());
+    }
+    let kind = kind.map(convert::kind).transpose()?;
+    let sealed_as = sealing::parameter(&name);
+    let parameter = NewParameter {
+        written,
+        kind,
+        description: request.description,
+        value: api
+            .services
+            .sealing
+            .seal(&sealed_as, value.as_bytes())
+            .await?,
+        declared: Declared {
+            tier: request.tier,
+            key_id: request.key_id,
+        },
+    };
+    let overwrite = request.overwrite.unwrap_or(false);
+    let mut commands = vec![Command::PutParameter {
+        name: name.clone(),
+        parameter,
+        overwrite,
+        at: clock::now(),
+    }];
+    let text = Option::unwrap_or_default;
+    let tags = request.tags.into_iter();
+    let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
+    if !added.is_empty() {
+        if overwrite {
+            let what = "Tags and Overwrite can't be used together. To create a parameter with tags, leave out Overwrite.";
+            return Err(Rejection::validation(what).into());
+        }
+        commands.push(Command::Tag {
+            resource: Tagged::Parameter(name.clone()),
+            added,
+            removed: Vec::new(),
+        });
+    }
+    let state = api.write_whole(commands).await?;
+    let parameter = state.parameter(&name)?;
+    Ok(PutParameterResponse {
+        version: Some(parameter.version.into()),
+        tier: Some(convert::tier(parameter)),
+    })
+}
+
+pub(super) async fn get(
+    api: &Api,
+    request: GetParameterRequest,
+) -> Result<GetParameterResponse, Refusal> {
+    let written = request.name.unwrap_or_default();
+    let (written, version) = convert::versioned(&written);
+    let (name, _) = convert::name(Some(written))?;
+    let state = api.read().await?;
+    let known = state.parameter(&name)?;
+    if let Some(version) = version.filter(|one| *one != known.version.to_string()) {
+        let text = format!(
+            "Systems Manager could not find version {version} of {written}. The newest one is kept, which is {}.",
+            known.version
+        );
+        return Err(Fault::new("ParameterVersionNotFound", text).into());
+    }
+    let decrypt = request.with_decryption.unwrap_or(false);
+    let parameter = open(api, &state, &name, known, decrypt).await?;
+    Ok(GetParameterResponse {
+        parameter: Some(parameter),
+    })
+}
+
+pub(super) async fn get_several(
+    api: &Api,
+    request: GetParametersRequest,
+) -> Result<GetParametersResponse, Refusal> {
+    within(request.names.len(), MOST_NAMES, "Names")?;
+    let state = api.read().await?;
+    let decrypt = request.with_decryption.unwrap_or(false);
+    let mut response = GetParametersResponse::default();
+    for written in request.names {
+        let (name, _) = convert::name(Some(&written))?;
+        match state.parameters.get(&name) {
+            Some(parameter) => {
+                let opened = open(api, &state, &name, parameter, decrypt).await?;
+                response.parameters.push(opened);
+            }
+            None => response.invalid_parameters.push(written),
+        }
+    }
+    Ok(response)
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeParametersRequest,
+) -> Result<DescribeParametersResponse, Refusal> {
+    let state = api.read().await?;
+    let wanted = Wanted::hundred(request.next_token.as_deref(), request.max_results);
+    let mut fitting = Vec::new();
+    for (name, parameter) in &state.parameters {
+        let tags = state.tags(&Tagged::Parameter(name.clone()))?;
+        if filter::fits(&request.parameter_filters, parameter, tags)? {
+            fitting.push(name.to_string());
+        }
+    }
+    let (names, next_token) = page(fitting, &wanted)?;
+    let names = names.into_iter().map(ParameterName::new);
+    let parameters = names.filter_map(|name| {
+        let parameter = state.parameters.get(&name)?;
+        Some(convert::metadata(&state, &name, parameter))
+    });
+    Ok(DescribeParametersResponse {
+        parameters: parameters.collect(),
+        next_token,
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct GetParametersByPathRequest {
+    path: Option<String>,
+    recursive: Option<bool>,
+    with_decryption: Option<bool>,
+    max_results: Option<i32>,
+    next_token: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct GetParametersByPathResponse {
+    parameters: Vec<ssm::Parameter>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
+}
+
+pub(super) async fn get_by_path(
+    api: &Api,
+    request: GetParametersByPathRequest,
+) -> Result<GetParametersByPathResponse, Refusal> {
+    let path = request.path.unwrap_or_default();
+    if !path.starts_with('/') {
+        return Err(Rejection::validation("Path must begin with a slash.").into());
+    }
+    let path = path.trim_matches('/');
+    let state = api.read().await?;
+    let deep = request.recursive.unwrap_or(false);
+    let below = state.parameters.keys();
+    let below = below.filter(|name| filter::is_below(name.as_str(), path, deep));
+    let most = request.max_results.or(Some(MOST_NAMES_ON_A_PAGE));
+    let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+    let (names, next_token) = page(below.map(ToString::to_string), &wanted)?;
+    let mut parameters = Vec::new();
+    for name in names.into_iter().map(ParameterName::new) {
+        let decrypt = request.with_decryption.unwrap_or(false);
+        let parameter = state.parameter(&name)?;
+        parameters.push(open(api, &state, &name, parameter, decrypt).await?);
+    }
+    Ok(GetParametersByPathResponse {
+        parameters,
+        next_token,
+    })
+}
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteParameterRequest,
+) -> Result<DeleteParameterResponse, Refusal> {
+    let (name, _) = convert::name(request.name.as_deref())?;
+    api.write(Command::DeleteParameter { name }).await?;
+    Ok(DeleteParameterResponse {})
+}
+
+async fn open(
+    api: &Api,
+    state: &ClusterState,
+    name: &ParameterName,
+    parameter: &Parameter,
+    decrypt: bool,
+) -> Result<ssm::Parameter, Refusal> {
+    let value = if decrypt || !convert::is_secure(parameter) {
+        let sealed_as = sealing::parameter(name);
+        let value = api
+            .services
+            .sealing
+            .open(&sealed_as, &parameter.value)
+            .await?;
+        Some(String::from_utf8_lossy(&value).into_owned())
+    } else {
+        // AWS's clients expect a value that says nothing.
+        let sealed = &parameter.value.bytes;
+        api.context
+            .dialect
+            .is_aws()
+            .then(|| BASE64_STANDARD.encode(sealed))
+    };
+    Ok(convert::parameter(state, name, parameter, value))
+}

@@ -1,0 +1,215 @@
+//! AWS Security Token Service. Nobody calls it by gRPC: its messages are here.
+
+mod session;
+
+use roadstead_core::ClusterState;
+use roadstead_core::policy::{Context, Decision, Taker};
+use roadstead_core::principal::{Principal, Session};
+use roadstead_core::state::role::Role;
+use roadstead_wire::Fault;
+use serde::{Deserialize, Serialize};
+use tracing::info;
+
+use crate::access::policies::trust;
+use crate::api::aws::iam::identity_provider;
+use crate::api::{Api, operations};
+use crate::convert::given;
+use crate::convert::tag::{Tag, pairs};
+use crate::error::Refusal;
+pub(crate) use session::{Credentials, Opened, make, open};
+
+operations! {
+    [aws(Sts)] {
+        GetCallerIdentity: get_caller_identity, read(Anyone);
+        AssumeRole: assume_role, write(Global(Admin)).on(&[on::assumed_role]);
+        AssumeRoleWithWebIdentity: assume_role_with_web_identity, write(Anyone).on(&[on::assumed_role]).unsigned();
+    }
+}
+
+const SHORTEST: i32 = 900;
+const USUAL: i32 = 3600;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct GetCallerIdentityRequest {}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct GetCallerIdentityResponse {
+    user_id: String,
+    account: String,
+    arn: String,
+}
+
+async fn get_caller_identity(
+    api: &Api,
+    _request: GetCallerIdentityRequest,
+) -> Result<GetCallerIdentityResponse, Refusal> {
+    let state = api.read().await?;
+    Ok(GetCallerIdentityResponse {
+        account: state.identity.account.clone(),
+        arn: api.context.caller.arn(&state),
+        user_id: api.context.caller.id(),
+    })
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct AssumeRoleRequest {
+    role_arn: Option<String>,
+    role_session_name: Option<String>,
+    duration_seconds: Option<i32>,
+    external_id: Option<String>,
+    tags: Vec<Tag>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct AssumedRoleUser {
+    assumed_role_id: String,
+    arn: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct AssumeRoleResponse {
+    credentials: Credentials,
+    assumed_role_user: AssumedRoleUser,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject_from_web_identity_token: Option<String>,
+}
+
+fn denied(text: String) -> Refusal {
+    let fault = Fault::new("AccessDenied", text);
+    fault.with_status(http::StatusCode::FORBIDDEN).into()
+}
+
+async fn assume_role(api: &Api, request: AssumeRoleRequest) -> Result<AssumeRoleResponse, Refusal> {
+    let arn = given(request.role_arn.as_deref(), "RoleArn")?;
+    let state = api.read().await?;
+    let refuse = || {
+        let who = api.context.caller.arn(&state);
+        denied(format!(
+            "User: {who} is not authorized to perform: sts:AssumeRole on resource: {arn}"
+        ))
+    };
+    let (role, policy) = trust(&state, arn).ok_or_else(refuse)?;
+    let mut context = Context::new();
+    let mut know = |key: &str, value: &str| {
+        context.insert(key.to_owned(), vec![value.to_owned()]);
+    };
+    if let Principal::Operator(name) | Principal::User(name) = &api.context.caller {
+        know("aws:username", name);
+    }
+    know(
+        "aws:PrincipalArn",
+        &api.context.caller.principal_arn(&state),
+    );
+    if let Some(name) = &request.role_session_name {
+        know("sts:RoleSessionName", name);
+    }
+    if let Some(id) = &request.external_id {
+        know("sts:ExternalId", id);
+    }
+    let names = api.context.caller.names(&state);
+    let taker = Taker {
+        kind: "AWS",
+        names: &names,
+    };
+    let tags = pairs(request.tags);
+    let needed = ["sts:AssumeRole", "sts:TagSession"];
+    let needed = &needed[..if tags.is_empty() { 1 } else { 2 }];
+    let trusts = |action: &&str| policy.trusts(taker, action, &context) == Decision::Allowed;
+    if !needed.iter().all(trusts) {
+        return Err(refuse());
+    }
+    let name = request.role_session_name;
+    let duration = request.duration_seconds;
+    begin(api, &state, role, name, duration, tags).await
+}
+
+/// Makes the credentials of a session that may begin.
+async fn begin(
+    api: &Api,
+    state: &ClusterState,
+    role: &Role,
+    name: Option<String>,
+    duration: Option<i32>,
+    tags: Vec<(String, String)>,
+) -> Result<AssumeRoleResponse, Refusal> {
+    let refuse = |text: String| Refusal::from(Fault::new("ValidationError", text));
+    let name = name.unwrap_or_default();
+    let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    if !(2..=64).contains(&name.len()) || !name.bytes().all(letter) {
+        let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";
+        return Err(refuse(text.to_owned()));
+    }
+    let duration = duration.unwrap_or(USUAL);
+    let longest = i32::try_from(role.max_session_seconds).unwrap_or(i32::MAX);
+    if !(SHORTEST..=longest).contains(&duration) {
+        return Err(refuse(format!(
+            "The requested DurationSeconds must be {SHORTEST} to the MaxSessionDuration set for this role, {longest}"
+        )));
+    }
+    if tags.len() > 50 {
+        return Err(refuse("A session may have at most 50 tags".to_owned()));
+    }
+    let session = Session {
+        role: role.name.clone(),
+        role_id: role.id.clone(),
+        name,
+        tags,
+    };
+    let principal = Principal::Session(session.clone());
+    Ok(AssumeRoleResponse {
+        credentials: make(api, session, duration.unsigned_abs().into()).await?,
+        assumed_role_user: AssumedRoleUser {
+            assumed_role_id: principal.id(),
+            arn: principal.arn(state),
+        },
+        subject_from_web_identity_token: None,
+    })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct AssumeRoleWithWebIdentityRequest {
+    role_arn: Option<String>,
+    role_session_name: Option<String>,
+    web_identity_token: Option<String>,
+    duration_seconds: Option<i32>,
+}
+
+/// Nobody has signed the request: the token says who asks.
+async fn assume_role_with_web_identity(
+    api: &Api,
+    request: AssumeRoleWithWebIdentityRequest,
+) -> Result<AssumeRoleResponse, Refusal> {
+    let arn = given(request.role_arn.as_deref(), "RoleArn")?;
+    let token = given(request.web_identity_token.as_deref(), "WebIdentityToken")?;
+    let state = api.read().await?;
+    let identity = identity_provider::identify(api, &state, token).await?;
+    let refuse = || denied("Not authorized to perform sts:AssumeRoleWithWebIdentity".to_owned());
+    let (role, policy) = trust(&state, arn).ok_or_else(refuse)?;
+    let names = [identity.provider];
+    let taker = Taker {
+        kind: "Federated",
+        names: &names,
+    };
+    let action = "sts:AssumeRoleWithWebIdentity";
+    if policy.trusts(taker, action, &identity.context) != Decision::Allowed {
+        return Err(refuse());
+    }
+    let subject = &identity.subject;
+    info!(
+        subject,
+        role = arn,
+        "somebody with a token has taken a role"
+    );
+    let (name, duration) = (request.role_session_name, request.duration_seconds);
+    let response = begin(api, &state, role, name, duration, Vec::new()).await?;
+    Ok(AssumeRoleResponse {
+        subject_from_web_identity_token: Some(identity.subject),
+        ..response
+    })
+}

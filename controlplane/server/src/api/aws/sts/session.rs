@@ -1,0 +1,89 @@
+//! Credentials that end. No state has them: the token holds the session, sealed with the key that all servers have.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use roadstead_core::Timestamp;
+use roadstead_core::id::AccessKeyId;
+use roadstead_core::principal::Session;
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::convert::date;
+use crate::error::Refusal;
+use crate::{clock, id, sealing};
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Credentials {
+    pub(crate) access_key_id: String,
+    pub(crate) secret_access_key: String,
+    pub(crate) session_token: String,
+    pub(crate) expiration: String,
+}
+
+/// What a token holds.
+#[derive(Serialize, Deserialize)]
+struct Sealed {
+    session: Session,
+    secret: String,
+    until: Timestamp,
+}
+
+/// A session with the secret of its access key.
+pub(crate) struct Opened {
+    pub(crate) session: Session,
+    pub(crate) secret: String,
+    pub(crate) is_over: bool,
+}
+
+/// Makes credentials for a session that holds for so many seconds.
+pub(crate) async fn make(
+    api: &Api,
+    session: Session,
+    seconds: u64,
+) -> Result<Credentials, Refusal> {
+    let (key, secret) = (id::session_key(), id::access_key_secret());
+    let until = clock::now().after(Duration::from_secs(seconds));
+    let content = Sealed {
+        session,
+        secret: secret.clone(),
+        until,
+    };
+    let content = rmp_serde::to_vec_named(&content).expect("a session can be written");
+    let sealed = api
+        .services
+        .sealing
+        .seal(&sealing::session(&key), &content)
+        .await?;
+    Ok(Credentials {
+        access_key_id: key.to_string(),
+        secret_access_key: secret,
+        session_token: format!("{}.{}", sealed.with, URL_SAFE_NO_PAD.encode(sealed.bytes)),
+        expiration: date(until),
+    })
+}
+
+/// Opens the token that came with a signature; `None` if no server here has made it for this key.
+pub(crate) async fn open(api: &Api, key: &AccessKeyId, token: &str) -> Option<Opened> {
+    let (with, bytes) = token.split_once('.')?;
+    let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;
+    // Only a key that the state names is looked for on other servers.
+    if api.newest().sealing_key.as_deref() != Some(with) {
+        return None;
+    }
+    let name = sealing::session(key);
+    let content = api
+        .services
+        .sealing
+        .open_with(&name, &bytes, with)
+        .await
+        .ok()?;
+    let sealed: Sealed = rmp_serde::from_slice(&content).ok()?;
+    Some(Opened {
+        is_over: sealed.until <= clock::now(),
+        session: sealed.session,
+        secret: sealed.secret,
+    })
+}

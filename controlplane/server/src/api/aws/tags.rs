@@ -1,0 +1,99 @@
+//! ListTagsForResource, TagResource and UntagResource, for documents that a request names by `ResourceARN`.
+
+use roadstead_core::{ClusterState, Rejection};
+use serde::{Deserialize, Serialize};
+
+use crate::api::Api;
+use crate::convert::tag;
+use crate::error::Refusal;
+use crate::store::document::{self, Document};
+
+/// Keys and values.
+pub(in crate::api) type Pairs = Vec<(String, String)>;
+
+/// A document with tags.
+pub(in crate::api) trait Tagged: Document {
+    /// How its API writes them.
+    type Tags;
+
+    /// Returns the one with this ARN, and its name.
+    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), Refusal>;
+    fn tags(&mut self) -> &mut Pairs;
+    fn read(tags: Self::Tags) -> Pairs;
+    fn write(tags: &[(String, String)]) -> Self::Tags;
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(in crate::api) struct ListTagsForResourceRequest {
+    #[serde(rename = "ResourceARN")]
+    resource_arn: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(in crate::api) struct ListTagsForResourceResponse<Tags> {
+    tags: Tags,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api) struct TagResourceRequest<Tags> {
+    #[serde(rename = "ResourceARN")]
+    resource_arn: String,
+    tags: Tags,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(in crate::api) struct UntagResourceRequest {
+    #[serde(rename = "ResourceARN")]
+    resource_arn: String,
+    tag_keys: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub(in crate::api) struct Nothing {}
+
+pub(in crate::api) async fn list<T: Tagged>(
+    api: &Api,
+    request: ListTagsForResourceRequest,
+) -> Result<ListTagsForResourceResponse<T::Tags>, Refusal> {
+    let (_, mut found) = T::of_arn(&*api.read().await?, &request.resource_arn)?;
+    Ok(ListTagsForResourceResponse {
+        tags: T::write(found.tags()),
+    })
+}
+
+pub(in crate::api) async fn add<T: Tagged>(
+    api: &Api,
+    request: TagResourceRequest<T::Tags>,
+) -> Result<Nothing, Refusal> {
+    change::<T>(api, &request.resource_arn, &T::read(request.tags), &[]).await
+}
+
+pub(in crate::api) async fn remove<T: Tagged>(
+    api: &Api,
+    request: UntagResourceRequest,
+) -> Result<Nothing, Refusal> {
+    change::<T>(api, &request.resource_arn, &[], &request.tag_keys).await
+}
+
+async fn change<T: Tagged>(
+    api: &Api,
+    arn: &str,
+    added: &[(String, String)],
+    removed: &[String],
+) -> Result<Nothing, Refusal> {
+    let name = T::of_arn(&*api.read().await?, arn)?.0;
+    let changed = document::change(api, &name, |state, stored: Option<T>| {
+        let (_, mut found) = T::of_arn(state, arn)?;
+        if stored.is_none() {
+            let text = format!("{name} is managed by another resource and takes no tags");
+            return Err(Rejection::validation(text).into());
+        }
+        tag::change(found.tags(), added.to_vec(), removed);
+        Ok(Some(found))
+    });
+    changed.await.map(|_| Nothing {})
+}

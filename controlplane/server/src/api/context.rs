@@ -1,0 +1,49 @@
+//! The context of one request: the caller, and the dialect that it expects.
+
+use roadstead_core::principal::Principal;
+
+/// The name of a caller without an access key or a user: the operator, by the socket or a certificate.
+const OPERATOR: &str = "operator";
+
+/// Which conventions a client expects where `ctl` and AWS differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    /// AWS's protocols, and the console's calls of AWS's operations.
+    Aws,
+    /// gRPC.
+    Native,
+}
+
+impl Dialect {
+    pub(super) fn is_aws(self) -> bool {
+        self == Self::Aws
+    }
+
+    /// Returns whether a resource may be removed while a service still uses it. AWS's tools delete in an order of their own, and do
+    /// not retry.
+    pub(super) fn forces_deletes(self) -> bool {
+        self == Self::Aws
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct RequestContext {
+    pub(crate) caller: Principal,
+    pub(crate) dialect: Dialect,
+    /// The WebSocket URL at which the caller reaches this server. Empty over gRPC.
+    pub(crate) address: String,
+    /// Names the caller in logs, also when another server has forwarded the call.
+    pub(crate) peer: String,
+}
+
+impl RequestContext {
+    /// Without a user, the caller is an operator.
+    pub(crate) fn native(user: Option<Principal>, peer: String) -> Self {
+        Self {
+            caller: user.unwrap_or_else(|| Principal::Operator(OPERATOR.to_owned())),
+            dialect: Dialect::Native,
+            address: String::new(),
+            peer,
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Handlers of the operations that AWS does not have.
+
+pub(super) mod actions;
+pub(super) mod audit;
+pub(super) mod authority;
+pub(super) mod backup;
+pub(crate) mod console_session;
+pub(super) mod control_plane;
+pub(super) mod dns;
+pub(super) mod doctor;
+pub(super) mod drill;
+pub(super) mod environment_file;
+pub(super) mod hosts;
+pub(crate) mod join;
+pub(super) mod live;
+pub(super) mod membership;
+pub(crate) mod metrics;
+pub(super) mod network;
+pub(super) mod operator;
+pub(super) mod placement;
+pub(super) mod registry;
+pub(super) mod scaling;
+pub(super) mod schedule;
+
+use crate::api::table::Sections;
+
+pub(super) static OPERATIONS: &[Sections] = &[
+    actions::OPERATIONS,
+    audit::OPERATIONS,
+    authority::OPERATIONS,
+    backup::OPERATIONS,
+    console_session::OPERATIONS,
+    control_plane::OPERATIONS,
+    dns::OPERATIONS,
+    doctor::OPERATIONS,
+    drill::OPERATIONS,
+    environment_file::OPERATIONS,
+    hosts::OPERATIONS,
+    live::OPERATIONS,
+    membership::OPERATIONS,
+    metrics::OPERATIONS,
+    network::OPERATIONS,
+    operator::OPERATIONS,
+    placement::OPERATIONS,
+    registry::OPERATIONS,
+    scaling::OPERATIONS,
+    schedule::OPERATIONS,
+];

@@ -1,0 +1,259 @@
+//! Serves the action log: `ctl why` and `ctl events`.
+//!
+//! A server that has caught up by a snapshot lacks the actions before it, so the other servers are asked too. Nothing here needs a
+//! leader or a quorum: people ask why when things are broken.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use roadstead_core::action::why::{self, Name, Query, Subject};
+use roadstead_core::action::{Action, name_of};
+use roadstead_core::id::ClusterName;
+use roadstead_core::{Rejection, Timestamp, arn};
+use roadstead_proto::console::actions_client::ActionsClient;
+use roadstead_proto::console::{
+    ExplainRequest, ExplainResponse, ListActionsRequest, ListActionsResponse, LoggedAction,
+};
+use roadstead_proto::raft::Payload;
+use tokio::time::timeout;
+use tonic::Status;
+use tracing::debug;
+
+use crate::actions::Found;
+use crate::api::{Api, operations};
+use crate::network;
+use crate::raft::{Node, decode, encode};
+use crate::{convert, error};
+
+operations! {
+    [grpc(console::actions_rpc), servers] {
+        ReadActions: read_actions, write(Global(Admin));
+    }
+    [grpc(console::actions_rpc), console, servers] {
+        ListActions: list_actions, read(InCluster(Viewer)).on(&[on::clusters]).or_in_console(alias::describe_clusters);
+        Explain: explain, read(InCluster(Viewer)).on(&[on::clusters]).or_in_console(alias::describe_clusters);
+    }
+}
+
+const DEFAULT_RESULTS: u32 = 50;
+const MOST_RESULTS: u32 = 1000;
+const LONGEST_NAME: usize = 1024;
+/// Another server that takes longer is not asked again for this request.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+async fn list_actions(
+    api: &Api,
+    request: ListActionsRequest,
+) -> Result<ListActionsResponse, Status> {
+    let mut search = Search::new(&api.node);
+    let mut query = Query {
+        since: Timestamp(request.since()),
+        after: request.after,
+        before: request.before,
+        ..query(
+            request.cluster.as_deref(),
+            request.name(),
+            request.max_results,
+        )?
+    };
+    if let Some(name) = &request.name {
+        let subject = search.subject(&query.cluster, name).await?;
+        query = query.about(&subject);
+    }
+    let found = match query.after {
+        Some(_) => find_here(&api.node, query).await?,
+        None => {
+            let found = search.find(&query).await?;
+            let is_known = found.actions.iter().any(|action| action.cluster.is_some());
+            // This server may be behind, so the cluster is missing only if a quorum says so.
+            if !is_known && !api.node.newest().clusters.contains_key(&query.cluster) {
+                let state = api.node.read().await?;
+                state
+                    .active_cluster(&query.cluster)
+                    .map_err(|rejection| error::rejected(&rejection))?;
+            }
+            found
+        }
+    };
+    Ok(ListActionsResponse {
+        actions: found.actions.into_iter().map(to_proto).collect(),
+        position: Some(found.position),
+        unreachable_servers: search.unreachable,
+    })
+}
+
+async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, Status> {
+    let mut search = Search::new(&api.node);
+    let query = query(
+        request.cluster.as_deref(),
+        request.name(),
+        request.max_results,
+    )?;
+    let subject = search.subject(&query.cluster, request.name()).await?;
+    let query = query.about(&subject);
+    let mut actions = search.find(&query).await?.actions;
+    for cause in why::causes(&subject, &query.cluster, &actions) {
+        let found = search.find(&cause).await?.actions;
+        let newest = found.last().map(|action| action.at);
+        merge(
+            &mut actions,
+            found.into_iter().filter(|action| Some(action.at) == newest),
+        );
+    }
+    let state = api.node.newest();
+    let mut summary = vec![subject.summary(&state, &query.cluster)];
+    summary.extend(network::problems_of(&state, &query.cluster, &subject));
+    Ok(ExplainResponse {
+        summary: Some(summary.join(" ")),
+        actions: actions.into_iter().map(to_proto).collect(),
+        unreachable_servers: search.unreachable,
+    })
+}
+
+async fn read_actions(api: &Api, request: Payload) -> Result<Payload, Status> {
+    let query = decode::<Query>(&request.body);
+    let mut query =
+        query.map_err(|error| invalid(format!("The query cannot be read: {error}.")))?;
+    query.most = query.most.min(MOST_RESULTS as usize);
+    let found = find_here(&api.node, query).await?;
+    let body = encode(&found).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(Payload { body })
+}
+
+/// Checks what both requests have. An ARN names its own cluster.
+fn query(cluster: Option<&str>, name: &str, most: Option<u32>) -> Result<Query, Status> {
+    let most = most.unwrap_or(DEFAULT_RESULTS);
+    if !(1..=MOST_RESULTS).contains(&most) {
+        return Err(invalid(format!(
+            "maxResults must be between 1 and {MOST_RESULTS}."
+        )));
+    }
+    if name.len() > LONGEST_NAME {
+        return Err(invalid(format!(
+            "name may have at most {LONGEST_NAME} bytes."
+        )));
+    }
+    let cluster = match arn::resource(name).as_deref() {
+        Some([_, cluster, _]) => Some(*cluster),
+        Some(_) | None => cluster,
+    };
+    Ok(Query::new(convert::name::cluster(cluster), most as usize))
+}
+
+/// The queries of one request, to all servers that answer.
+struct Search<'a> {
+    node: &'a Node,
+    unreachable: Vec<String>,
+}
+
+impl<'a> Search<'a> {
+    fn new(node: &'a Node) -> Self {
+        Self {
+            node,
+            unreachable: Vec::new(),
+        }
+    }
+
+    /// Returns what a user means. The log still knows what the state has forgotten.
+    async fn subject(&mut self, cluster: &ClusterName, typed: &str) -> Result<Subject, Status> {
+        let name = Name::new(typed);
+        let mut meant = name.in_state(&self.node.newest(), cluster);
+        if meant.is_empty() {
+            let query = Query {
+                name: Some(name.clone()),
+                ..Query::new(cluster.clone(), MOST_RESULTS as usize)
+            };
+            let found = self.find(&query).await?;
+            meant.extend(
+                found
+                    .actions
+                    .iter()
+                    .flat_map(|action| name.in_action(action)),
+            );
+        }
+        match (meant.pop_first(), meant.pop_first()) {
+            (Some(subject), None) => Ok(subject),
+            (Some(one), Some(other)) => Err(invalid(format!(
+                "{typed:?} may mean {one} or {other}. Give one of these, or more of the id."
+            ))),
+            (None, _) => Err(invalid(format!(
+                "Cluster {cluster} has no task, service or container instance {typed:?}, and its action log knows none. \
+                 Give a name, or at least 4 characters of an id."
+            ))),
+        }
+    }
+
+    /// Returns the newest matching actions.
+    async fn find(&mut self, query: &Query) -> Result<Found, Status> {
+        let node = self.node;
+        let mut others = node.members();
+        others.retain(|one| one.id != node.id() && !self.unreachable.contains(&one.endpoint));
+        let asked = others
+            .iter()
+            .map(|one| timeout(PATIENCE, find_at(node, &one.endpoint, query)));
+        let (here, answers) = tokio::join!(find_here(node, query.clone()), join_all(asked));
+        let mut found = here?;
+        for (other, answer) in others.into_iter().zip(answers) {
+            match answer.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+                Ok(more) => {
+                    found.position = found.position.max(more.position);
+                    merge(&mut found.actions, more.actions);
+                }
+                Err(error) => {
+                    debug!(server = other.endpoint, %error, "cannot read a server's action log");
+                    self.unreachable.push(other.endpoint);
+                }
+            }
+        }
+        found
+            .actions
+            .drain(..found.actions.len().saturating_sub(query.most));
+        Ok(found)
+    }
+}
+
+async fn find_here(node: &Node, query: Query) -> Result<Found, Status> {
+    let found = node.actions.find(query).await;
+    found.map_err(|error| {
+        Status::internal(format!(
+            "server {} cannot read its action log: {error}",
+            node.id()
+        ))
+    })
+}
+
+async fn find_at(
+    node: &Node,
+    endpoint: &str,
+    query: &Query,
+) -> Result<Found, Box<dyn std::error::Error + Send + Sync>> {
+    let (endpoint, body) = (endpoint.parse()?, encode(query)?);
+    let mut client = ActionsClient::new(node.connect(&endpoint).await?);
+    let answer = client.read_actions(Payload { body }).await?;
+    Ok(decode(&answer.get_ref().body)?)
+}
+
+fn merge(actions: &mut Vec<Action>, more: impl IntoIterator<Item = Action>) {
+    actions.extend(more);
+    actions.sort_by_key(|action| action.position);
+    actions.dedup_by_key(|action| action.position);
+}
+
+fn invalid(message: String) -> Status {
+    error::rejected(&Rejection::invalid(message))
+}
+
+fn to_proto(action: Action) -> LoggedAction {
+    LoggedAction {
+        position: Some(action.position),
+        created_at: Some(convert::seconds(action.at)),
+        kind: Some(name_of(&action.kind)),
+        message: Some(action.message),
+        command: Some(action.command),
+        by: action.by,
+        service: action.service.map(|name| name.to_string()),
+        deployment: action.deployment.map(|id| id.to_string()),
+        task: action.task.map(|id| id.to_string()),
+        container_instance: action.instance.map(|id| id.to_string()),
+    }
+}

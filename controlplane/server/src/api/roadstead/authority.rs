@@ -1,0 +1,165 @@
+//! The certificate authority for `ctl`: look at it, rotate it, revoke a host, readmit those that have expired.
+
+use std::time::Duration;
+
+use roadstead_client::join::written_digest;
+use roadstead_core::id::{ContainerInstanceId, NodeId};
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::join::Role;
+use roadstead_core::state::trust::TrustChange;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::console as wire;
+
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::pki::{self, Details};
+
+operations! {
+    [grpc(console::authority_rpc)] {
+        DescribeAuthority: describe, read(Global(Viewer));
+        RotateAuthority: rotate, write(Global(Admin));
+        RetireAuthority: retire, write(Global(Admin));
+        Readmit: readmit, write(Global(Admin));
+        Revoke: revoke, write(Global(Admin));
+    }
+}
+
+const LONGEST_READMISSION: Duration = Duration::from_hours(7 * 24);
+
+pub(in crate::api) fn command(change: TrustChange) -> Command {
+    Command::ChangeTrust {
+        change,
+        at: clock::now(),
+    }
+}
+
+async fn describe(
+    api: &Api,
+    _: wire::DescribeAuthorityRequest,
+) -> Result<wire::AuthorityDescription, Refusal> {
+    description(&*api.read().await?)
+}
+
+async fn rotate(
+    api: &Api,
+    _: wire::RotateAuthorityRequest,
+) -> Result<wire::AuthorityDescription, Refusal> {
+    let state = api.read().await?;
+    if state.trust.predecessor().is_some() {
+        let text = "Two authorities are trusted already. End the trust in the older one first: `ctl authority retire`.";
+        return Err(Rejection::client(text).into());
+    }
+    let change = pki::rotation(&state, api.services.config.authority_lifetime)?;
+    description(&*api.write(command(change)).await?)
+}
+
+async fn retire(
+    api: &Api,
+    _: wire::RetireAuthorityRequest,
+) -> Result<wire::AuthorityDescription, Refusal> {
+    let number = api.read().await?.trust.number();
+    description(&*api.write(command(TrustChange::Retire { number })).await?)
+}
+
+async fn readmit(
+    api: &Api,
+    request: wire::ReadmitRequest,
+) -> Result<wire::AuthorityDescription, Refusal> {
+    let time = Duration::from_secs(request.seconds());
+    if time > LONGEST_READMISSION {
+        return Err(
+            Rejection::invalid("Expired certificates are readmitted for 7 days at most.").into(),
+        );
+    }
+    let until = clock::now().after(time);
+    description(&*api.write(command(TrustChange::Readmit { until })).await?)
+}
+
+async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::RevokedHolder, Refusal> {
+    let (state, id, at) = (api.read().await?, request.id(), clock::now());
+    let role = Role::named(request.role()).filter(|role| *role != Role::Operator);
+    let role = role.ok_or_else(|| {
+        Rejection::invalid(
+            "The role must be server, agent or load-balancer; `ctl operator remove` is for people.",
+        )
+    })?;
+    // A host that the state has forgotten may still have its certificate, so any id counts that one can have.
+    let is_id = match role {
+        Role::Server => id
+            .parse::<u64>()
+            .is_ok_and(|number| number.to_string() == id),
+        _ => {
+            pki::is_label(id)
+                && (id.len() == 32 || state.load_balancer_nodes.contains_key(&NodeId::new(id)))
+        }
+    };
+    if !is_id {
+        let text = format!(
+            "`{id:.64}` is not the whole id of a {}; `ctl doctor -o json` lists them.",
+            role.name()
+        );
+        return Err(Rejection::invalid(text).into());
+    }
+    if role == Role::Server
+        && api
+            .node
+            .members()
+            .iter()
+            .any(|member| member.id.to_string() == id)
+    {
+        return Err(Rejection::client(format!(
+            "Server {id} is a member; `ctl server remove {id}` revokes it too."
+        ))
+        .into());
+    }
+    let holder = role.holder(id);
+    let mut commands = vec![command(TrustChange::Revoke {
+        holder: holder.clone(),
+    })];
+    let instance = state.container_instances.get(&ContainerInstanceId::new(id));
+    // Its tasks are replaced, and it leaves the task network.
+    if let Some(instance) =
+        instance.filter(|one| role == Role::Agent && one.status != InstanceStatus::Inactive)
+    {
+        let id = instance.id.clone();
+        commands.push(Command::DeregisterContainerInstance {
+            id,
+            force: true,
+            at,
+        });
+    }
+    api.write_all(commands).await?;
+    Ok(wire::RevokedHolder {
+        holder: Some(holder),
+        revoked_at: Some(seconds(at)),
+    })
+}
+
+fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, Refusal> {
+    let (current, trust) = (pki::authority(state)?, &state.trust);
+    let ends = |certificate: &str| Details::of(certificate).map(|details| seconds(details.ends));
+    let revoked = trust
+        .revocations
+        .iter()
+        .map(|(holder, revocation)| wire::RevokedHolder {
+            holder: Some(holder.clone()),
+            revoked_at: Some(seconds(revocation.at)),
+        });
+    Ok(wire::AuthorityDescription {
+        number: Some(trust.number()),
+        digest: Some(written_digest(pki::digest(current)?)),
+        expires_at: Some(ends(&current.certificate)?),
+        predecessor_expires_at: trust
+            .predecessor()
+            .map(|one| ends(&one.authority.certificate))
+            .transpose()?,
+        readmits_until: trust
+            .readmits_until
+            .filter(|until| *until > clock::now())
+            .map(seconds),
+        revoked: revoked.collect(),
+        certificates: state.trusted_authorities(),
+    })
+}

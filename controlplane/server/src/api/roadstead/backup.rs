@@ -1,0 +1,150 @@
+//! The schedule of backups, and the end of a restore.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use roadstead_client::with_causes;
+use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::console as wire;
+use roadstead_proto::rpc::Messages;
+use roadstead_store::backup::Key;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+
+use crate::api::{Api, operations};
+use crate::backup::schedule::{self, NAME};
+use crate::convert::given;
+use crate::error::Refusal;
+use crate::store::document;
+
+operations! {
+    [grpc(console::backups_rpc)] {
+        PutBackupSchedule: put_schedule, write(Global(Admin));
+        FinishRestore: finish_restore, write(Global(Admin));
+    }
+    [grpc(console::backup_files_rpc)] {
+        CreateBackup: create, write(Global(Admin));
+    }
+}
+
+const DEFAULT_KEEP: u32 = 14;
+const MOST_KEPT: u32 = 10_000;
+
+async fn put_schedule(
+    api: &Api,
+    request: wire::PutBackupScheduleRequest,
+) -> Result<wire::BackupSchedule, Refusal> {
+    let wanted = match request.every_seconds {
+        Some(seconds) => Some(checked(api, Duration::from_secs(seconds), &request).await?),
+        None => None,
+    };
+    let state = document::change(api, NAME, |_, _| Ok(wanted.clone())).await?;
+    Ok(schedule::described(&state).unwrap_or_default())
+}
+
+async fn checked(
+    api: &Api,
+    every: Duration,
+    request: &wire::PutBackupScheduleRequest,
+) -> Result<Schedule, Refusal> {
+    let keep = request.keep.unwrap_or(DEFAULT_KEEP);
+    if every.is_zero() || !(1..=MOST_KEPT).contains(&keep) {
+        return Err(Rejection::invalid(format!(
+            "Backups are a second apart at least, and 1 to {MOST_KEPT} are kept."
+        ))
+        .into());
+    }
+    let key = match (&request.recipient, &request.passphrase) {
+        (Some(text), _) if Key::recipient(text).is_some() => ScheduleKey::Recipient(text.clone()),
+        (None, Some(text)) if !text.is_empty() => {
+            ScheduleKey::Passphrase(api.services.sealing.seal(NAME, text.as_bytes()).await?)
+        }
+        _ => {
+            return Err(Rejection::invalid(
+                "A backup needs a passphrase, or a recipient that begins with age1.",
+            )
+            .into());
+        }
+    };
+    let content = request.content.unwrap_or_default();
+    Ok(Schedule {
+        every,
+        destination: destination(api, request).await?,
+        keep,
+        logs: content.logs(),
+        registry: content.registry(),
+        volumes: content.volumes(),
+        key,
+        last: None,
+        failure: None,
+    })
+}
+
+/// Tries the place now, while somebody reads the answer.
+async fn destination(
+    api: &Api,
+    request: &wire::PutBackupScheduleRequest,
+) -> Result<Destination, Refusal> {
+    let place = given(request.destination.as_deref(), "destination")?;
+    if Path::new(place).is_absolute() {
+        let probe = Path::new(place).join(".roadstead-probe");
+        let written = roadstead_client::durable::replace(&probe, b"")
+            .and_then(|()| std::fs::remove_file(probe));
+        written.map_err(|error| {
+            Rejection::client(format!(
+                "Server {} cannot write to {place:.200}: {error}. Its unit needs ReadWritePaths= for a folder outside its data directory.",
+                api.node.id()
+            ))
+        })?;
+        return Ok(Destination::Folder(PathBuf::from(place)));
+    }
+    if !place.starts_with("http") {
+        return Err(Rejection::invalid(
+            "Backups go to an absolute path on the servers, or to https://HOST/BUCKET.",
+        )
+        .into());
+    }
+    let secret = given(
+        request.bucket_secret.as_deref(),
+        "The secret with the bucket's access key",
+    )?;
+    let region = request.bucket_region.as_deref().unwrap_or("us-east-1");
+    let listed = schedule::bucket(
+        &api.backup_sources(),
+        &*api.read().await?,
+        place,
+        region,
+        secret,
+    )
+    .await?
+    .list()
+    .await;
+    listed.map_err(|error| {
+        Rejection::client(format!(
+            "Bucket {place:.200} cannot be used: {}",
+            with_causes(&error)
+        ))
+    })?;
+    Ok(Destination::Bucket {
+        url: place.to_owned(),
+        region: region.to_owned(),
+        secret: secret.to_owned(),
+    })
+}
+
+async fn finish_restore(
+    api: &Api,
+    _: wire::FinishRestoreRequest,
+) -> Result<wire::FinishRestoreResponse, Refusal> {
+    api.command(Command::FinishRestore).await?;
+    Ok(wire::FinishRestoreResponse {})
+}
+
+async fn create(
+    api: &Api,
+    request: wire::CreateBackupRequest,
+) -> Result<Messages<wire::BackupPart>, Status> {
+    let parts = crate::backup::parts(&api.backup_sources(), request, Vec::new()).await?;
+    Ok(Box::pin(ReceiverStream::new(parts)))
+}

@@ -1,0 +1,207 @@
+//! Who is logged in to the console. Sessions are documents, so every server knows them and each can be ended.
+//!
+//! A link is a session that has not begun. Its use replaces its secret, and raft lets only one such change through.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_core::document::console_session::ConsoleSession;
+use roadstead_core::document::user;
+use roadstead_core::id::AccessKeyId;
+use roadstead_core::principal::Principal;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::console as wire;
+use roadstead_wire::Fault;
+use roadstead_wire::json::Value;
+use sha2::{Digest as _, Sha256};
+
+use crate::api::table::prelude::{Admin, Global, InAnyCluster, Viewer, write};
+use crate::api::table::{Check, Request, Requirement};
+use crate::api::{Api, operations};
+use crate::convert::{count, seconds};
+use crate::error::Refusal;
+use crate::store::document::{self};
+use crate::{actions, clock, id};
+
+operations! {
+    [grpc(console::console_sessions_rpc)] {
+        CreateConsoleLink: create_link, by_request(link_requirement);
+        EndConsoleSessions: end_all, write(Global(Admin));
+    }
+}
+
+const LINK_VALID: Duration = Duration::from_mins(10);
+const SESSION_VALID: Duration = Duration::from_hours(12);
+/// Beyond it, those go that would end first.
+const MOST_OF_A_USER: usize = 50;
+
+/// Returns the session of a token, while it holds.
+pub(crate) fn of_token(state: &ClusterState, token: &str) -> Result<ConsoleSession, Fault> {
+    find(state, token)
+        .filter(|one| one.has_begun)
+        .ok_or_else(|| refusal("Your session has ended."))
+}
+
+/// Returns the fault on which a page asks for a login.
+pub(crate) fn refusal(text: &str) -> Fault {
+    Fault::new("NotLoggedIn", text)
+}
+
+/// Uses up a link, and returns the token of its session.
+pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, Refusal> {
+    let (id, _) = code.split_once('.').unwrap_or_default();
+    let token = new_token(id);
+    document::change(api, id, |state, _| {
+        let link = find(state, code).filter(|one| !one.has_begun);
+        let link = link
+            .ok_or_else(|| refusal("This link was used already, or is older than 10 minutes."))?;
+        Ok(Some(ConsoleSession {
+            digest: digest(&token),
+            has_begun: true,
+            until: clock::now().after(SESSION_VALID),
+            ..link
+        }))
+    })
+    .await?;
+    Ok(token)
+}
+
+/// Makes a link and returns its code. Sessions that are over go meanwhile.
+pub(crate) async fn link(
+    api: &Api,
+    principal: Principal,
+    access_key: Option<AccessKeyId>,
+) -> Result<String, Refusal> {
+    let (state, id) = (api.read().await?, id::hex32());
+    let code = new_token(&id);
+    let by_ctl = actions::author().filter(|_| matches!(principal, Principal::Operator(_)));
+    let link = ConsoleSession {
+        id,
+        digest: digest(&code),
+        has_begun: false,
+        until: clock::now().after(LINK_VALID),
+        name: by_ctl.unwrap_or_else(|| principal.arn(&state)),
+        user_id: user_id(&state, &principal),
+        principal,
+        access_key,
+    };
+    let (mut own, over): (Vec<ConsoleSession>, _) = document::all(&state)?
+        .into_iter()
+        .partition(|one: &ConsoleSession| holds(one, &state));
+    own.retain(|one| one.name == link.name);
+    own.sort_by_key(|one| Reverse(one.until));
+    for old in over.iter().chain(own.iter().skip(MOST_OF_A_USER - 1)) {
+        end(old, api).await?;
+    }
+    api.write(document::replacement(&state, &link.id, &link)?)
+        .await?;
+    Ok(code)
+}
+
+pub(crate) async fn end(session: &ConsoleSession, api: &Api) -> Result<(), Refusal> {
+    document::change::<ConsoleSession>(api, &session.id, |_, _| Ok(None))
+        .await
+        .map(drop)
+}
+
+/// Returns the commands that end the sessions which `ctl` has begun for the holder of this name.
+pub(in crate::api) fn removals(
+    state: &ClusterState,
+    name: &str,
+) -> Result<Vec<Command>, Rejection> {
+    let own = document::all::<ConsoleSession>(state)?
+        .into_iter()
+        .filter(|one| one.name == name);
+    Ok(own
+        .map(|one| document::removal::<ConsoleSession>(state, &one.id))
+        .collect())
+}
+
+fn find(state: &ClusterState, token: &str) -> Option<ConsoleSession> {
+    let (id, _) = token.split_once('.')?;
+    let known: ConsoleSession = document::find(state, id).ok()??;
+    (known.digest == digest(token) && holds(&known, state)).then_some(known)
+}
+
+fn holds(session: &ConsoleSession, state: &ClusterState) -> bool {
+    clock::now() < session.until
+        && session.user_id == user_id(state, &session.principal)
+        && session
+            .access_key
+            .iter()
+            .all(|id| session.principal.has_key(state, id))
+}
+
+fn new_token(id: &str) -> String {
+    format!("{id}.{}", id::secret())
+}
+
+fn digest(token: &str) -> String {
+    STANDARD.encode(Sha256::digest(token))
+}
+
+fn user_id(state: &ClusterState, principal: &Principal) -> Option<String> {
+    match principal {
+        Principal::User(name) => user::unique_id(state, name),
+        Principal::Operator(_) | Principal::Session(_) => None,
+    }
+}
+
+/// A link for another user has that user's permissions, so it is an action of its own.
+fn link_requirement(request: &Request<'_>) -> Requirement {
+    let user = request.input.member("user").and_then(Value::text);
+    let is_for_another = request
+        .user
+        .zip(user)
+        .is_some_and(|(caller, user)| caller.name() != user);
+    let (action, role) = if is_for_another {
+        ("CreateConsoleLinkForOthers", Global(Admin))
+    } else {
+        ("CreateConsoleLink", InAnyCluster(Viewer))
+    };
+    Check::own(action, write(role), request.input.clone()).into()
+}
+
+async fn create_link(
+    api: &Api,
+    request: wire::CreateConsoleLinkRequest,
+) -> Result<wire::CreateConsoleLinkResponse, Refusal> {
+    let principal = match request.user {
+        None => Principal::clone(&api.context.caller),
+        Some(name) if user::exists(&*api.read().await?, &name) => Principal::User(name),
+        Some(name) => {
+            return Err(Rejection::invalid(format!(
+                "There is no IAM user {name:.64}; `aws iam create-user` makes one."
+            ))
+            .into());
+        }
+    };
+    Ok(wire::CreateConsoleLinkResponse {
+        expires_at: Some(seconds(clock::now().after(LINK_VALID))),
+        code: Some(link(api, principal, None).await?),
+    })
+}
+
+async fn end_all(
+    api: &Api,
+    request: wire::EndConsoleSessionsRequest,
+) -> Result<wire::EndConsoleSessionsResponse, Refusal> {
+    let state = api.read().await?;
+    let mut sessions = document::all::<ConsoleSession>(&state)?;
+    sessions.retain(|one| {
+        request
+            .user
+            .as_ref()
+            .is_none_or(|name| name == one.principal.name())
+    });
+    for session in &sessions {
+        end(session, api).await?;
+    }
+    Ok(wire::EndConsoleSessionsResponse {
+        ended: Some(count(
+            sessions.iter().filter(|one| holds(one, &state)).count(),
+        )),
+    })
+}

@@ -1,0 +1,60 @@
+//! The checks of `ctl doctor`: collects the facts here, and judges them in `findings`.
+
+mod findings;
+
+use roadstead_proto::console::hosts_client::HostsClient;
+use roadstead_proto::console::{
+    ControlPlaneMember, DescribeControlPlaneRequest, DiagnoseRequest, DiagnoseResponse, Finding,
+    InspectHostsRequest, RoleReport,
+};
+use tonic::Status;
+
+use super::{control_plane, hosts};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::seconds;
+use crate::leader::forward;
+
+operations! {
+    [grpc(console::hosts_rpc)] {
+        Diagnose: diagnose, same_as("roadstead:InspectHosts");
+    }
+}
+
+async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseResponse, Status> {
+    let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
+    // Only a leader reaches the hosts.
+    let has_leader = status.members.iter().any(ControlPlaneMember::leader);
+    let roles = if has_leader {
+        inspect(api).await?
+    } else {
+        Vec::new()
+    };
+    let has_listeners = !roles.is_empty() && !api.read().await?.listeners.is_empty();
+    let findings = findings::of(&status, &roles, has_listeners, seconds(clock::now()));
+    let to_proto = |finding: findings::Finding| Finding {
+        severity: Some(finding.severity.name().to_owned()),
+        check: Some(finding.check.to_owned()),
+        about: Some(finding.about),
+        found: Some(finding.found),
+        advice: Some(finding.advice),
+    };
+    Ok(DiagnoseResponse {
+        checks: findings::CHECKS.map(str::to_owned).into(),
+        findings: findings.into_iter().map(to_proto).collect(),
+        roles,
+    })
+}
+
+async fn inspect(api: &Api) -> Result<Vec<RoleReport>, Status> {
+    let request = InspectHostsRequest {
+        network: Some(true),
+        ..InspectHostsRequest::default()
+    };
+    let Some(leader) = forward::channel(&api.node).await else {
+        return Ok(hosts::inspect(api, request).await?.roles);
+    };
+    let mut leader = HostsClient::new(leader).max_decoding_message_size(forward::MAX_RESPONSE);
+    let response = leader.inspect_hosts(forward::passed_on(request)).await?;
+    Ok(response.into_inner().roles)
+}

@@ -1,0 +1,373 @@
+//! Judges what the hosts say of themselves: what is wrong, and what to do about it.
+
+use std::time::Duration;
+
+use roadstead_core::Timestamp;
+use roadstead_proto::console::{
+    AgentFacts, ControlPlaneMember, DescribeControlPlaneResponse, RoleFacts, RoleReport,
+};
+
+use crate::convert::date;
+
+pub(super) const CHECKS: [&str; 10] = [
+    "roles",
+    "versions",
+    "clocks",
+    "disks",
+    "ports",
+    "mtu",
+    "certificates",
+    "firewall",
+    "kernel",
+    "backups",
+];
+
+/// Seconds: beyond the first, logs of two hosts are out of order; beyond the second, AWS's signatures are about to fail.
+const CLOCK_OFFSETS: (f64, f64) = (2.0, 240.0);
+/// Percent of a disk that is free: below the first, agents remove images early.
+const FREE_PERCENT: (u64, u64) = (15, 5);
+/// What RHEL 8 has.
+const OLDEST_KERNEL: (u32, u32) = (4, 18);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Warning,
+    Problem,
+}
+
+impl Severity {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::Problem => "problem",
+        }
+    }
+
+    fn of(is_problem: bool) -> Self {
+        if is_problem {
+            Self::Problem
+        } else {
+            Self::Warning
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Finding {
+    pub(super) severity: Severity,
+    pub(super) check: &'static str,
+    pub(super) about: String,
+    pub(super) found: String,
+    pub(super) advice: String,
+}
+
+/// The findings so far, and whom the next ones are about.
+struct Findings(Vec<Finding>, String);
+
+impl Findings {
+    fn add(&mut self, severity: Severity, check: &'static str, found: &str, advice: &str) {
+        let (about, found, advice) = (self.1.clone(), found.to_owned(), advice.to_owned());
+        self.0.push(Finding {
+            severity,
+            check,
+            about,
+            found,
+            advice,
+        });
+    }
+}
+
+/// Returns the problems first. `now` is in seconds since the epoch.
+pub(super) fn of(
+    status: &DescribeControlPlaneResponse,
+    roles: &[RoleReport],
+    has_listeners: bool,
+    now: f64,
+) -> Vec<Finding> {
+    let mut findings = Findings(Vec::new(), "control plane".to_owned());
+    of_control_plane(&mut findings, status, now);
+    // One that is silent is soon forgotten.
+    if has_listeners && roles.iter().all(|role| role.role() != "load-balancer") {
+        let found = "there are listeners, and no load balancer is connected";
+        let advice = "Start one, or read the journal of roadstead-lb on its host.";
+        findings.add(Severity::Problem, "roles", found, advice);
+    }
+    let facts = || roles.iter().filter_map(|role| role.facts.as_ref());
+    let (largest_mtu, newest) = (
+        facts().filter_map(|facts| facts.mtu).max(),
+        facts().map(RoleFacts::format).max(),
+    );
+    for role in roles {
+        findings.1 = role.title();
+        if let Some(trouble) = &role.trouble {
+            findings.add(Severity::Problem, "roles", trouble, "Read its journal. Take a host that is gone out: `ctl server remove`, `ctl instance deregister --force`.");
+        }
+        let Some(facts) = &role.facts else {
+            if role.trouble.is_none() {
+                findings.add(Severity::Warning, "versions", "it takes no orders, so it was not checked", "It is starting, or of an older version, which does not renew its certificate: install the newest package there.");
+            }
+            continue;
+        };
+        if Some(facts.format()) < newest {
+            findings.add(
+                Severity::Warning,
+                "versions",
+                &format!("version {} is older than that of others", facts.version()),
+                "Run `ctl upgrade`.",
+            );
+        }
+        if let Some((own, largest)) = facts
+            .mtu
+            .zip(largest_mtu)
+            .filter(|(own, largest)| own < largest)
+        {
+            let found = format!(
+                "its way to the servers has an MTU of {own}, and that of other hosts {largest}"
+            );
+            findings.add(Severity::Warning, "mtu", &found, "Give all hosts one MTU, or let ICMP's \"fragmentation needed\" pass between them: else large answers hang.");
+        }
+        of_host(&mut findings, role, facts, now);
+        if let Some(agent) = &facts.agent {
+            of_agent(&mut findings, facts, agent);
+        }
+    }
+    findings
+        .0
+        .sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+    findings.0
+}
+
+fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
+    if !status.members.iter().any(ControlPlaneMember::leader) {
+        let advice = "Start the servers that `ctl status` shows as away. If a majority is gone for good: `ctl server recover`.";
+        findings.add(
+            Severity::Problem,
+            "roles",
+            "no server leads, so no host can be asked",
+            advice,
+        );
+    } else if status.members.len().is_multiple_of(2) {
+        let found = format!(
+            "{} servers survive no more losses than one less would",
+            status.members.len()
+        );
+        findings.add(Severity::Warning, "roles", &found, "Let one more join.");
+    }
+    for problem in &status.network_problems {
+        findings.add(
+            Severity::Problem,
+            "ports",
+            problem,
+            "`ctl network describe` shows the links and their ports.",
+        );
+    }
+    for problem in &status.registry_problems {
+        findings.add(
+            Severity::Warning,
+            "disks",
+            problem,
+            "`ctl registry describe` says more.",
+        );
+    }
+    match &status.backup_schedule {
+        None => findings.add(
+            Severity::Warning,
+            "backups",
+            "none are scheduled",
+            "Run `ctl backup schedule`.",
+        ),
+        Some(schedule) => {
+            let every = Duration::from_secs(schedule.every_seconds()).as_secs_f64();
+            let late = schedule
+                .last_backup_at
+                .filter(|at| now - at > 2.0 * every + 3600.0);
+            let late = late.map(|at| format!("the last one is of {}", time(Some(at))));
+            if let Some(trouble) = schedule.trouble.clone().or(late) {
+                findings.add(
+                    Severity::Problem,
+                    "backups",
+                    &trouble,
+                    "Mend that, or change the place with `ctl backup schedule`. A volume whose host is lost needs `ctl restore --volumes`.",
+                );
+            }
+        }
+    }
+}
+
+fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f64) {
+    let offset = role.clock_offset_seconds();
+    if offset.abs() > CLOCK_OFFSETS.0 {
+        let found = format!(
+            "its clock is {:.0} s {} the leader's",
+            offset.abs(),
+            if offset > 0.0 { "ahead of" } else { "behind" }
+        );
+        findings.add(
+            Severity::of(offset.abs() > CLOCK_OFFSETS.1),
+            "clocks",
+            &found,
+            "Have both hosts take their time by NTP: `timedatectl set-ntp true`.",
+        );
+    }
+    let percent = (facts.disk_free_bytes() * 100)
+        .checked_div(facts.disk_total_bytes())
+        .unwrap_or(100);
+    if percent < FREE_PERCENT.0 {
+        let found = format!(
+            "the disk of {} has {} MB free, {percent} %",
+            facts.data_directory(),
+            facts.disk_free_bytes().div_ceil(1_000_000)
+        );
+        findings.add(
+            Severity::of(percent < FREE_PERCENT.1),
+            "disks",
+            &found,
+            "Make room there, or lower the shares of logs, metrics and images in its settings.",
+        );
+    }
+    for server in &facts.unreachable_servers {
+        findings.add(
+            Severity::Problem,
+            "ports",
+            &format!("it does not reach {server}"),
+            "Start that server, or let this host through the firewall to its port.",
+        );
+    }
+    if role.certificate_is_late() {
+        let ends = role.certificate_expires_at;
+        let found = format!(
+            "its certificate should have been renewed, and ends at {}",
+            time(ends)
+        );
+        findings.add(
+            Severity::of(ends < Some(now + 7.0 * 86_400.0)),
+            "certificates",
+            &found,
+            "Its journal says why not. After the end: `ctl authority readmit`.",
+        );
+    }
+}
+
+fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
+    let mut numbers = facts.kernel().split(['.', '-']).map(str::parse);
+    if matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < OLDEST_KERNEL)
+    {
+        findings.add(
+            Severity::Warning,
+            "kernel",
+            &format!("kernel {} is older than 4.18", facts.kernel()),
+            "Boot a newer one.",
+        );
+    }
+    for feature in &agent.missing_kernel_features {
+        findings.add(
+            Severity::Problem,
+            "kernel",
+            &format!("it lacks {feature}"),
+            "Boot a kernel that has it, and does not switch it off on its command line.",
+        );
+    }
+    if agent.forwards_packets == Some(false) {
+        let advice = "Take `net.ipv4.ip_forward = 0` out of /etc/sysctl.d, and run `sysctl net.ipv4.ip_forward=1`.";
+        findings.add(
+            Severity::Problem,
+            "kernel",
+            "it forwards no packets, so nobody reaches its containers",
+            advice,
+        );
+    }
+    for chain in &agent.closed_chains {
+        let advice = format!(
+            "Accept UDP 8472 (51820 with WireGuard) and TCP 51678 from the other hosts there, and {} for tasks in mode host.",
+            agent.dynamic_ports()
+        );
+        findings.add(
+            Severity::Warning,
+            "firewall",
+            &format!("chain {chain} drops what comes in, and names no port of the task network"),
+            &advice,
+        );
+    }
+    if agent.legacy_firewall_drops() {
+        findings.add(
+            Severity::Problem,
+            "firewall",
+            "the legacy iptables drop what is forwarded",
+            "Let the interfaces roadstead0 and rs+ through the chain FORWARD.",
+        );
+    }
+}
+
+fn time(seconds: Option<f64>) -> String {
+    let since = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    since.map_or_else(|| "-".to_owned(), |since| date(Timestamp(0).after(since)))
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_proto::console::BackupSchedule;
+
+    use super::*;
+
+    #[test]
+    fn each_check_finds_what_is_wrong_and_nothing_on_a_sound_host() {
+        let status = DescribeControlPlaneResponse {
+            members: vec![ControlPlaneMember {
+                leader: Some(true),
+                ..Default::default()
+            }],
+            backup_schedule: Some(BackupSchedule::default()),
+            ..Default::default()
+        };
+        let facts = RoleFacts {
+            mtu: Some(1500),
+            format: Some(12),
+            kernel: Some("6.1.0-9".to_owned()),
+            agent: Some(AgentFacts::default()),
+            ..Default::default()
+        };
+        let sound = RoleReport {
+            facts: Some(facts),
+            ..Default::default()
+        };
+        let alone = std::slice::from_ref(&sound);
+        assert!(of(&status, alone, false, 0.0).is_empty());
+        assert!(
+            of(&status, alone, true, 0.0)[0]
+                .found
+                .contains("no load balancer")
+        );
+        let facts = RoleFacts {
+            mtu: Some(1400),
+            format: Some(11),
+            kernel: Some("4.9.0".to_owned()),
+            disk_free_bytes: Some(1),
+            disk_total_bytes: Some(100),
+            unreachable_servers: vec!["https://10.0.0.1:7443".to_owned()],
+            agent: Some(AgentFacts {
+                legacy_firewall_drops: Some(true),
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let sick = RoleReport {
+            facts: Some(facts),
+            trouble: Some("it has no session".to_owned()),
+            clock_offset_seconds: Some(-3600.0),
+            certificate_is_late: Some(true),
+            ..Default::default()
+        };
+        let status = DescribeControlPlaneResponse {
+            backup_schedule: None,
+            ..status
+        };
+        let found = of(&status, &[sound, sick], false, 0.0);
+        for check in CHECKS {
+            assert_eq!(
+                found.iter().filter(|one| one.check == check).count(),
+                1,
+                "{check}"
+            );
+        }
+    }
+}

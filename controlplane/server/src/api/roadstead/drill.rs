@@ -1,0 +1,62 @@
+//! The receipts of drills: the newest one for each fault. `ctl drill` carries a drill out, because it must outlast the leader.
+
+use roadstead_core::document::drill::Receipt;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::console as wire;
+
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::store::document::{self};
+
+operations! {
+    [grpc(console::drills_rpc)] {
+        RecordDrill: record, write(Global(Admin));
+    }
+}
+
+const FAULTS: [&str; 4] = ["task", "agent", "leader", "network"];
+
+async fn record(
+    api: &Api,
+    request: wire::RecordDrillRequest,
+) -> Result<wire::DrillReceipt, Refusal> {
+    let told = request.receipt.unwrap_or_default();
+    if !FAULTS.contains(&told.fault()) {
+        return Err(
+            Rejection::invalid(format!("fault must be one of {}.", FAULTS.join(", "))).into(),
+        );
+    }
+    let receipt = Receipt {
+        fault: told.fault().to_owned(),
+        target: told.target,
+        at: clock::now(),
+        seconds: told.seconds,
+        requests: told.requests,
+        failed_requests: told.failed_requests,
+        trouble: told.trouble,
+    };
+    document::change(api, &receipt.fault, |_, _| Ok(Some(receipt.clone()))).await?;
+    Ok(described(receipt))
+}
+
+pub(in crate::api) fn newest(state: &ClusterState) -> Vec<wire::DrillReceipt> {
+    document::readable(state)
+        .into_iter()
+        .map(described)
+        .collect()
+}
+
+fn described(receipt: Receipt) -> wire::DrillReceipt {
+    wire::DrillReceipt {
+        fault: Some(receipt.fault),
+        target: receipt.target,
+        at: Some(seconds(receipt.at)),
+        survived: Some(receipt.trouble.is_none()),
+        seconds: receipt.seconds,
+        requests: receipt.requests,
+        failed_requests: receipt.failed_requests,
+        trouble: receipt.trouble,
+    }
+}

@@ -1,0 +1,218 @@
+//! Live views and logs, served by the leader: it has the counts and the agents' sessions.
+
+mod service_views;
+mod streams;
+mod task_logs;
+mod usage;
+mod volume_files;
+mod volumes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_core::{Command, Rejection, Timestamp, arn};
+use roadstead_proto::console::{
+    DescribeTrafficRequest, DescribeTrafficResponse, ListLogGroupsRequest, ListLogGroupsResponse,
+    ListLogStreamsRequest, ListLogStreamsResponse, LogGroup, LogStream, PauseDeploymentRequest,
+    PauseDeploymentResponse, PauseServiceRequest, PauseServiceResponse, PutRetentionPolicyRequest,
+    PutRetentionPolicyResponse, RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest,
+    ResumeServiceResponse, ServiceView, WatchServiceRequest,
+};
+use roadstead_proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
+use roadstead_proto::rpc::Messages;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+
+use crate::api::aws::ecs::{service, service_deployment, task_definition};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::{self, name};
+use crate::error::Refusal;
+pub(in crate::api) use task_logs::container_of;
+
+operations! {
+    [grpc(console::console_rpc), servers] {
+        WatchService: watch_service, same_as("ecs:DescribeServices").on_leader();
+        TaskLogs: task_logs::open, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
+        OpenStream: streams::open, by_request(streams::requirement).on_leader();
+        ListLogStreams: list_log_streams, read(InCluster(Viewer)).on(&[on::clusters]);
+        PutRetentionPolicy: put_retention_policy, same_as("logs:PutRetentionPolicy");
+        ListLogGroups: list_log_groups, read(Global(Viewer));
+        ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
+        RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
+        DescribeUsage: usage::describe, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
+        PauseService: pause_service, same_as("ecs:UpdateService");
+        ResumeService: resume_service, same_as("ecs:UpdateService");
+        DescribeTraffic: describe_traffic, read(InAnyCluster(Viewer)).on_leader();
+    }
+    [grpc(console::console_rpc), console, servers] {
+        PauseDeployment: pause_deployment, same_as("ecs:StopServiceDeployment");
+        PreviewTaskDefinition: preview_task_definition,
+            read(InAnyCluster(Viewer)).or_in_console(alias::register_task_definition);
+    }
+}
+
+/// Views on their way to one caller.
+const QUEUE: usize = 8;
+const DEFAULT_PAUSE_SECONDS: i32 = 60;
+/// A caller opens all of them at once.
+const MOST_LOG_STREAMS: usize = 500;
+
+async fn watch_service(
+    api: &Api,
+    request: WatchServiceRequest,
+) -> Result<Messages<ServiceView>, Status> {
+    let reign = api.services.reigns.current()?;
+    let id = service::reference(request.cluster.as_deref(), request.service.as_deref());
+    let id = id.map_err(Refusal::from)?;
+    let state = api.read().await?;
+    state.service(&id).map_err(Refusal::from)?;
+    let (views, stream) = mpsc::channel(QUEUE);
+    let (node, stop) = (Arc::clone(&api.node), api.services.stop.clone());
+    tokio::spawn(async move {
+        let ended = reign.ended.clone();
+        let moved = tokio::select! {
+            () = stop.cancelled() => true,
+            () = ended.cancelled() => true,
+            () = service_views::watch(&node, &reign, &id, &views) => false,
+        };
+        if moved {
+            let moved = Status::unavailable("this server no longer leads; watch again");
+            // A caller that has hung up needs no answer.
+            drop(views.try_send(Err(moved)));
+        }
+    });
+    Ok(Box::pin(ReceiverStream::new(stream)))
+}
+
+async fn list_log_streams(
+    api: &Api,
+    request: ListLogStreamsRequest,
+) -> Result<ListLogStreamsResponse, Status> {
+    let state = api.read().await?;
+    let cluster = name::cluster(request.cluster.as_deref());
+    let named = request.name.unwrap_or_default();
+    let named = arn::short_name(&named);
+    let mut streams = api.services.logs.list(&state, &cluster, named).await?;
+    let left_out = streams.len().saturating_sub(MOST_LOG_STREAMS);
+    streams.truncate(MOST_LOG_STREAMS);
+    let streams = streams.into_iter().map(|stream| LogStream {
+        last_status: task_logs::last_status(&state, &stream),
+        log_stream_name: Some(stream.name),
+        task: Some(stream.task),
+        container: Some(stream.container),
+    });
+    Ok(ListLogStreamsResponse {
+        log_streams: streams.collect(),
+        left_out: i32::try_from(left_out).ok(),
+    })
+}
+
+async fn put_retention_policy(
+    api: &Api,
+    request: PutRetentionPolicyRequest,
+) -> Result<PutRetentionPolicyResponse, Status> {
+    let days = request.retention_in_days.map(u32::try_from).transpose();
+    let negative = |_| Rejection::invalid("retentionInDays is a number of days.");
+    let command = Command::PutRetentionPolicy {
+        group: request.log_group_name.unwrap_or_default(),
+        retention_in_days: days.map_err(negative).map_err(Refusal::from)?,
+    };
+    let written = api.node.write(command).await.map_err(Refusal::from)?;
+    written.map_err(Refusal::from)?;
+    Ok(PutRetentionPolicyResponse {})
+}
+
+async fn list_log_groups(
+    api: &Api,
+    _request: ListLogGroupsRequest,
+) -> Result<ListLogGroupsResponse, Status> {
+    let state = api.read().await?;
+    let log_groups = state.named_log_groups().into_iter().map(|(name, group)| {
+        let days = group.and_then(|group| group.retention_in_days);
+        LogGroup {
+            log_group_name: Some(name),
+            retention_in_days: days.and_then(|days| i32::try_from(days).ok()),
+        }
+    });
+    Ok(ListLogGroupsResponse {
+        log_groups: log_groups.collect(),
+    })
+}
+
+async fn remove_volume(
+    api: &Api,
+    request: RemoveVolumeRequest,
+) -> Result<RemoveVolumeResponse, Status> {
+    let command = volumes::removal(request)?;
+    let written = api.node.write(command).await.map_err(Refusal::from)?;
+    written.map_err(Refusal::from)?;
+    Ok(RemoveVolumeResponse {})
+}
+
+async fn describe_traffic(
+    api: &Api,
+    _request: DescribeTrafficRequest,
+) -> Result<DescribeTrafficResponse, Status> {
+    let reports = api.services.reigns.current()?.presence.reports();
+    let nodes = reports.iter().map(|report| report.as_ref().clone());
+    Ok(DescribeTrafficResponse {
+        load_balancer_nodes: nodes.collect(),
+    })
+}
+
+async fn pause_service(
+    api: &Api,
+    request: PauseServiceRequest,
+) -> Result<PauseServiceResponse, Status> {
+    let seconds = request.seconds.unwrap_or(DEFAULT_PAUSE_SECONDS);
+    let length = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
+    let (at, id) = (clock::now(), (request.cluster, request.service));
+    let until = at.after(length);
+    pause(api, id, Some(until), at).await?;
+    Ok(PauseServiceResponse {
+        paused_until: Some(convert::seconds(until)),
+    })
+}
+
+async fn pause_deployment(
+    api: &Api,
+    request: PauseDeploymentRequest,
+) -> Result<PauseDeploymentResponse, Status> {
+    let state = api.read().await?;
+    let command = service_deployment::pause(&state, request.service_deployment_arn())?;
+    api.node.write(command).await?.map_err(Refusal::from)?;
+    Ok(PauseDeploymentResponse {})
+}
+
+async fn resume_service(
+    api: &Api,
+    request: ResumeServiceRequest,
+) -> Result<ResumeServiceResponse, Status> {
+    let id = (request.cluster, request.service);
+    pause(api, id, None, clock::now()).await?;
+    Ok(ResumeServiceResponse {})
+}
+
+async fn preview_task_definition(
+    api: &Api,
+    request: RegisterTaskDefinitionRequest,
+) -> Result<RegisterTaskDefinitionResponse, Status> {
+    // The console's editor calls this as the user types, also when there is no quorum.
+    let preview = task_definition::preview(&api.newest(), request);
+    Ok(preview.map_err(Refusal::from)?)
+}
+
+async fn pause(
+    api: &Api,
+    (cluster, service): (Option<String>, Option<String>),
+    until: Option<Timestamp>,
+    at: Timestamp,
+) -> Result<(), Refusal> {
+    let id = service::reference(cluster.as_deref(), service.as_deref())?;
+    api.node
+        .write(Command::PauseService { id, until, at })
+        .await??;
+    Ok(())
+}

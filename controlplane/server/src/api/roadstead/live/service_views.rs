@@ -1,0 +1,62 @@
+//! The live view of a service, for `ctl` while it follows a rollout.
+
+use std::sync::Arc;
+
+use roadstead_core::id::ServiceId;
+use roadstead_proto::console::ServiceView;
+use tokio::sync::mpsc;
+use tokio::time::{Duration, MissedTickBehavior, interval};
+use tonic::Status;
+
+use crate::clock;
+use crate::convert::service::view;
+use crate::error::Refusal;
+use crate::leader::Reign;
+use crate::raft::Node;
+
+/// Counts change without a write: a view is looked at again so often.
+const REFRESH: Duration = Duration::from_millis(250);
+
+/// Sends a view at once and after every change, until the caller hangs up.
+pub(super) async fn watch(
+    node: &Node,
+    reign: &Reign,
+    id: &ServiceId,
+    views: &mpsc::Sender<Result<ServiceView, Status>>,
+) {
+    let mut newest = node.watch();
+    let mut refresh = interval(REFRESH);
+    refresh.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut sent = None;
+    loop {
+        tokio::select! {
+            () = views.closed() => return,
+            changed = newest.changed() => if changed.is_err() { return },
+            _ = refresh.tick() => {}
+        }
+        let state = Arc::clone(&newest.borrow_and_update());
+        match view(&state, id, clock::now(), &reign.presence) {
+            Ok(view) => {
+                // The duration moves with every look and is no news by itself.
+                let news = without_durations(view.clone());
+                if sent.as_ref() != Some(&news) {
+                    sent = Some(news);
+                    if views.send(Ok(view)).await.is_err() {
+                        return;
+                    }
+                }
+            }
+            Err(rejection) => {
+                drop(views.send(Err(Refusal::from(rejection).into())).await);
+                return;
+            }
+        }
+    }
+}
+
+fn without_durations(mut view: ServiceView) -> ServiceView {
+    for receipt in &mut view.receipts {
+        receipt.duration_ms = None;
+    }
+    view
+}

@@ -1,0 +1,192 @@
+//! Commands in containers, their files and their ports: finds the container that is meant, and the agent that has it.
+
+use prost::Message as _;
+use roadstead_core::state::task::{LastStatus, Task};
+use roadstead_core::state::task_definition::{NetworkMode, PortMapping};
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::agent::OpenStream;
+use roadstead_proto::stream::purpose::Purpose as Wanted;
+use roadstead_proto::stream::to_agent::Message;
+use roadstead_proto::stream::{Open, ToAgent, ToClient};
+use tokio_stream::StreamExt as _;
+use tonic::Status;
+use tracing::info;
+
+use super::task_logs::container_of;
+use super::volume_files;
+use crate::api::Api;
+use crate::api::aws::ecs::task;
+use crate::api::table::prelude::{Admin, InCluster, Operator, on, write};
+use crate::api::table::{Check, Request, Requirement, Spec, fields};
+use crate::convert::name;
+use crate::error::Refusal;
+use crate::session::Half;
+
+/// Far more than a person types; a script goes through standard input.
+const LONGEST_COMMAND: usize = 128 << 10;
+const LONGEST_PATH: usize = 4096;
+
+const READ_VOLUME: Spec = write(InCluster(Operator)).on(&[on::clusters]);
+const WRITE_VOLUME: Spec = write(InCluster(Admin)).on(&[on::clusters]);
+
+/// The first message decides: a volume has actions of its own, and everything in a container counts as `ecs:ExecuteCommand`.
+pub(super) fn requirement(request: &Request<'_>) -> Requirement {
+    let Ok(ToAgent {
+        message: Some(Message::Open(open)),
+    }) = ToAgent::decode(request.message)
+    else {
+        return Requirement::unreadable();
+    };
+    let cluster = name::cluster(Some(&open.cluster)).to_string();
+    let (action, spec, volume) = match open.purpose.and_then(|purpose| purpose.purpose) {
+        Some(Wanted::ReadVolume(read)) => ("CopyVolume", READ_VOLUME, read.name),
+        Some(Wanted::WriteVolume(write)) => ("WriteVolume", WRITE_VOLUME, write.name),
+        _ => {
+            let input = fields([("cluster", cluster), ("task", open.task)]);
+            return Check::like("ecs:ExecuteCommand", input).into();
+        }
+    };
+    let input = fields([("cluster", cluster)]);
+    Requirement::from(Check::own(action, spec, input)).about(vec![volume])
+}
+
+/// Opens the stream that a client asks for with its first message.
+pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<ToClient>, Status> {
+    let caller = api.context.peer.clone();
+    let reign = api.services.reigns.current()?;
+    let first = client.next().await.transpose()?;
+    let Some(Message::Open(open)) = first.and_then(|first| first.message) else {
+        return Err(Status::invalid_argument(
+            "the first message of a stream must be `open`",
+        ));
+    };
+    let purpose = open.purpose.as_ref().and_then(|one| one.purpose.as_ref());
+    let purpose =
+        purpose.ok_or_else(|| Status::invalid_argument("the purpose is not known here"))?;
+    check(purpose).map_err(Refusal::from)?;
+    let state = api.read().await?;
+    if let Some(asked) = volume_files::Asked::of(purpose) {
+        return volume_files::open_volume(
+            api,
+            &reign,
+            &state,
+            asked,
+            (&open.cluster, caller),
+            client,
+        )
+        .await;
+    }
+    let (cluster, named) = (Some(open.cluster.as_str()), Some(open.task.as_str()));
+    let task = task::find(&state, cluster, named).map_err(Refusal::from)?;
+    let container = container(&state, task, &open, purpose).map_err(Refusal::from)?;
+    info!(
+        caller,
+        task = %task.id,
+        container,
+        instance = %task.container_instance,
+        what = describe(purpose),
+        "a stream to a container is opened"
+    );
+    let request = OpenStream {
+        stream_id: String::new(),
+        task_id: task.id.to_string(),
+        container,
+        purpose: open.purpose.clone(),
+        caller,
+    };
+    let instance = &task.container_instance;
+    let opened = api
+        .services
+        .streams
+        .open(&reign, instance, request, client, &api.services.stop);
+    opened.await
+}
+
+fn check(purpose: &Wanted) -> Result<(), Rejection> {
+    let path = |path: &str| match path.len() {
+        1..=LONGEST_PATH => Ok(()),
+        _ => Err(Rejection::invalid(format!(
+            "a path in a container has 1 to {LONGEST_PATH} bytes."
+        ))),
+    };
+    match purpose {
+        Wanted::Execute(execute) if execute.command.is_empty() => {
+            Err(Rejection::invalid("command must name a program."))
+        }
+        Wanted::Execute(execute) => {
+            let texts = execute.command.iter().chain(&execute.environment);
+            let texts = texts.chain([&execute.user, &execute.working_directory]);
+            let length: usize = texts.map(String::len).sum();
+            if length > LONGEST_COMMAND {
+                return Err(Rejection::invalid(format!(
+                    "command and environment may have at most {} KiB; give what is longer as standard input.",
+                    LONGEST_COMMAND >> 10
+                )));
+            }
+            Ok(())
+        }
+        Wanted::ReadVolume(_) | Wanted::WriteVolume(_) => Ok(()),
+        Wanted::ReadFiles(read) => path(&read.path),
+        Wanted::WriteFiles(write) => path(&write.path),
+        Wanted::Connect(connect) if u16::try_from(connect.port).is_ok_and(|port| port > 0) => {
+            Ok(())
+        }
+        Wanted::Connect(connect) => Err(Rejection::invalid(format!(
+            "{} is not a port; give 1 to 65535.",
+            connect.port
+        ))),
+    }
+}
+
+/// Returns the running container that is meant.
+fn container(
+    state: &ClusterState,
+    task: &Task,
+    open: &Open,
+    purpose: &Wanted,
+) -> Result<String, Rejection> {
+    let named = Some(open.container.clone()).filter(|name| !name.is_empty());
+    let named = match purpose {
+        Wanted::Connect(connect) => named.or_else(|| listener(state, task, connect.port)),
+        _ => named,
+    };
+    let name = container_of(state, task, named)?;
+    let observed = task.containers.iter().find(|one| one.name == name);
+    let status = observed.map_or(task.last_status, |one| one.last_status);
+    match status.max(task.last_status) {
+        LastStatus::Pending => Err(Rejection::invalid(format!(
+            "container '{name}' of task {} does not run yet; see `ctl task describe`.",
+            task.id
+        ))),
+        LastStatus::Stopped => Err(Rejection::invalid(format!(
+            "container '{name}' of task {} has stopped.",
+            task.id
+        ))),
+        LastStatus::Running | LastStatus::Deactivating | LastStatus::Stopping => Ok(name),
+    }
+}
+
+/// Returns the container in whose network a port is to be looked for: the one that maps it, or any where all share one.
+fn listener(state: &ClusterState, task: &Task, port: u32) -> Option<String> {
+    let content = &state.task_definitions.get(&task.task_definition)?.content;
+    let maps = |mapping: &PortMapping| u32::from(mapping.container_port) == port;
+    let mut containers = content.containers.iter();
+    let found = containers.find(|one| one.port_mappings.iter().any(maps));
+    let shared = match content.network_mode {
+        NetworkMode::Awsvpc | NetworkMode::Host => content.containers.first(),
+        NetworkMode::Bridge | NetworkMode::None => None,
+    };
+    found.or(shared).map(|one| one.name.clone())
+}
+
+/// Says for the log what is done; never what is sent.
+fn describe(purpose: &Wanted) -> String {
+    match purpose {
+        Wanted::Execute(execute) => format!("run {:?}", execute.command),
+        Wanted::ReadFiles(read) => format!("read {:?}", read.path),
+        Wanted::WriteFiles(write) => format!("write {:?}", write.path),
+        Wanted::Connect(connect) => format!("connect to port {}", connect.port),
+        Wanted::ReadVolume(volume) => format!("read volume {:?}", volume.name),
+        Wanted::WriteVolume(volume) => format!("write volume {:?}", volume.name),
+    }
+}

@@ -1,0 +1,62 @@
+//! What the hosts of a cluster and their containers use, read when somebody asks.
+
+use futures_util::future::join_all;
+use roadstead_core::ClusterState;
+use roadstead_core::id::TaskId;
+use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_proto::console::{
+    ContainerUsage, DescribeUsageRequest, DescribeUsageResponse, InstanceUsage,
+};
+use tonic::Status;
+
+use crate::api::Api;
+use crate::convert::name;
+use crate::error::Refusal;
+
+/// Asks every agent of a cluster at the same time.
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeUsageRequest,
+) -> Result<DescribeUsageResponse, Status> {
+    let reign = api.services.reigns.current()?;
+    let state = api.read().await?;
+    let cluster = name::cluster(request.cluster.as_deref());
+    state.active_cluster(&cluster).map_err(Refusal::from)?;
+    let instances = state.container_instances.values();
+    let instances =
+        instances.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let asked = instances.map(async |instance| {
+        let usage = api.services.metrics.usage.ask(&reign, &instance.id).await;
+        named(&state, instance, usage)
+    });
+    Ok(DescribeUsageResponse {
+        container_instances: join_all(asked).await,
+    })
+}
+
+/// Adds what agents do not say of themselves.
+fn named(
+    state: &ClusterState,
+    instance: &ContainerInstance,
+    usage: Result<InstanceUsage, &'static str>,
+) -> InstanceUsage {
+    let (usage, trouble) = match usage {
+        Ok(usage) => (usage, None),
+        Err(trouble) => (InstanceUsage::default(), Some(trouble.to_owned())),
+    };
+    let containers = usage.containers.into_iter().map(|container| {
+        let task = container.task.clone().map(TaskId::new);
+        let task = task.and_then(|task| state.tasks.get(&task));
+        ContainerUsage {
+            group: task.map(|task| task.group.clone()),
+            ..container
+        }
+    });
+    InstanceUsage {
+        container_instance: Some(instance.id.to_string()),
+        host_name: Some(instance.host_name.clone()),
+        trouble,
+        containers: containers.collect(),
+        ..usage
+    }
+}

@@ -1,0 +1,265 @@
+//! The files of volumes that outlive their tasks: as an archive to clients, and from them.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::volume::{Volume, VolumeFiles};
+use roadstead_core::{ClusterState, Command, Rejection, arn};
+use roadstead_proto::agent::OpenStream;
+use roadstead_proto::stream::purpose::Purpose as Wanted;
+use roadstead_proto::stream::to_client::Message;
+use roadstead_proto::stream::{End, Purpose, ReadVolume, ToAgent, ToClient, WriteVolume};
+use tokio::task::JoinError;
+use tonic::Status;
+use tracing::{info, warn};
+
+use crate::api::Api;
+use crate::convert::name;
+use crate::error::Refusal;
+use crate::leader::Reign;
+use crate::raft::Node;
+use crate::session::Half;
+use crate::{clock, id};
+
+/// What a client wants of a volume.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Asked<'a> {
+    Read(&'a ReadVolume),
+    Write(&'a WriteVolume),
+}
+
+impl<'a> Asked<'a> {
+    pub(super) fn of(purpose: &'a Wanted) -> Option<Self> {
+        match purpose {
+            Wanted::ReadVolume(read) => Some(Self::Read(read)),
+            Wanted::WriteVolume(write) => Some(Self::Write(write)),
+            _ => None,
+        }
+    }
+}
+
+/// Opens a stream to the host of a volume.
+pub(super) async fn open_volume(
+    api: &Api,
+    reign: &Reign,
+    state: &ClusterState,
+    asked: Asked<'_>,
+    (cluster, caller): (&str, String),
+    client: Half<ToAgent>,
+) -> Result<Half<ToClient>, Status> {
+    let cluster = name::cluster(Some(cluster));
+    state.active_cluster(&cluster).map_err(Refusal::from)?;
+    let (volume, purpose) = match asked {
+        Asked::Read(read) => reading(state, cluster, read),
+        Asked::Write(write) => writing(state, cluster, write, id::volume_generation()),
+    }
+    .map_err(Refusal::from)?;
+    let in_use = matches!(asked, Asked::Read(read) if read.in_use);
+    let instance = &volume.files.container_instance;
+    let writes = matches!(asked, Asked::Write(_));
+    info!(caller, volume = volume.files.name, %instance, writes, "files of a volume are copied");
+    let request = OpenStream {
+        purpose: Some(Purpose {
+            purpose: Some(purpose),
+        }),
+        caller,
+        ..OpenStream::default()
+    };
+    let opened = api
+        .services
+        .streams
+        .open(reign, instance, request, client, &api.services.stop);
+    let opened = opened.await?;
+    let (node, volume) = (Arc::clone(&api.node), Arc::new(volume));
+    let unsettled = writes.then(|| {
+        Arc::new(Unsettled {
+            node: Arc::clone(&node),
+            files: volume.files.clone(),
+        })
+    });
+    Ok(Box::pin(opened.then(move |message| {
+        let (node, volume) = (Arc::clone(&node), Arc::clone(&volume));
+        let unsettled = unsettled.clone();
+        async move {
+            let message = message?;
+            if !is_whole(&message) {
+                return Ok(message);
+            }
+            if !writes {
+                return Ok(end(changed(
+                    &*node.read().await.map_err(Refusal::from)?,
+                    &volume,
+                    in_use,
+                )));
+            }
+            // Also when the client hangs up now.
+            let restored = tokio::spawn(async move {
+                let _unsettled = unsettled;
+                restore(&node, &volume).await
+            });
+            let died = |error: JoinError| Status::internal(error.to_string());
+            Ok(end(restored.await.map_err(died)??))
+        }
+    })))
+}
+
+/// Files that a host may have got. When the stream is over, however it ended, the host removes them unless they are the volume.
+struct Unsettled {
+    node: Arc<Node>,
+    files: VolumeFiles,
+}
+
+impl Drop for Unsettled {
+    fn drop(&mut self) {
+        let (node, volume) = (Arc::clone(&self.node), self.files.clone());
+        tokio::spawn(async move {
+            let name = volume.name.clone();
+            let at = clock::now();
+            let discarded = node.write(Command::DiscardVolume { volume, at }).await;
+            if !matches!(discarded, Ok(Ok(()))) {
+                warn!(
+                    volume = name,
+                    "files that became no volume may stay on their host"
+                );
+            }
+        });
+    }
+}
+
+/// The files of a volume, or what is to become them.
+struct Files {
+    id: VolumeId,
+    files: VolumeFiles,
+}
+
+fn reading(
+    state: &ClusterState,
+    cluster: ClusterName,
+    read: &ReadVolume,
+) -> Result<(Files, Wanted), Rejection> {
+    let id = VolumeId {
+        cluster,
+        name: read.name.clone(),
+    };
+    let volume = state.volume(&id)?;
+    if !read.in_use {
+        state.unused(&id)?;
+    }
+    let generation = volume.generation;
+    let instance = volume.container_instance.clone();
+    let wanted = Wanted::ReadVolume(ReadVolume {
+        generation,
+        ..read.clone()
+    });
+    Ok((files(id, instance, generation), wanted))
+}
+
+fn writing(
+    state: &ClusterState,
+    cluster: ClusterName,
+    write: &WriteVolume,
+    generation: u64,
+) -> Result<(Files, Wanted), Rejection> {
+    let id = VolumeId {
+        cluster,
+        name: write.name.clone(),
+    };
+    id.check()?;
+    state.unused(&id)?;
+    let instance = host(state, &id, &write.container_instance)?;
+    let wanted = Wanted::WriteVolume(WriteVolume {
+        generation,
+        ..write.clone()
+    });
+    Ok((files(id, instance, generation), wanted))
+}
+
+fn files(id: VolumeId, container_instance: ContainerInstanceId, generation: u64) -> Files {
+    let name = id.name.clone();
+    let files = VolumeFiles {
+        container_instance,
+        name,
+        generation,
+    };
+    Files { id, files }
+}
+
+/// Chooses the host of restored files: the one that is asked for, else that of the volume, else the only one there is.
+fn host(
+    state: &ClusterState,
+    id: &VolumeId,
+    asked: &str,
+) -> Result<ContainerInstanceId, Rejection> {
+    let instances = state.container_instances.values();
+    let mut hosts = instances
+        .filter(|one| one.cluster == id.cluster && one.status != InstanceStatus::Inactive)
+        .map(|one| &one.id);
+    if !asked.is_empty() {
+        let asked = arn::short_name(asked);
+        let found = hosts.find(|one| one.as_str() == asked);
+        return found.cloned().ok_or_else(|| {
+            Rejection::client(format!(
+                "There is no container instance {asked} in cluster {}.",
+                id.cluster
+            ))
+        });
+    }
+    let hosts: Vec<_> = hosts.collect();
+    let own = state.volumes.get(id).map(|one| &one.container_instance);
+    match (own.filter(|own| hosts.contains(own)), hosts.as_slice()) {
+        (Some(own), _) => Ok(own.clone()),
+        (None, [only]) => Ok((*only).clone()),
+        (None, []) => Err(Rejection::client(format!(
+            "Cluster {} has no container instance that could hold volume {}.",
+            id.cluster, id.name
+        ))),
+        (None, _) => Err(Rejection::invalid(format!(
+            "Volume {} has no host yet, and cluster {} has several: name a container instance.",
+            id.name, id.cluster
+        ))),
+    }
+}
+
+/// Returns why what was read is not what the volume had: its files went meanwhile, or a task came to them.
+fn changed(state: &ClusterState, volume: &Files, in_use: bool) -> Option<String> {
+    let Files { id, files } = volume;
+    let same = |now: &Volume| now.generation == files.generation;
+    if !state.volumes.get(id).is_some_and(same) {
+        return Some(format!(
+            "volume {} was removed or restored meanwhile",
+            id.name
+        ));
+    }
+    let unused = state.unused(id).err().filter(|_| !in_use);
+    unused.map(|rejection| rejection.message)
+}
+
+/// Whether an agent says that it has all files.
+fn is_whole(message: &ToClient) -> bool {
+    matches!(&message.message, Some(Message::End(end)) if end.exit_code == Some(0) && end.failure.is_none())
+}
+
+fn end(failure: Option<String>) -> ToClient {
+    let end = End {
+        exit_code: failure.is_none().then_some(0),
+        failure,
+    };
+    ToClient {
+        message: Some(Message::End(end)),
+    }
+}
+
+/// Makes files that are on their host the volume's; returns why that cannot be.
+async fn restore(node: &Node, volume: &Files) -> Result<Option<String>, Refusal> {
+    let Files { id, files } = volume;
+    let restored = Command::RestoreVolume {
+        id: id.clone(),
+        container_instance: files.container_instance.clone(),
+        generation: files.generation,
+        at: clock::now(),
+    };
+    let restored = node.write(restored).await?;
+    Ok(restored.err().map(|rejection| rejection.message))
+}

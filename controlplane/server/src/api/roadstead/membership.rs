@@ -1,0 +1,152 @@
+//! Who may join, and which servers are members: what operators decide.
+
+use std::time::Duration;
+
+use roadstead_client::join::Token;
+use roadstead_core::id::JoinTokenId;
+use roadstead_core::state::join::{JoinToken, Role};
+use roadstead_core::state::trust::TrustChange;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::console::{
+    self as wire, CreateJoinTokenRequest, CreateJoinTokenResponse, DeleteJoinTokenRequest,
+    DeleteJoinTokenResponse, ListJoinTokensRequest, ListJoinTokensResponse, RemoveMemberRequest,
+    RemoveMemberResponse,
+};
+use sha2::{Digest as _, Sha256};
+use tonic::Status;
+
+use crate::api::{Api, operations};
+use crate::convert::seconds;
+use crate::error::Refusal;
+use crate::raft::Node;
+use crate::{clock, id, pki};
+
+operations! {
+    [grpc(console::membership_rpc), servers] {
+        CreateJoinToken: create_token, write(Global(Admin));
+        ListJoinTokens: list_tokens, read(Global(Admin));
+        DeleteJoinToken: delete_token, write(Global(Admin));
+        RemoveMember: remove_member, write(Global(Admin)).on_leader();
+    }
+}
+
+const VALID: Duration = Duration::from_secs(60 * 60);
+const LONGEST_VALID: Duration = Duration::from_secs(24 * 60 * 60);
+
+async fn remove_member(
+    api: &Api,
+    request: RemoveMemberRequest,
+) -> Result<RemoveMemberResponse, Status> {
+    let id = request.id;
+    let id = id.and_then(|id| u64::try_from(id).ok());
+    let id = id.ok_or_else(|| Status::invalid_argument("id must be a server's number"))?;
+    api.services.registry.check_can_spare(id).await?;
+    // First, so that it does not come back by itself in between.
+    let dismissed = api.node.write(Command::DismissServer { id }).await?;
+    dismissed.map_err(|rejection| crate::error::rejected(&rejection))?;
+    let was_member = api.node.members().iter().any(|member| member.id == id);
+    if let Err(leader) = api.node.remove_member(id).await? {
+        return Err(roadstead_client::not_leader(leader.endpoint().as_ref()));
+    }
+    // Last, because the change of the membership may need its answer.
+    let holder = Role::Server.holder(&id.to_string());
+    if was_member
+        && let Err(rejection) = api
+            .node
+            .write(super::authority::command(TrustChange::Revoke { holder }))
+            .await?
+    {
+        tracing::warn!(id, %rejection, "the server's certificate is not revoked; `ctl authority revoke` does it later");
+    }
+    Ok(RemoveMemberResponse {})
+}
+
+async fn create_token(
+    api: &Api,
+    request: CreateJoinTokenRequest,
+) -> Result<CreateJoinTokenResponse, Refusal> {
+    let name = request.role.unwrap_or_default();
+    let role = Role::named(&name).ok_or_else(|| {
+        let names: Vec<&str> = Role::ALL.iter().map(|role| role.name()).collect();
+        Rejection::invalid(format!("role must be one of {}.", names.join(", ")))
+    })?;
+    make_token(&api.node, role, None, validity(request.valid_seconds)?).await
+}
+
+pub(in crate::api) fn validity(seconds: Option<i32>) -> Result<Duration, Rejection> {
+    let Some(seconds) = seconds else {
+        return Ok(VALID);
+    };
+    u64::try_from(seconds)
+        .ok()
+        .map(Duration::from_secs)
+        .filter(|valid| (Duration::from_secs(1)..=LONGEST_VALID).contains(valid))
+        .ok_or_else(|| Rejection::invalid("validSeconds must be 1 to 86400."))
+}
+
+/// Makes a token; the answer is the only place where its secret stands.
+pub(in crate::api) async fn make_token(
+    node: &Node,
+    role: Role,
+    user: Option<(String, String)>,
+    valid: Duration,
+) -> Result<CreateJoinTokenResponse, Refusal> {
+    let state = node.read().await?;
+    let authority_digest = pki::digest(pki::authority(&state)?)?;
+    let (token_id, secret) = (id::join_token(), id::secret());
+    let at = clock::now();
+    let token = JoinToken {
+        id: token_id.clone(),
+        role,
+        secret_hash: Sha256::digest(&secret).to_vec(),
+        created_at: at,
+        expires_at: at.after(valid),
+        user,
+    };
+    node.write(Command::CreateJoinToken {
+        token: token.clone(),
+        at,
+    })
+    .await??;
+    let written = Token {
+        id: token_id.to_string(),
+        secret,
+        authority_digest,
+    };
+    Ok(CreateJoinTokenResponse {
+        join_token: Some(to_proto(&token)),
+        token: Some(written.to_string()),
+    })
+}
+
+async fn list_tokens(
+    api: &Api,
+    _request: ListJoinTokensRequest,
+) -> Result<ListJoinTokensResponse, Refusal> {
+    let (state, now) = (api.node.read().await?, clock::now());
+    let live = state
+        .join_tokens
+        .values()
+        .filter(|one| one.expires_at > now);
+    Ok(ListJoinTokensResponse {
+        join_tokens: live.map(|one| to_proto(one)).collect(),
+    })
+}
+
+async fn delete_token(
+    api: &Api,
+    request: DeleteJoinTokenRequest,
+) -> Result<DeleteJoinTokenResponse, Refusal> {
+    let id = JoinTokenId::new(request.id.unwrap_or_default());
+    api.node.write(Command::DeleteJoinToken { id }).await??;
+    Ok(DeleteJoinTokenResponse {})
+}
+
+fn to_proto(token: &JoinToken) -> wire::JoinToken {
+    wire::JoinToken {
+        id: Some(token.id.to_string()),
+        role: Some(token.role.name().to_owned()),
+        created_at: Some(seconds(token.created_at)),
+        expires_at: Some(seconds(token.expires_at)),
+    }
+}

@@ -1,0 +1,147 @@
+//! People with a role. Each is a user of Identity and Access Management, so one set of policies holds for `ctl`, the console and AWS's tools.
+
+pub(in crate::api) mod login;
+
+use roadstead_core::document::user::{Grant, OperatorRole};
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::join::Role;
+use roadstead_core::state::trust::TrustChange;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::console as wire;
+
+use crate::api::aws::iam::user::{self, User};
+use crate::api::roadstead::{authority, membership};
+use crate::api::{Api, operations};
+use crate::convert::count;
+use crate::convert::given;
+use crate::error::Refusal;
+use crate::pki::{self, Holder};
+use crate::store::document;
+
+operations! {
+    [grpc(console::operators_rpc)] {
+        PutOperator: put, write(Global(Admin));
+        ListOperators: list, read(Global(Admin));
+        DeleteOperator: delete, write(Global(Admin));
+        PutLoginProvider: login::put_provider, write(Global(Admin));
+        DescribeLoginProvider: login::describe_provider, read(Global(Admin));
+    }
+}
+
+const MOST_GRANTS: usize = 100;
+
+async fn put(
+    api: &Api,
+    request: wire::PutOperatorRequest,
+) -> Result<wire::PutOperatorResponse, Refusal> {
+    let name = given(request.name.as_deref(), "name")?;
+    let role = OperatorRole::ALL
+        .into_iter()
+        .find(|role| role.name().eq_ignore_ascii_case(request.role()));
+    if role.is_none() && !request.role().eq_ignore_ascii_case("none") {
+        return Err(Rejection::invalid("The role must be admin, operator, viewer or none.").into());
+    }
+    let cluster = request.cluster.as_deref().map(ClusterName::new);
+    let valid = request
+        .token_valid_seconds
+        .map(|seconds| membership::validity(Some(seconds)))
+        .transpose()?;
+    let state = document::change(api, name, |state, known: Option<User>| {
+        let mut user = known.map_or_else(|| user::new_user(state, name), Ok)?;
+        user.grants.retain(|grant| grant.cluster != cluster);
+        if let Some(role) = role {
+            cluster
+                .iter()
+                .try_for_each(|name| state.active_cluster(name).map(drop))?;
+            user.grants.push(Grant {
+                role,
+                cluster: cluster.clone(),
+            });
+        }
+        if user.grants.len() > MOST_GRANTS {
+            return Err(Rejection::client(format!(
+                "An operator has a role in {MOST_GRANTS} clusters at most."
+            ))
+            .into());
+        }
+        Ok(Some(user))
+    });
+    let user = user::found(&*state.await?, name)?;
+    let token = match valid {
+        Some(valid) => {
+            let of_user = Some((user.name.clone(), user.id.clone()));
+            membership::make_token(&api.node, Role::User, of_user, valid)
+                .await?
+                .token
+        }
+        None => None,
+    };
+    Ok(wire::PutOperatorResponse {
+        operator: Some(described(user)),
+        token,
+    })
+}
+
+async fn list(
+    api: &Api,
+    _: wire::ListOperatorsRequest,
+) -> Result<wire::ListOperatorsResponse, Refusal> {
+    let users = document::all::<User>(&*api.read().await?)?.into_iter();
+    Ok(wire::ListOperatorsResponse {
+        operators: users
+            .filter(|user| !user.grants.is_empty())
+            .map(described)
+            .collect(),
+    })
+}
+
+/// Who has joined with a token for all rights is no user, and is known by the name alone.
+async fn delete(
+    api: &Api,
+    request: wire::DeleteOperatorRequest,
+) -> Result<wire::DeleteOperatorResponse, Refusal> {
+    let (state, name) = (api.read().await?, given(request.name.as_deref(), "name")?);
+    let user = document::find::<User>(&state, name)?;
+    let of_user = user
+        .as_ref()
+        .map(|user| Holder::of_user(&state, name, &user.id).name());
+    let holders = of_user
+        .into_iter()
+        .chain(pki::is_label(name).then(|| Role::Operator.holder(name)));
+    let mut commands =
+        Vec::from_iter(holders.map(|holder| authority::command(TrustChange::Revoke { holder })));
+    let keys = state.access_keys.iter().filter(|(_, key)| key.user == name);
+    let keys = Vec::from_iter(keys.map(|(id, _)| Command::DeleteAccessKey { id: id.clone() }));
+    let access_keys = Some(count(keys.len()));
+    commands.extend(keys);
+    if commands.is_empty() {
+        return Err(Rejection::client(format!(
+            "There is no operator {name:.64}; `ctl operator list` has them."
+        ))
+        .into());
+    }
+    commands.extend(
+        user.is_some()
+            .then(|| document::removal::<User>(&state, name)),
+    );
+    commands.extend(super::console_session::removals(
+        &state,
+        &Role::Operator.holder(name),
+    )?);
+    api.write_all(commands).await?;
+    Ok(wire::DeleteOperatorResponse {
+        had_user: Some(user.is_some()),
+        access_keys,
+    })
+}
+
+fn described(user: User) -> wire::Operator {
+    let grant = |grant: Grant| wire::Grant {
+        role: Some(grant.role.name().to_owned()),
+        cluster: grant.cluster.map(|name| name.to_string()),
+    };
+    wire::Operator {
+        name: Some(user.name),
+        grants: user.grants.into_iter().map(grant).collect(),
+    }
+}

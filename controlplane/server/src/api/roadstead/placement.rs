@@ -1,0 +1,204 @@
+//! What `ctl` needs for placement beside the operations of Amazon ECS: plans, attributes, and a cluster's default strategy.
+
+use std::time::{Duration, Instant};
+
+use roadstead_core::id::{ClusterName, ContainerInstanceId};
+use roadstead_core::plan::{self, Change, Move, Plan};
+use roadstead_core::state::task::DesiredStatus;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::ecs as wire;
+
+use crate::api::aws::ecs::{capacity_provider, service, task_definition};
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::within;
+use crate::convert::{self, count, name};
+use crate::error::Refusal;
+
+operations! {
+    [grpc(ecs::placement_rpc)] {
+        ChangeAttributes: change_attributes, write(InCluster(Operator)).on(&[on::clusters]);
+        SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]);
+    }
+    [grpc(ecs::placement_rpc), console] {
+        Plan: foresee, read(InCluster(Viewer)).on(&[on::clusters]).or_in_console(alias::describe_clusters);
+    }
+}
+
+/// Well within the patience of `ctl`.
+const LONGEST_PLANNING: Duration = Duration::from_secs(8);
+const MOST_MOVES: usize = 1000;
+const MOST_INSTANCES: usize = 1000;
+
+pub(crate) async fn foresee(
+    api: &Api,
+    request: wire::PlanRequest,
+) -> Result<wire::PlanResponse, Refusal> {
+    let mut state = ClusterState::clone(&*api.read().await?);
+    let cluster = name::cluster(request.cluster.as_deref());
+    let change = read_change(&mut state, &cluster, request)?;
+    let (now, began) = (clock::now(), Instant::now());
+    // A large plan takes seconds, in which the server has heartbeats to answer.
+    let planned = tokio::task::spawn_blocking(move || {
+        let plan = plan::foresee(&state, &cluster, change.clone(), now, || {
+            began.elapsed() < LONGEST_PLANNING
+        });
+        plan.map(|plan| describe(&state, &change, &plan))
+    });
+    let planned = planned
+        .await
+        .map_err(|error| Rejection::client(format!("The plan could not be made: {error}.")))?;
+    Ok(planned?)
+}
+
+/// Reads what is asked about, and registers its new revision in the `copy`.
+fn read_change(
+    copy: &mut ClusterState,
+    cluster: &ClusterName,
+    request: wire::PlanRequest,
+) -> Result<Change, Rejection> {
+    let instances = |given: &[String], field| -> Result<Vec<_>, Rejection> {
+        within(given.len(), MOST_INSTANCES, field)?;
+        given
+            .iter()
+            .map(|one| instance(copy, cluster, Some(one)))
+            .collect()
+    };
+    let mut change = Change {
+        update: None,
+        drained: instances(&request.drained_instances, "drainedInstances")?,
+        lost: instances(&request.lost_instances, "lostInstances")?,
+    };
+    let Some(mut update) = request.update else {
+        return Ok(change);
+    };
+    if let Some(new) = request.new_task_definition {
+        let definition = task_definition::checked(new)?;
+        update.task_definition = Some(definition.family.to_string());
+        copy.apply(Command::RegisterTaskDefinition {
+            definition,
+            at: clock::now(),
+        })?;
+    }
+    let id = service::reference(Some(cluster.as_str()), update.service.as_deref())?;
+    let named = update.task_definition.as_deref();
+    let definition = named
+        .map(|text| crate::launch::resolve(copy, Some(text)))
+        .transpose()?;
+    change.update = Some((
+        id,
+        convert::service::update_from_request(&update, definition)?,
+    ));
+    Ok(change)
+}
+
+fn describe(before: &ClusterState, change: &Change, plan: &Plan) -> wire::PlanResponse {
+    let services = plan
+        .services
+        .iter()
+        .map(|(id, outcome)| wire::PlannedService {
+            service: Some(id.service.to_string()),
+            desired_count: plan
+                .state
+                .services
+                .get(id)
+                .map(|one| count(one.spec.desired_count)),
+            running_before: Some(count(outcome.before)),
+            fewest_running: Some(count(outcome.fewest)),
+            most_running: Some(count(outcome.most)),
+            running_after: Some(count(outcome.after)),
+            unfinished: outcome.unfinished.clone(),
+        });
+    let hosts = change.drained.iter().chain(&change.lost);
+    let left = hosts.flat_map(|id| plan.state.live_tasks_on(id));
+    let milestones = plan.milestones.iter().map(|one| wire::PlannedMove {
+        step: Some(count(one.step)),
+        after_seconds: Some(count(one.after.as_secs())),
+        action: Some(one.activity.clone()),
+        service: Some(one.service.service.to_string()),
+        ..Default::default()
+    });
+    let moves = plan.moves.iter().take(MOST_MOVES);
+    let mut moves: Vec<_> = moves
+        .map(|one| describe_move(before, &plan.state, one))
+        .chain(milestones)
+        .collect();
+    moves.sort_by_key(|one| one.step);
+    moves.truncate(MOST_MOVES);
+    wire::PlanResponse {
+        omitted_moves: Some(count(
+            plan.moves.len() + plan.milestones.len() - moves.len(),
+        )),
+        moves,
+        services: services.collect(),
+        standalone_tasks: left
+            .filter(|task| task.service.is_none())
+            .map(|task| task.id.to_string())
+            .collect(),
+        cut_short: Some(plan.cut_short),
+    }
+}
+
+fn describe_move(before: &ClusterState, after: &ClusterState, planned: &Move) -> wire::PlannedMove {
+    let task = &after.tasks[&planned.task];
+    let action = match planned.to {
+        DesiredStatus::Running => "START",
+        DesiredStatus::Stopped => "STOP",
+    };
+    let instance = after.container_instances.get(&task.container_instance);
+    wire::PlannedMove {
+        step: Some(count(planned.step)),
+        after_seconds: Some(count(planned.after.as_secs())),
+        action: Some(action.to_owned()),
+        service: task.service.as_ref().map(|of| of.name.to_string()),
+        task_definition: Some(task.task_definition.to_string()),
+        task: before
+            .tasks
+            .contains_key(&task.id)
+            .then(|| task.id.to_string()),
+        container_instance: Some(task.container_instance.to_string()),
+        host_name: instance.map(|one| one.host_name.clone()),
+    }
+}
+
+async fn change_attributes(
+    api: &Api,
+    request: wire::ChangeAttributesRequest,
+) -> Result<wire::ChangeAttributesResponse, Refusal> {
+    let cluster = name::cluster(request.cluster.as_deref());
+    let id = instance(
+        &*api.read().await?,
+        &cluster,
+        request.container_instance.as_deref(),
+    )?;
+    let pair = |one: &wire::Attribute| (one.name().to_owned(), one.value().to_owned());
+    let command = Command::ChangeAttributes {
+        container_instance: id.clone(),
+        added: request.added.iter().map(pair).collect(),
+        removed: request.removed,
+    };
+    let state = api.write(command).await?;
+    let changed = state.container_instances.get(&id);
+    Ok(wire::ChangeAttributesResponse {
+        container_instance: changed.map(|one| convert::container_instance::to_proto(&state, one)),
+    })
+}
+
+fn instance(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    reference: Option<&str>,
+) -> Result<ContainerInstanceId, Rejection> {
+    state.active_cluster(cluster)?;
+    let id = name::container_instance(reference)?;
+    if state
+        .container_instances
+        .get(&id)
+        .is_some_and(|one| one.cluster == *cluster)
+    {
+        return Ok(id);
+    }
+    Err(Rejection::invalid(format!(
+        "There is no container instance {id} in cluster {cluster}; `ctl instance list` shows those that there are."
+    )))
+}

@@ -1,0 +1,209 @@
+//! Finds the resources that a request names, as ARNs. Table entries list these functions in `on(..)`.
+//!
+//! Each function reads a name or an ARN as the handlers do, so that a policy means the same resource however a request spells it.
+
+pub(crate) mod ecs;
+pub(crate) mod elb;
+pub(crate) mod iam;
+
+use roadstead_core::id::{SecretName, TaskId};
+use roadstead_core::principal::Principal;
+use roadstead_core::{ClusterState, arn};
+use roadstead_wire::json::Value;
+use roadstead_wire::request;
+
+use crate::convert::{self, name};
+
+/// A request whose permissions are being checked.
+#[derive(Debug)]
+pub(crate) struct Subject<'a> {
+    pub(super) state: &'a ClusterState,
+    pub(super) caller: &'a Principal,
+    pub(super) input: &'a Value,
+    pub(super) members: Members<'a>,
+}
+
+impl Subject<'_> {
+    /// Converts each text in the first of these fields that is present. A text that `to_arn` cannot read stays as it is.
+    fn each(&self, fields: &[&str], to_arn: impl Fn(&str) -> Option<String>) -> Vec<String> {
+        to_arns(self.members.texts(fields), &to_arn)
+    }
+
+    /// Returns the ARN of a resource that is named by itself or by an ARN, of which only the name counts.
+    fn arn(&self, service: &str, kind: &str, text: &str) -> String {
+        let in_arn = text.split_once(kind).filter(|_| text.starts_with("arn:"));
+        let name = in_arn.map_or(text, |(_, name)| name);
+        self.state.arns().of(service, &format!("{kind}{name}"))
+    }
+}
+
+/// Returns a field as the request reader does: an empty field does not hide a later one of the same name.
+pub(super) fn field<'a>(message: &'a Value, name: &str) -> Option<&'a Value> {
+    let Value::Members(fields) = message else {
+        return None;
+    };
+    let is_it =
+        |(field, value): &&(String, Value)| field.eq_ignore_ascii_case(name) && !value.is_empty();
+    fields.iter().find(is_it).map(|(_, value)| value)
+}
+
+fn to_arns(texts: Vec<&str>, to_arn: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
+    let texts = texts.into_iter();
+    texts
+        .map(|text| to_arn(text).unwrap_or_else(|| text.to_owned()))
+        .collect()
+}
+
+/// The members of a request as its reader takes them: whatever the case of their names, and out of what `describe` has printed.
+#[derive(Debug)]
+pub(crate) struct Members<'a>(Vec<(&'a str, &'a Value)>);
+
+impl<'a> Members<'a> {
+    pub(super) fn of(operation: &str, input: &'a Value) -> Self {
+        let request = format!("{operation}Request");
+        Self(request::members(&request, input))
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&'a Value> {
+        let mut all = self.0.iter();
+        let found =
+            all.find(|(other, value)| other.eq_ignore_ascii_case(name) && !value.is_empty());
+        found.map(|(_, value)| *value)
+    }
+
+    /// Returns the texts of the first of these members that is there.
+    pub(super) fn texts(&self, names: &[&str]) -> Vec<&'a str> {
+        let found = names.iter().find_map(|name| self.get(name));
+        match found {
+            Some(Value::List(values)) => values.iter().filter_map(Value::text).collect(),
+            Some(value) => value.text().into_iter().collect(),
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns a text of each message in a list.
+    fn within(&self, list: &str, name: &str) -> Vec<&'a str> {
+        let Some(Value::List(values)) = self.get(list) else {
+            return Vec::new();
+        };
+        let texts = values.iter().filter_map(|value| value.member(name)?.text());
+        texts.filter(|text| !text.is_empty()).collect()
+    }
+
+    pub(super) fn text(&self, names: &[&str]) -> Option<&'a str> {
+        self.texts(names).first().copied()
+    }
+
+    /// Returns the tags that a request gives, in either of the forms that services have for them.
+    pub(super) fn tags(&self) -> Vec<(String, String)> {
+        let text = |value: Option<&Value>| {
+            let text = value.and_then(Value::text);
+            text.unwrap_or_default().to_owned()
+        };
+        match self.get("tags").or_else(|| self.get("tag")) {
+            Some(Value::List(tags)) => {
+                let pair = |tag: &Value| (text(tag.member("key")), text(tag.member("value")));
+                tags.iter().map(pair).collect()
+            }
+            Some(Value::Members(tags)) => {
+                let pair = |(key, value): &(String, Value)| (key.clone(), text(Some(value)));
+                tags.iter().map(pair).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// For our own operations: the request's cluster, then the cluster of each ARN or task in the request.
+pub(crate) fn clusters(subject: &Subject<'_>) -> Vec<String> {
+    let (state, input) = (subject.state, subject.input);
+    let text = |name| field(input, name).and_then(Value::text);
+    let named = ["name", "task", "containerInstance"]
+        .into_iter()
+        .filter_map(text);
+    let others = named.filter_map(|name| match arn::resource(name).as_deref() {
+        Some([_, cluster, _]) => Some(*cluster),
+        _ => Some(state.tasks.get(&TaskId::new(name))?.cluster.as_str()),
+    });
+    let updated = field(input, "update").and_then(|update| field(update, "cluster")?.text());
+    let clusters = [text("cluster")]
+        .into_iter()
+        .chain(others.chain(updated).map(Some));
+    clusters
+        .map(|cluster| state.arns().cluster(&name::cluster(cluster)))
+        .collect()
+}
+
+pub(crate) fn secret(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["SecretId", "SecretIdList", "Name"], |text| {
+        let known = subject
+            .state
+            .find_secret(text)
+            .map(|known| known.name.clone());
+        let name = known.or_else(|| (!text.starts_with("arn:")).then(|| SecretName::new(text)))?;
+        Some(subject.state.arns().secret(&name))
+    })
+}
+
+pub(crate) fn parameter(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Name", "Names", "ResourceId", "Path"], |text| {
+        let arns = subject.state.arns();
+        if text == "/" {
+            return Some(arns.of("ssm", "parameter/"));
+        }
+        let (text, _) = convert::parameter::versioned(text);
+        let (name, _) = convert::parameter::name(Some(text)).ok()?;
+        Some(arns.parameter(&name))
+    })
+}
+
+pub(crate) fn log_group(subject: &Subject<'_>) -> Vec<String> {
+    let fields = [
+        "logGroupName",
+        "logGroupIdentifier",
+        "logGroupNamePrefix",
+        "resourceArn",
+    ];
+    subject.each(&fields, |text| {
+        let name = text
+            .split_once(":log-group:")
+            .map_or(text, |(_, name)| name);
+        Some(subject.state.arns().log_group(name.trim_end_matches(":*")))
+    })
+}
+
+pub(crate) fn repository(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(
+        &["repositoryName", "repositoryNames", "resourceArn"],
+        |text| Some(subject.arn("ecr", "repository/", text)),
+    )
+}
+
+pub(crate) fn security_group(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["GroupId", "ResourceId"], |text| {
+        Some(subject.arn("ec2", "security-group/", text))
+    })
+}
+
+pub(crate) fn certificate(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["CertificateArn"], |text| {
+        let id = name::certificate(Some(text)).ok()?;
+        Some(subject.state.arns().certificate(&id))
+    })
+}
+
+pub(crate) fn alarm(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["AlarmName", "AlarmNames", "ResourceARN"], |text| {
+        Some(subject.arn("cloudwatch", "alarm:", text))
+    })
+}
+
+pub(crate) fn assumed_role(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["RoleArn"], |_| None)
+}
+
+pub(crate) fn cloud_map(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Id", "NamespaceId", "ServiceId", "ResourceARN"], |text| {
+        Some(crate::api::aws::cloud_map::arn(subject.state, text))
+    })
+}

@@ -1,0 +1,145 @@
+//! The part of a table entry that declares permissions, auditing and routing.
+
+use roadstead_core::document::user::OperatorRole;
+use roadstead_wire::json::Value;
+
+use super::check::{Check, Request, Requirement};
+use super::needs::Need;
+use super::on::Subject;
+use crate::access::grant::MinimumRole;
+
+/// Decides whether a permitted call is audited. A denied call always is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// Changes no resource. Not audited.
+    Read,
+    /// Returns a secret. Audited.
+    ReadSecret,
+    Write,
+}
+
+/// Returns the ARNs that a request names.
+type Resources = fn(&Subject<'_>) -> Vec<String>;
+
+/// Where an operation's permissions come from.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Source {
+    Own,
+    SameAs(&'static str),
+    ByRequest(fn(&Request<'_>) -> Requirement),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Spec {
+    pub(super) source: Source,
+    pub(super) access: Access,
+    pub(super) role: MinimumRole,
+    pub(super) resources: &'static [Resources],
+    pub(super) in_cluster: bool,
+    pub(super) also: Option<fn(&Subject<'_>) -> Vec<Need>>,
+    pub(super) console_alias: Option<fn(&Value) -> Check>,
+    pub(crate) unsigned: bool,
+    pub(crate) on_leader: bool,
+    pub(crate) large: bool,
+}
+
+const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
+    Spec {
+        source,
+        access,
+        role,
+        resources: &[],
+        in_cluster: false,
+        also: None,
+        console_alias: None,
+        unsigned: false,
+        on_leader: false,
+        large: false,
+    }
+}
+
+pub(crate) const fn read(role: MinimumRole) -> Spec {
+    spec(Source::Own, Access::Read, role)
+}
+
+pub(crate) const fn read_secret(role: MinimumRole) -> Spec {
+    spec(Source::Own, Access::ReadSecret, role)
+}
+
+pub(crate) const fn write(role: MinimumRole) -> Spec {
+    spec(Source::Own, Access::Write, role)
+}
+
+/// The operation has no action of its own. It is checked and audited as the operation with this action.
+pub(crate) const fn same_as(action: &'static str) -> Spec {
+    delegated(Source::SameAs(action))
+}
+
+/// The action depends on the request.
+pub(crate) const fn by_request(requirement: fn(&Request<'_>) -> Requirement) -> Spec {
+    delegated(Source::ByRequest(requirement))
+}
+
+/// Access and role come from `source`. The values here are the strictest, in case they are ever consulted.
+const fn delegated(source: Source) -> Spec {
+    spec(
+        source,
+        Access::Write,
+        MinimumRole::Global(OperatorRole::Admin),
+    )
+}
+
+impl Spec {
+    /// The action is checked on the result of the first of these functions that returns any ARN. Without one, it is checked on `*`.
+    pub(crate) const fn on(self, resources: &'static [Resources]) -> Self {
+        Self { resources, ..self }
+    }
+
+    /// Sets the condition key `ecs:cluster` to the request's cluster when the resource does not name one.
+    pub(crate) const fn in_cluster(self) -> Self {
+        Self {
+            in_cluster: true,
+            ..self
+        }
+    }
+
+    /// Adds permissions beyond the operation's own action, such as `iam:PassRole`.
+    pub(crate) const fn also(self, needs: fn(&Subject<'_>) -> Vec<Need>) -> Self {
+        Self {
+            also: Some(needs),
+            ..self
+        }
+    }
+
+    /// The console also accepts the action that it checked for this operation in version 0.2.0.
+    pub(crate) const fn or_in_console(self, alias: fn(&Value) -> Check) -> Self {
+        Self {
+            console_alias: Some(alias),
+            ..self
+        }
+    }
+
+    /// The request needs no signature.
+    pub(crate) const fn unsigned(self) -> Self {
+        Self {
+            unsigned: true,
+            ..self
+        }
+    }
+
+    /// Only the leader can answer. A follower forwards a call from its own socket.
+    pub(crate) const fn on_leader(self) -> Self {
+        Self {
+            on_leader: true,
+            ..self
+        }
+    }
+
+    /// A gRPC request may be as large as a raft message, and not only 4 MiB.
+    pub(crate) const fn large(self) -> Self {
+        Self {
+            large: true,
+            ..self
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Tests of handlers, in this process. `server` starts a control plane of one server without listeners.
+
+mod bad_requests;
+mod dialects;
+mod doctor;
+mod permissions;
+mod server;

@@ -1,0 +1,122 @@
+//! A control plane of one server in the test's process: real raft on a temporary directory, and no listeners.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use prost::Message;
+use roadstead_core::principal::Principal;
+use roadstead_proto::rpc::{Incoming, Method};
+use roadstead_wire::protocol::Protocol;
+use roadstead_wire::{Fault, json};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+use tonic::Status;
+
+use crate::access::permission::Origin;
+use crate::api::table::{self, Operation};
+use crate::api::{Api, Dialect, RequestContext};
+use crate::front::json_call::{JsonCall, Via};
+use crate::raft::Node;
+use crate::serve::services;
+use crate::{Config, sealing};
+
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+
+pub(super) struct Server {
+    pub(super) api: Api,
+    _stop: DropGuard,
+    _directory: TempDir,
+}
+
+impl Server {
+    /// Returns when the server leads and has the cluster `default`.
+    pub(super) async fn start() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().to_owned();
+        let config = Arc::new(Config::new(1, data.clone(), data.join("socket")));
+        let node = Arc::new(Node::start(&config).await.unwrap());
+        let (keys, stop) = (
+            Arc::new(sealing::Store::new(&data)),
+            CancellationToken::new(),
+        );
+        let api = services::start(&node, &config, &keys, &TaskTracker::new(), &stop);
+        timeout(START_TIMEOUT, api.services.reigns.until_leading())
+            .await
+            .expect("the server leads");
+        let server = Self {
+            api,
+            _stop: stop.drop_guard(),
+            _directory: directory,
+        };
+        server.aws("ecs:CreateCluster", json!({})).await.unwrap();
+        server
+    }
+
+    /// Calls an operation such as `ecs:RunTask` as an operator who uses AWS's tools.
+    pub(super) async fn aws(&self, action: &str, input: Value) -> Result<Value, Fault> {
+        let operator = Principal::Operator("operator".to_owned());
+        self.call(operator, Via::Aws(Protocol::Json), action, input)
+            .await
+    }
+
+    /// Calls an operation through a front end's permission check and audit.
+    pub(super) async fn call(
+        &self,
+        caller: Principal,
+        via: Via,
+        action: &str,
+        input: Value,
+    ) -> Result<Value, Fault> {
+        let address = "127.0.0.1:1".parse().unwrap();
+        let call = JsonCall {
+            operation: table::find(action).unwrap(),
+            input: json::parse(&input.to_string()).unwrap(),
+            context: RequestContext {
+                peer: caller.name().to_owned(),
+                caller,
+                dialect: Dialect::Aws,
+                address: format!("ws://{address}"),
+            },
+            origin: Origin {
+                address,
+                secure: false,
+            },
+            via,
+            seen: None,
+        };
+        Ok(serde_json::from_str(&call.run(&self.api).await?).unwrap())
+    }
+
+    /// Calls the handler of one of AWS's operations, such as `RunTask`, in `ctl`'s dialect.
+    pub(super) async fn native(&self, name: &str, input: &Value) -> Result<Value, Fault> {
+        let is_it = |operation: &&Operation| {
+            operation.name == name && operation.service.is_some() && operation.grpc.is_some()
+        };
+        let handler = table::all().find(is_it).unwrap().json.unwrap();
+        let input = json::parse(&input.to_string()).unwrap();
+        Ok(serde_json::from_str(&(handler.call)(&self.api, &input).await?).unwrap())
+    }
+
+    /// Calls the handler of a gRPC method, and returns its first response.
+    pub(super) async fn grpc<Req: Message, Resp: Message + Default>(
+        &self,
+        method: &Method<Req, Resp>,
+        request: &Req,
+    ) -> Result<Resp, Status> {
+        let handler = table::find(method.path).unwrap().grpc.unwrap();
+        let call = Incoming {
+            first: request.encode_to_vec().into(),
+            rest: Box::pin(stream::empty()),
+        };
+        let response = (handler.call)(&self.api, call)
+            .await?
+            .next()
+            .await
+            .unwrap()?;
+        Ok(Resp::decode(response).unwrap())
+    }
+}

@@ -1,0 +1,63 @@
+//! Between the wire's types and the core's. Nothing else knows both.
+
+pub(crate) mod action;
+pub(crate) mod attribute;
+pub(crate) mod certificate;
+mod condition;
+pub(crate) mod container_instance;
+pub(crate) mod dns;
+pub(crate) mod listener;
+pub(crate) mod listener_attribute;
+pub(crate) mod name;
+pub(crate) mod number;
+pub(crate) mod parameter;
+pub(crate) mod placement;
+pub(crate) mod protocol;
+pub(crate) mod secret;
+pub(crate) mod service;
+mod setting;
+pub(crate) mod tag;
+pub(crate) mod target_group;
+pub(crate) mod task;
+pub(crate) mod task_definition;
+
+pub(crate) use roadstead_core::rejection::named;
+use std::time::{Duration, UNIX_EPOCH};
+
+use roadstead_core::{Rejection, Timestamp};
+
+/// Returns seconds since the epoch, with a fraction, as AWS's JSON has them.
+#[expect(
+    clippy::cast_precision_loss,
+    reason = "milliseconds since the epoch fit a double exactly"
+)]
+pub(crate) fn seconds(at: Timestamp) -> f64 {
+    at.0 as f64 / 1000.0
+}
+
+/// Returns a count for the wire; more than it holds reads as the most.
+pub(crate) fn count(number: impl TryInto<i32>) -> i32 {
+    number.try_into().unwrap_or(i32::MAX)
+}
+
+/// Returns a text that a request must have.
+pub(crate) fn given<'a>(text: Option<&'a str>, field: &str) -> Result<&'a str, Rejection> {
+    text.filter(|text| !text.is_empty())
+        .ok_or_else(|| Rejection::invalid(format!("{field} is required.")))
+}
+
+/// Refuses a list in a request that is longer than ECS takes.
+pub(crate) fn within(length: usize, most: usize, field: &str) -> Result<(), Rejection> {
+    if length <= most {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "{field} may have at most {most} entries."
+    )))
+}
+
+/// Returns a time as XML has it.
+pub(crate) fn date(at: Timestamp) -> String {
+    let since = Duration::from_millis(at.0.try_into().unwrap_or(0));
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()
+}

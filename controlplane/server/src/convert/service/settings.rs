@@ -1,0 +1,244 @@
+//! What services and tasks say beside their revision: constraints, networks, capacity, tags.
+
+use roadstead_core::Rejection;
+use roadstead_core::state::service::{
+    CapacityProvider, LaunchType, NetworkConfiguration, PropagateTags, ServiceSettings,
+    SettingsUpdate,
+};
+use roadstead_proto::ecs;
+
+use super::request::all;
+use crate::convert::number::unsigned;
+use crate::convert::{count, placement};
+
+/// ECS takes tokens of services up to this length.
+const LONGEST_TOKEN: usize = 36;
+/// The most that AWS grants a network interface.
+const MOST_SECURITY_GROUPS: usize = 16;
+const LONGEST_ID: usize = 255;
+
+pub(super) fn from_request(
+    request: &ecs::CreateServiceRequest,
+) -> Result<ServiceSettings, Rejection> {
+    // A repeated request finds the service by its name; the token adds nothing to that.
+    let token = request.client_token.as_ref();
+    if token.is_some_and(|token| token.len() > LONGEST_TOKEN) {
+        return Err(Rejection::invalid(
+            "clientToken may have at most 36 characters.",
+        ));
+    }
+    let controller = request.deployment_controller.as_ref();
+    let controller = controller.and_then(|one| one.r#type.as_deref());
+    if let Some(other) = controller.filter(|controller| *controller != "ECS") {
+        return Err(Rejection::invalid(format!(
+            "deploymentController {other} is not supported; use ECS, which replaces the tasks of a service itself."
+        )));
+    }
+    let rebalancing = request.availability_zone_rebalancing.as_deref();
+    Ok(ServiceSettings {
+        launch_type: launch_type(request.launch_type.as_deref())?,
+        capacity_providers: capacity_providers(&request.capacity_provider_strategy)?,
+        platform_version: request.platform_version.clone(),
+        network_configuration: network(request.network_configuration.as_ref())?,
+        names_controller: controller.is_some(),
+        names_placement_strategy: !request.placement_strategy.is_empty(),
+        managed_tags: request.enable_ecs_managed_tags,
+        propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
+        execute_command: request.enable_execute_command,
+        availability_zone_rebalancing: switch(rebalancing, "availabilityZoneRebalancing")?,
+        tags: tags(&request.tags),
+        placement_constraints: placement::constraints(&request.placement_constraints)?,
+        scheduling: placement::scheduling(request.scheduling_strategy.as_deref())?
+            .unwrap_or_default(),
+        // `discovery` reads these.
+        registries: Vec::new(),
+        service_connect: None,
+    })
+}
+
+pub(super) fn update_from_request(
+    request: &ecs::UpdateServiceRequest,
+) -> Result<SettingsUpdate, Rejection> {
+    let rebalancing = request.availability_zone_rebalancing.as_deref();
+    let providers = capacity_providers(&request.capacity_provider_strategy)?;
+    Ok(SettingsUpdate {
+        placement_constraints: match request.placement_constraints.as_slice() {
+            [] => None,
+            given => Some(placement::constraints(all(given))?),
+        },
+        managed_daemon: None,
+        // `discovery` reads these.
+        registries: None,
+        service_connect: None,
+        capacity_providers: Some(providers).filter(|providers| !providers.is_empty()),
+        managed_tags: request.enable_ecs_managed_tags,
+        propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
+        execute_command: request.enable_execute_command,
+        availability_zone_rebalancing: switch(rebalancing, "availabilityZoneRebalancing")?,
+    })
+}
+
+/// Adds what a service has said to its description, and nothing that it has not.
+pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs::Service {
+    let rebalancing = settings.availability_zone_rebalancing.unwrap_or(false);
+    let scheduling = if settings.is_daemon() {
+        "DAEMON"
+    } else {
+        "REPLICA"
+    };
+    let propagate_tags = match settings.propagate_tags {
+        None | Some(PropagateTags::None) => "NONE",
+        Some(PropagateTags::Service) => "SERVICE",
+        Some(PropagateTags::TaskDefinition) => "TASK_DEFINITION",
+    };
+    ecs::Service {
+        launch_type: launch_type_to_proto(settings),
+        capacity_provider_strategy: strategy_to_proto(&settings.capacity_providers),
+        platform_version: settings.platform_version.clone(),
+        network_configuration: network_to_proto(settings),
+        deployment_controller: settings
+            .names_controller
+            .then(|| ecs::DeploymentController {
+                r#type: Some("ECS".to_owned()),
+            }),
+        enable_ecs_managed_tags: Some(settings.managed_tags.unwrap_or(false)),
+        propagate_tags: Some(propagate_tags.to_owned()),
+        enable_execute_command: Some(settings.execute_command.unwrap_or(false)),
+        // Terraform takes a service without this for one that has changed.
+        availability_zone_rebalancing: Some(switch_to_proto(rebalancing).to_owned()),
+        tags: tags_to_proto(&settings.tags),
+        placement_constraints: placement::constraints_to_proto(&settings.placement_constraints),
+        scheduling_strategy: Some(scheduling.to_owned()),
+        ..service
+    }
+}
+
+/// A service with capacity providers has no launch type.
+pub(crate) fn launch_type_to_proto(settings: &ServiceSettings) -> Option<String> {
+    let launch_type = settings.launch_type.unwrap_or(LaunchType::Ec2);
+    let named = launch_type_name(launch_type).to_owned();
+    settings.capacity_providers.is_empty().then_some(named)
+}
+
+pub(crate) fn launch_type_name(launch_type: LaunchType) -> &'static str {
+    match launch_type {
+        LaunchType::Ec2 => "EC2",
+        LaunchType::Fargate => "FARGATE",
+    }
+}
+
+/// Reads a launch type; both mean the cluster's own hosts.
+pub(crate) fn launch_type(given: Option<&str>) -> Result<Option<LaunchType>, Rejection> {
+    match given {
+        None => Ok(None),
+        Some("EC2") => Ok(Some(LaunchType::Ec2)),
+        Some("FARGATE") => Ok(Some(LaunchType::Fargate)),
+        Some(other) => Err(Rejection::invalid(format!(
+            "launchType '{other}' is not supported; use EC2 or FARGATE."
+        ))),
+    }
+}
+
+pub(crate) fn capacity_providers(
+    given: &[ecs::CapacityProviderStrategyItem],
+) -> Result<Vec<CapacityProvider>, Rejection> {
+    let provider = |one: &ecs::CapacityProviderStrategyItem| {
+        Ok(CapacityProvider {
+            name: one.capacity_provider.clone().unwrap_or_default(),
+            weight: unsigned(one.weight, "weight")?,
+            base: unsigned(one.base, "base")?,
+        })
+    };
+    given.iter().map(provider).collect()
+}
+
+pub(crate) fn strategy_to_proto(
+    strategy: &[CapacityProvider],
+) -> Vec<ecs::CapacityProviderStrategyItem> {
+    let item = |one: &CapacityProvider| ecs::CapacityProviderStrategyItem {
+        capacity_provider: Some(one.name.clone()),
+        weight: one.weight.map(count),
+        base: one.base.map(count),
+    };
+    strategy.iter().map(item).collect()
+}
+
+pub(crate) fn propagate_tags(given: Option<&str>) -> Result<Option<PropagateTags>, Rejection> {
+    match given {
+        None => Ok(None),
+        Some("NONE") => Ok(Some(PropagateTags::None)),
+        Some("SERVICE") => Ok(Some(PropagateTags::Service)),
+        Some("TASK_DEFINITION") => Ok(Some(PropagateTags::TaskDefinition)),
+        Some(other) => Err(Rejection::invalid(format!(
+            "propagateTags '{other}' is unknown; use SERVICE, TASK_DEFINITION or NONE."
+        ))),
+    }
+}
+
+/// Reads a network configuration. One that says nothing counts as none: an empty one in a description ends Terraform.
+pub(crate) fn network(
+    given: Option<&ecs::NetworkConfiguration>,
+) -> Result<Option<NetworkConfiguration>, Rejection> {
+    let given = given.and_then(|given| given.awsvpc_configuration.as_ref());
+    let Some(given) = given.filter(|given| **given != ecs::AwsVpcConfiguration::default()) else {
+        return Ok(None);
+    };
+    let groups = &given.security_groups;
+    if groups.len() > MOST_SECURITY_GROUPS || groups.iter().any(|id| id.len() > LONGEST_ID) {
+        return Err(Rejection::invalid(format!(
+            "securityGroups may have at most {MOST_SECURITY_GROUPS} ids of {LONGEST_ID} characters."
+        )));
+    }
+    Ok(Some(NetworkConfiguration {
+        subnets: given.subnets.clone(),
+        security_groups: given.security_groups.clone(),
+        assign_public_ip: switch(given.assign_public_ip.as_deref(), "assignPublicIp")?,
+    }))
+}
+
+pub(super) fn network_to_proto(settings: &ServiceSettings) -> Option<ecs::NetworkConfiguration> {
+    let network = settings.network_configuration.as_ref()?;
+    let assign_public_ip = network.assign_public_ip.map(switch_to_proto);
+    Some(ecs::NetworkConfiguration {
+        awsvpc_configuration: Some(ecs::AwsVpcConfiguration {
+            subnets: network.subnets.clone(),
+            security_groups: network.security_groups.clone(),
+            assign_public_ip: assign_public_ip.map(str::to_owned),
+        }),
+    })
+}
+
+/// Reads tags; one that stands there twice with the same value says nothing new.
+pub(crate) fn tags(given: &[ecs::Tag]) -> Vec<(String, String)> {
+    let mut tags = Vec::with_capacity(given.len());
+    for tag in given.iter().cloned() {
+        let pair = (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
+        if !tags.contains(&pair) {
+            tags.push(pair);
+        }
+    }
+    tags
+}
+
+pub(crate) fn tags_to_proto(tags: &[(String, String)]) -> Vec<ecs::Tag> {
+    let tag = |(key, value): &(String, String)| ecs::Tag {
+        key: Some(key.clone()),
+        value: Some(value.clone()),
+    };
+    tags.iter().map(tag).collect()
+}
+
+fn switch(given: Option<&str>, field: &str) -> Result<Option<bool>, Rejection> {
+    match given {
+        None => Ok(None),
+        Some("ENABLED") => Ok(Some(true)),
+        Some("DISABLED") => Ok(Some(false)),
+        Some(other) => Err(Rejection::invalid(format!(
+            "{field} '{other}' is unknown; use ENABLED or DISABLED."
+        ))),
+    }
+}
+
+fn switch_to_proto(on: bool) -> &'static str {
+    if on { "ENABLED" } else { "DISABLED" }
+}

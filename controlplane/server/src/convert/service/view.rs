@@ -1,0 +1,107 @@
+//! A service as a live view shows it.
+
+use roadstead_core::deployment::{Fitness, fitness};
+use roadstead_core::id::ServiceId;
+use roadstead_core::state::service::rollback::Rollback;
+use roadstead_core::state::service::{Deployment, RolloutState, Service};
+use roadstead_core::state::task::{DesiredStatus, TargetHealth, Task};
+use roadstead_core::{ClusterState, Rejection, Timestamp};
+use roadstead_proto::console;
+
+use super::history::{Entry, entries};
+use super::to_proto;
+use crate::convert::task::{desired_status, last_status};
+use crate::presence::Presence;
+
+/// Who follows a deployment still finds it behind its rollback and one more update.
+const NEWEST_DEPLOYMENTS: usize = 3;
+
+/// Describes a service as a live view shows it, with what the load balancers have counted until now.
+pub(crate) fn view(
+    state: &ClusterState,
+    id: &ServiceId,
+    now: Timestamp,
+    presence: &Presence,
+) -> Result<console::ServiceView, Rejection> {
+    let service = state.service(id)?;
+    let receipt = |deployment: &Deployment| {
+        let counts = deployment
+            .receipt
+            .unwrap_or_else(|| presence.counts(deployment.id));
+        let end = match deployment.rollout_state {
+            RolloutState::Completed | RolloutState::Failed => deployment.updated_at,
+            RolloutState::InProgress => now,
+        };
+        let number = |number: u64| Some(i64::try_from(number).unwrap_or(i64::MAX));
+        console::Receipt {
+            deployment: Some(deployment.id.to_string()),
+            duration_ms: i64::try_from(end.since(deployment.created_at).as_millis()).ok(),
+            served: number(counts.served),
+            retried: number(counts.retried),
+            failed: number(counts.failed),
+            cut: number(counts.cut),
+        }
+    };
+    let reported = |one: Entry<'_>| {
+        let mut awaiting = service.awaiting_receipts(now);
+        if !one.is_under_way() && !awaiting.any(|past| past.deployment.id == one.deployment.id) {
+            return one.reported(None, None);
+        }
+        let compared = presence.compare(one.deployment, one.spec.rollout.analysis);
+        one.reported(Some(presence.counts(one.deployment.id)), compared)
+    };
+    Ok(console::ServiceView {
+        service_deployments: entries(state, service, now)
+            .take(NEWEST_DEPLOYMENTS)
+            .map(reported)
+            .collect(),
+        service: Some(to_proto(state, service)),
+        tasks: state
+            .live_tasks_of(id)
+            .map(|task| task_view(state, service, task, now))
+            .collect(),
+        receipts: service.deployments.iter().map(receipt).collect(),
+        rollback_deployment_arn: Some(match service.rollback() {
+            Some(Rollback::StopDeployment { deployment, .. }) => {
+                state.arns().service_deployment(id, deployment.id)
+            }
+            Some(Rollback::Redeploy(_)) | None => String::new(),
+        }),
+        rollback_task_definition: service
+            .rollback_target()
+            .map(|id| state.arns().task_definition(id)),
+    })
+}
+
+fn task_view(
+    state: &ClusterState,
+    service: &Service,
+    task: &Task,
+    now: Timestamp,
+) -> console::TaskView {
+    let target = if service.spec.load_balancers.is_empty() {
+        None
+    } else if task.draining_until.is_some() {
+        Some("draining")
+    } else if task.desired_status == DesiredStatus::Stopped {
+        // It has left every target group.
+        None
+    } else if task
+        .target_health
+        .values()
+        .any(|one| matches!(one, TargetHealth::Unhealthy { .. }))
+    {
+        Some("unhealthy")
+    } else if fitness(state, service, task, now) == Fitness::Healthy {
+        Some("healthy")
+    } else {
+        Some("initial")
+    };
+    console::TaskView {
+        task_arn: Some(state.arns().task(&task.cluster, &task.id)),
+        deployment: task.service.as_ref().map(|of| of.deployment.to_string()),
+        last_status: Some(last_status(task.last_status).to_owned()),
+        desired_status: Some(desired_status(task.desired_status).to_owned()),
+        target_health: target.map(str::to_owned),
+    }
+}

@@ -1,0 +1,256 @@
+//! The advanced parameters of a container.
+
+use roadstead_core::Rejection;
+use roadstead_core::state::task_definition::{
+    AdvancedParameters, ContainerCondition, ContainerDependency, Device, HostEntry,
+    LinuxParameters, MountPoint, RestartPolicy, Secret, Tmpfs, Ulimit, VolumeFrom,
+};
+use roadstead_proto::ecs;
+
+use super::given;
+use crate::convert::count;
+use crate::convert::number::unsigned;
+
+/// Those members of a container that are advanced parameters.
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    pub(super) mount_points: Vec<ecs::MountPoint>,
+    pub(super) volumes_from: Vec<ecs::VolumeFrom>,
+    pub(super) secrets: Vec<ecs::Secret>,
+    pub(super) environment_files: Vec<ecs::EnvironmentFile>,
+    pub(super) repository_credentials: Option<ecs::RepositoryCredentials>,
+    pub(super) depends_on: Vec<ecs::ContainerDependency>,
+    pub(super) links: Vec<String>,
+    pub(super) start_timeout: Option<i32>,
+    pub(super) restart_policy: Option<ecs::ContainerRestartPolicy>,
+    pub(super) version_consistency: Option<String>,
+    pub(super) hostname: Option<String>,
+    pub(super) extra_hosts: Vec<ecs::HostEntry>,
+    pub(super) dns_servers: Vec<String>,
+    pub(super) dns_search_domains: Vec<String>,
+    pub(super) linux_parameters: Option<ecs::LinuxParameters>,
+    pub(super) ulimits: Vec<ecs::Ulimit>,
+    pub(super) system_controls: Vec<ecs::SystemControl>,
+    pub(super) privileged: Option<bool>,
+    pub(super) interactive: Option<bool>,
+    pub(super) pseudo_terminal: Option<bool>,
+    pub(super) docker_security_options: Vec<String>,
+    pub(super) disable_networking: Option<bool>,
+}
+
+pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejection> {
+    let credentials = members.repository_credentials;
+    let files = members.environment_files.into_iter();
+    let files = files.map(
+        |ecs::EnvironmentFile { value, r#type }| match given(r#type) {
+            Some(other) if other != "s3" => Err(Rejection::client(format!(
+                "environmentFiles.type '{other}' is unknown; use s3."
+            ))),
+            Some(_) | None => Ok(value.unwrap_or_default()),
+        },
+    );
+    let depends_on = members.depends_on.into_iter().map(dependency);
+    let version_consistency = match given(members.version_consistency).as_deref() {
+        None => None,
+        Some("enabled") => Some(true),
+        Some("disabled") => Some(false),
+        Some(other) => {
+            return Err(Rejection::client(format!(
+                "versionConsistency '{other}' is unknown; use enabled or disabled."
+            )));
+        }
+    };
+    Ok(AdvancedParameters {
+        mount_points: each(members.mount_points, |one| MountPoint {
+            source_volume: one.source_volume.unwrap_or_default(),
+            container_path: one.container_path.unwrap_or_default(),
+            read_only: one.read_only,
+        }),
+        volumes_from: each(members.volumes_from, |one| VolumeFrom {
+            source_container: one.source_container.unwrap_or_default(),
+            read_only: one.read_only,
+        }),
+        secrets: each(members.secrets, |one| Secret {
+            name: one.name.unwrap_or_default(),
+            value_from: one.value_from.unwrap_or_default(),
+        }),
+        environment_files: files.collect::<Result<_, _>>()?,
+        repository_credentials: credentials.and_then(|one| given(one.credentials_parameter)),
+        depends_on: depends_on.collect::<Result<_, _>>()?,
+        links: members.links,
+        start_timeout: unsigned(members.start_timeout, "startTimeout")?,
+        restart_policy: members.restart_policy.map(restart_policy).transpose()?,
+        version_consistency,
+        hostname: given(members.hostname),
+        extra_hosts: each(members.extra_hosts, |one| HostEntry {
+            hostname: one.hostname.unwrap_or_default(),
+            ip_address: one.ip_address.unwrap_or_default(),
+        }),
+        dns_servers: members.dns_servers,
+        dns_search_domains: members.dns_search_domains,
+        linux_parameters: members.linux_parameters.map(linux_parameters).transpose()?,
+        ulimits: each(members.ulimits, |one| Ulimit {
+            name: one.name.unwrap_or_default(),
+            soft: one.soft_limit.unwrap_or_default(),
+            hard: one.hard_limit.unwrap_or_default(),
+        }),
+        system_controls: each(members.system_controls, |one| {
+            let value = one.value.unwrap_or_default();
+            (one.namespace.unwrap_or_default(), value)
+        }),
+        privileged: members.privileged,
+        interactive: members.interactive,
+        pseudo_terminal: members.pseudo_terminal,
+        docker_security_options: members.docker_security_options,
+        disable_networking: members.disable_networking,
+    })
+}
+
+fn each<From, To>(all: Vec<From>, convert: impl Fn(From) -> To) -> Vec<To> {
+    all.into_iter().map(convert).collect()
+}
+
+fn dependency(one: ecs::ContainerDependency) -> Result<ContainerDependency, Rejection> {
+    let condition = match one.condition.as_deref().unwrap_or_default() {
+        "START" => ContainerCondition::Start,
+        "COMPLETE" => ContainerCondition::Complete,
+        "SUCCESS" => ContainerCondition::Success,
+        "HEALTHY" => ContainerCondition::Healthy,
+        other => {
+            return Err(Rejection::client(format!(
+                "dependsOn.condition '{other}' is unknown; use START, COMPLETE, SUCCESS or HEALTHY."
+            )));
+        }
+    };
+    Ok(ContainerDependency {
+        container: one.container_name.unwrap_or_default(),
+        condition,
+    })
+}
+
+fn restart_policy(policy: ecs::ContainerRestartPolicy) -> Result<RestartPolicy, Rejection> {
+    let period = policy.restart_attempt_period;
+    Ok(RestartPolicy {
+        enabled: policy.enabled.unwrap_or(false),
+        ignored_exit_codes: policy.ignored_exit_codes,
+        restart_attempt_period: unsigned(period, "restartPolicy.restartAttemptPeriod")?,
+    })
+}
+
+fn linux_parameters(linux: ecs::LinuxParameters) -> Result<LinuxParameters, Rejection> {
+    let capabilities = linux.capabilities.unwrap_or_default();
+    let tmpfs = linux.tmpfs.into_iter().map(|one| {
+        Ok(Tmpfs {
+            container_path: one.container_path.unwrap_or_default(),
+            size_mib: unsigned(one.size, "linuxParameters.tmpfs.size")?.unwrap_or(0),
+            mount_options: one.mount_options,
+        })
+    });
+    let shared_memory = linux.shared_memory_size;
+    Ok(LinuxParameters {
+        add: capabilities.add,
+        drop: capabilities.drop,
+        devices: each(linux.devices, |one| Device {
+            host_path: one.host_path.unwrap_or_default(),
+            container_path: given(one.container_path),
+            permissions: one.permissions,
+        }),
+        init_process_enabled: linux.init_process_enabled,
+        shared_memory_mib: unsigned(shared_memory, "linuxParameters.sharedMemorySize")?,
+        tmpfs: tmpfs.collect::<Result<_, Rejection>>()?,
+        max_swap_mib: unsigned(linux.max_swap, "linuxParameters.maxSwap")?,
+        swappiness: unsigned(linux.swappiness, "linuxParameters.swappiness")?,
+    })
+}
+
+/// Describes them as they were registered.
+pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
+    let advanced = advanced.clone();
+    let credentials = advanced.repository_credentials;
+    let consistency = advanced.version_consistency;
+    Members {
+        mount_points: each(advanced.mount_points, |one| ecs::MountPoint {
+            source_volume: Some(one.source_volume),
+            container_path: Some(one.container_path),
+            read_only: one.read_only,
+        }),
+        volumes_from: each(advanced.volumes_from, |one| ecs::VolumeFrom {
+            source_container: Some(one.source_container),
+            read_only: one.read_only,
+        }),
+        secrets: each(advanced.secrets, |one| ecs::Secret {
+            name: Some(one.name),
+            value_from: Some(one.value_from),
+        }),
+        environment_files: each(advanced.environment_files, |arn| ecs::EnvironmentFile {
+            value: Some(arn),
+            r#type: Some("s3".to_owned()),
+        }),
+        repository_credentials: credentials.map(|secret| ecs::RepositoryCredentials {
+            credentials_parameter: Some(secret),
+        }),
+        depends_on: each(advanced.depends_on, |one| ecs::ContainerDependency {
+            container_name: Some(one.container),
+            condition: Some(one.condition.name().to_owned()),
+        }),
+        links: advanced.links,
+        start_timeout: advanced.start_timeout.map(count),
+        restart_policy: advanced
+            .restart_policy
+            .map(|one| ecs::ContainerRestartPolicy {
+                enabled: Some(one.enabled),
+                ignored_exit_codes: one.ignored_exit_codes,
+                restart_attempt_period: one.restart_attempt_period.map(count),
+            }),
+        version_consistency: consistency.map(|enabled| match enabled {
+            true => "enabled".to_owned(),
+            false => "disabled".to_owned(),
+        }),
+        hostname: advanced.hostname,
+        extra_hosts: each(advanced.extra_hosts, |one| ecs::HostEntry {
+            hostname: Some(one.hostname),
+            ip_address: Some(one.ip_address),
+        }),
+        dns_servers: advanced.dns_servers,
+        dns_search_domains: advanced.dns_search_domains,
+        linux_parameters: advanced.linux_parameters.map(linux_to_proto),
+        ulimits: each(advanced.ulimits, |one| ecs::Ulimit {
+            name: Some(one.name),
+            soft_limit: Some(one.soft),
+            hard_limit: Some(one.hard),
+        }),
+        system_controls: each(advanced.system_controls, |(name, value)| {
+            ecs::SystemControl {
+                namespace: Some(name),
+                value: Some(value),
+            }
+        }),
+        privileged: advanced.privileged,
+        interactive: advanced.interactive,
+        pseudo_terminal: advanced.pseudo_terminal,
+        docker_security_options: advanced.docker_security_options,
+        disable_networking: advanced.disable_networking,
+    }
+}
+
+fn linux_to_proto(linux: LinuxParameters) -> ecs::LinuxParameters {
+    let (add, drop) = (linux.add, linux.drop);
+    let some = !add.is_empty() || !drop.is_empty();
+    ecs::LinuxParameters {
+        capabilities: some.then_some(ecs::KernelCapabilities { add, drop }),
+        devices: each(linux.devices, |one| ecs::Device {
+            host_path: Some(one.host_path),
+            container_path: one.container_path,
+            permissions: one.permissions,
+        }),
+        init_process_enabled: linux.init_process_enabled,
+        shared_memory_size: linux.shared_memory_mib.map(count),
+        tmpfs: each(linux.tmpfs, |one| ecs::Tmpfs {
+            container_path: Some(one.container_path),
+            size: Some(count(one.size_mib)),
+            mount_options: one.mount_options,
+        }),
+        max_swap: linux.max_swap_mib.map(count),
+        swappiness: linux.swappiness.map(count),
+    }
+}

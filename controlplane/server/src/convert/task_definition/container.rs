@@ -1,0 +1,304 @@
+//! One container of a definition. Requests are taken apart member by member, so that one which is not read does not
+//! compile.
+
+use roadstead_core::Rejection;
+use roadstead_core::resources::Protocol;
+use roadstead_core::state::task_definition::{
+    AppProtocol, ContainerDefinition, ContainerHealthCheck, LogConfiguration, LogDriver,
+    NetworkMode, PortMapping,
+};
+use roadstead_proto::ecs;
+
+use super::advanced::{self, Members};
+use super::{given, unsupported};
+use crate::convert::count;
+use crate::convert::number::{port, unsigned};
+
+pub(super) fn from_proto(
+    container: ecs::ContainerDefinition,
+    network_mode: NetworkMode,
+) -> Result<ContainerDefinition, Rejection> {
+    let ecs::ContainerDefinition {
+        name,
+        image,
+        cpu,
+        memory,
+        memory_reservation,
+        essential,
+        port_mappings,
+        environment,
+        command,
+        entry_point,
+        user,
+        health_check,
+        stop_timeout,
+        mount_points,
+        volumes_from,
+        system_controls,
+        log_configuration,
+        docker_labels,
+        readonly_root_filesystem,
+        working_directory,
+        secrets,
+        environment_files,
+        repository_credentials,
+        depends_on,
+        links,
+        start_timeout,
+        restart_policy,
+        version_consistency,
+        hostname,
+        extra_hosts,
+        dns_servers,
+        dns_search_domains,
+        linux_parameters,
+        ulimits,
+        privileged,
+        interactive,
+        pseudo_terminal,
+        docker_security_options,
+        disable_networking,
+    } = container;
+    let advanced = advanced::from_proto(Members {
+        mount_points,
+        volumes_from,
+        system_controls,
+        secrets,
+        environment_files,
+        repository_credentials,
+        depends_on,
+        links,
+        start_timeout,
+        restart_policy,
+        version_consistency,
+        hostname,
+        extra_hosts,
+        dns_servers,
+        dns_search_domains,
+        linux_parameters,
+        ulimits,
+        privileged,
+        interactive,
+        pseudo_terminal,
+        docker_security_options,
+        disable_networking,
+    })?;
+    let mappings: Result<Vec<_>, Rejection> = port_mappings
+        .into_iter()
+        .map(|mapping| port_mapping_from_proto(mapping, network_mode))
+        .collect();
+    let pair = |pair: ecs::KeyValuePair| {
+        (
+            pair.name.unwrap_or_default(),
+            pair.value.unwrap_or_default(),
+        )
+    };
+    Ok(ContainerDefinition {
+        name: name.unwrap_or_default(),
+        image: image.unwrap_or_default(),
+        cpu_units: unsigned(cpu, "cpu")?.unwrap_or(0),
+        memory_mib: unsigned(memory, "memory")?,
+        memory_reservation_mib: unsigned(memory_reservation, "memoryReservation")?,
+        essential: essential.unwrap_or(true),
+        port_mappings: mappings?,
+        environment: environment.into_iter().map(pair).collect(),
+        command,
+        entry_point,
+        user: given(user),
+        health_check: health_check.map(health_check_from_proto).transpose()?,
+        stop_timeout: unsigned(stop_timeout, "stopTimeout")?,
+        log_configuration: log_configuration.map(log_from_proto).transpose()?,
+        docker_labels,
+        readonly_root_filesystem,
+        working_directory: given(working_directory),
+        advanced,
+    })
+}
+
+fn port_mapping_from_proto(
+    mapping: ecs::PortMapping,
+    network_mode: NetworkMode,
+) -> Result<PortMapping, Rejection> {
+    let ecs::PortMapping {
+        container_port,
+        host_port,
+        protocol,
+        name,
+        app_protocol,
+    } = mapping;
+    let container_port = port(container_port, "containerPort", false)?;
+    let host_port = match (network_mode, port(host_port, "hostPort", true)?) {
+        (NetworkMode::Host | NetworkMode::Awsvpc, 0) => container_port,
+        (_, host_port) => host_port,
+    };
+    let protocol = match given(protocol).as_deref() {
+        None | Some("tcp") => Protocol::Tcp,
+        Some("udp") => Protocol::Udp,
+        Some(other) => {
+            return Err(Rejection::client(format!(
+                "protocol '{other}' is not supported; use tcp or udp."
+            )));
+        }
+    };
+    let app_protocol = match given(app_protocol).as_deref() {
+        None => None,
+        Some("http") => Some(AppProtocol::Http),
+        Some("http2") => Some(AppProtocol::Http2),
+        Some("grpc") => Some(AppProtocol::Grpc),
+        Some(other) => {
+            return Err(Rejection::client(format!(
+                "appProtocol '{other}' is unknown; use http, http2 or grpc."
+            )));
+        }
+    };
+    Ok(PortMapping {
+        container_port,
+        host_port,
+        protocol,
+        name: given(name),
+        app_protocol,
+    })
+}
+
+/// ECS's defaults: every 30 s, 5 s to answer, 3 failures in a row.
+fn health_check_from_proto(check: ecs::HealthCheck) -> Result<ContainerHealthCheck, Rejection> {
+    let ecs::HealthCheck {
+        command,
+        interval,
+        timeout,
+        retries,
+        start_period,
+    } = check;
+    Ok(ContainerHealthCheck {
+        command,
+        interval: unsigned(interval, "healthCheck.interval")?.unwrap_or(30),
+        timeout: unsigned(timeout, "healthCheck.timeout")?.unwrap_or(5),
+        retries: unsigned(retries, "healthCheck.retries")?.unwrap_or(3),
+        start_period: unsigned(start_period, "healthCheck.startPeriod")?,
+    })
+}
+
+fn log_from_proto(log: ecs::LogConfiguration) -> Result<LogConfiguration, Rejection> {
+    let ecs::LogConfiguration {
+        log_driver,
+        options,
+        secret_options,
+    } = log;
+    if !secret_options.is_empty() {
+        return Err(unsupported("logConfiguration.secretOptions"));
+    }
+    let driver = match log_driver.as_deref().unwrap_or_default() {
+        "awslogs" => LogDriver::Awslogs,
+        "json-file" => LogDriver::JsonFile,
+        "" => {
+            return Err(Rejection::client(
+                "logConfiguration.logDriver should not be null or empty.",
+            ));
+        }
+        other => {
+            return Err(Rejection::client(format!(
+                "Log driver '{other}' is not supported; use awslogs or json-file."
+            )));
+        }
+    };
+    Ok(LogConfiguration { driver, options })
+}
+
+/// Describes one container as it was registered, with those defaults alone that clients expect to be added.
+pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinition {
+    let mapping = |mapping: &PortMapping| ecs::PortMapping {
+        container_port: Some(i32::from(mapping.container_port)),
+        host_port: Some(i32::from(mapping.host_port)),
+        protocol: Some(mapping.protocol.name().to_owned()),
+        name: mapping.name.clone(),
+        app_protocol: mapping.app_protocol.map(|one| {
+            match one {
+                AppProtocol::Http => "http",
+                AppProtocol::Http2 => "http2",
+                AppProtocol::Grpc => "grpc",
+            }
+            .to_owned()
+        }),
+    };
+    let pair = |(name, value): &(String, String)| ecs::KeyValuePair {
+        name: Some(name.clone()),
+        value: Some(value.clone()),
+    };
+    let check = |check: &ContainerHealthCheck| ecs::HealthCheck {
+        command: check.command.clone(),
+        interval: Some(count(check.interval)),
+        timeout: Some(count(check.timeout)),
+        retries: Some(count(check.retries)),
+        start_period: check.start_period.map(count),
+    };
+    let log = |log: &LogConfiguration| ecs::LogConfiguration {
+        log_driver: Some(log.driver.name().to_owned()),
+        options: log.options.clone(),
+        secret_options: Vec::new(),
+    };
+    let Members {
+        mount_points,
+        volumes_from,
+        system_controls,
+        secrets,
+        environment_files,
+        repository_credentials,
+        depends_on,
+        links,
+        start_timeout,
+        restart_policy,
+        version_consistency,
+        hostname,
+        extra_hosts,
+        dns_servers,
+        dns_search_domains,
+        linux_parameters,
+        ulimits,
+        privileged,
+        interactive,
+        pseudo_terminal,
+        docker_security_options,
+        disable_networking,
+    } = advanced::to_proto(&container.advanced);
+    ecs::ContainerDefinition {
+        name: Some(container.name.clone()),
+        image: Some(container.image.clone()),
+        cpu: Some(count(container.cpu_units)),
+        memory: container.memory_mib.map(count),
+        memory_reservation: container.memory_reservation_mib.map(count),
+        essential: Some(container.essential),
+        port_mappings: container.port_mappings.iter().map(mapping).collect(),
+        environment: container.environment.iter().map(pair).collect(),
+        command: container.command.clone(),
+        entry_point: container.entry_point.clone(),
+        user: container.user.clone(),
+        health_check: container.health_check.as_ref().map(check),
+        stop_timeout: container.stop_timeout.map(count),
+        mount_points,
+        volumes_from,
+        system_controls,
+        log_configuration: container.log_configuration.as_ref().map(log),
+        docker_labels: container.docker_labels.clone(),
+        readonly_root_filesystem: container.readonly_root_filesystem,
+        working_directory: container.working_directory.clone(),
+        secrets,
+        environment_files,
+        repository_credentials,
+        depends_on,
+        links,
+        start_timeout,
+        restart_policy,
+        version_consistency,
+        hostname,
+        extra_hosts,
+        dns_servers,
+        dns_search_domains,
+        linux_parameters,
+        ulimits,
+        privileged,
+        interactive,
+        pseudo_terminal,
+        docker_security_options,
+        disable_networking,
+    }
+}

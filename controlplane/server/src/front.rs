@@ -1,0 +1,18 @@
+//! The front ends: each one speaks a protocol, identifies the caller, and calls operations of the table in `api`.
+//!
+//! `grpc` serves `ctl` and the other roles. `http` listens on one port for `aws`, `console`, `oci`, `prometheus` and `terminal`.
+//! Containers reach `task_metadata` through their agent. `credentials`, `json_call` and `websocket` are shared.
+
+mod aws;
+mod console;
+mod credentials;
+#[cfg(test)]
+mod golden;
+pub(crate) mod grpc;
+pub(crate) mod http;
+pub(crate) mod json_call;
+mod oci;
+mod prometheus;
+mod task_metadata;
+mod terminal;
+mod websocket;

@@ -1,0 +1,113 @@
+//! AWS's own protocols, for Terraform, the AWS CLI and the SDKs: verifies the signature, parses the request and runs its operation.
+
+#[cfg(test)]
+mod compatibility;
+mod compression;
+
+use std::net::SocketAddr;
+
+use http::request::Parts;
+use http::{HeaderMap, Response};
+use roadstead_wire::json::Value;
+use roadstead_wire::{Answer, Fault, protocol};
+use tracing::info;
+
+use super::credentials;
+use super::json_call::{JsonCall, Via};
+use crate::access::permission::Origin;
+use crate::api::{Api, Dialect, RequestContext, table};
+use crate::id;
+
+/// How much of an access key a log repeats: AWS's have 20 characters.
+const LONGEST_KEY: usize = 32;
+
+/// Answers a request, whatever becomes of it.
+pub(crate) async fn respond(
+    api: &Api,
+    from: Origin,
+    head: Parts,
+    body: Vec<u8>,
+) -> Response<Vec<u8>> {
+    respond_to(api, from, &head, Ok(body)).await
+}
+
+/// The same for a request whose body may not have come.
+pub(super) async fn respond_to(
+    api: &Api,
+    from: Origin,
+    head: &Parts,
+    body: Result<Vec<u8>, Fault>,
+) -> Response<Vec<u8>> {
+    let request_id = id::request();
+    let protocol = protocol::of(head);
+    let (mut call, mut is_logged) = (None, false);
+    let outcome = async {
+        let body = body?;
+        // Nothing is read of a request before it is known who has signed it.
+        let caller = credentials::identify(api, protocol, head, &body).await?;
+        let body = compression::unpacked(head, &caller, body)?;
+        let asked = call.insert(protocol::read(head, &body)?);
+        let operation = table::aws(asked.service, &asked.operation);
+        let unsigned = operation.is_some_and(|operation| operation.spec.unsigned);
+        let (caller, seen) = caller.for_call(asked.service, unsigned, protocol)?;
+        let peer = caller.arn(&api.newest());
+        is_logged = true;
+        let Some(operation) = operation else {
+            let (service, operation) = (asked.service.name(), &asked.operation);
+            info!(user = peer, from = %from.address, service, operation, "unsupported operation");
+            return Err(protocol::unknown(protocol, service, operation));
+        };
+        let context = RequestContext {
+            caller,
+            dialect: Dialect::Aws,
+            address: address(&head.headers, from),
+            peer,
+        };
+        let call = JsonCall {
+            operation,
+            input: std::mem::replace(&mut asked.input, Value::Members(Vec::new())),
+            context,
+            origin: from,
+            via: Via::Aws(protocol),
+            // A permission that was removed a moment ago is gone on every server.
+            seen: Some(match seen {
+                Some(seen) => seen,
+                None => api.read().await?,
+            }),
+        };
+        call.run(api).await
+    };
+    let outcome = outcome.await;
+    if let (false, Err(fault)) = (is_logged, &outcome) {
+        log_stranger(head, from.address, fault);
+    }
+    let operation = call
+        .as_ref()
+        .map(|call| (call.service, call.operation.as_str()));
+    let answer = Answer {
+        protocol,
+        operation,
+        outcome,
+        request_id: &request_id,
+    };
+    answer.write()
+}
+
+/// Returns where the client finds this server again, for a WebSocket.
+pub(super) fn address(headers: &HeaderMap, from: Origin) -> String {
+    let host = headers.get(http::header::HOST);
+    let host = host.and_then(|host| host.to_str().ok());
+    let scheme = if from.secure { "wss" } else { "ws" };
+    format!("{scheme}://{}", host.unwrap_or_default())
+}
+
+/// Says that somebody was refused before it was known who it is: for a wrong signature, say, or one that is too old.
+fn log_stranger(head: &Parts, from: SocketAddr, fault: &Fault) {
+    let header = head.headers.get(http::header::AUTHORIZATION);
+    let header = header.and_then(|header| header.to_str().ok());
+    let key = header.and_then(|header| header.split_once("Credential="));
+    let key = key.map_or("", |(_, key)| key.split('/').next().unwrap_or_default());
+    let access_key: String = key.chars().take(LONGEST_KEY).collect();
+    let outcome = fault.code.as_str();
+    info!(access_key, %from, outcome, "refused by AWS's protocols");
+}

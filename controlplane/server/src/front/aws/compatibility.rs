@@ -1,0 +1,168 @@
+//! Makes docs/aws-compatibility.md: what of AWS's API works here, what is refused and what has no effect, and why. It compares the types of
+//! requests with what botocore knows (`model.json`, by tests/aws-model.py), and the test fails when the page is out of date.
+
+mod reasons;
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+
+use roadstead_core::wildcard;
+use roadstead_wire::protocol::Service;
+use roadstead_wire::request::unsupported;
+use roadstead_wire::shape::Shape;
+use serde::Deserialize;
+
+use crate::api::table;
+use reasons::{ABSENT, ELSEWHERE, INERT, NO_MEMBER};
+
+#[derive(Deserialize)]
+struct Model {
+    botocore: String,
+    services: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+}
+
+/// The members of a request as AWS has them.
+#[derive(Debug, Default)]
+struct Members(BTreeMap<String, Members>);
+
+impl Members {
+    fn of(paths: &[String]) -> Self {
+        let mut root = Self::default();
+        for path in paths {
+            let parts = path.split(['.', '[', ']']).filter(|part| !part.is_empty());
+            parts.fold(&mut root, |node, part| {
+                node.0.entry(part.to_owned()).or_default()
+            });
+        }
+        root
+    }
+}
+
+/// A member and what is said of it.
+type Notes = Vec<(String, &'static str)>;
+
+/// Looks for members that are refused.
+fn refused(wanted: &Members, shape: &Shape, path: &str, notes: &mut Notes) {
+    let (message, known) = match shape {
+        Shape::List(element) => return refused(wanted, element, path, notes),
+        Shape::Message(message, known) => (*message, known),
+        Shape::Value | Shape::Map => return,
+    };
+    for (name, below) in &wanted.0 {
+        let path = format!("{path}{name}");
+        let own = known.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
+        match (unsupported(message, name), own) {
+            (Some(why), _) => notes.push((path, why)),
+            (None, None) => {
+                let why = NO_MEMBER
+                    .iter()
+                    .find(|(member, _)| member.eq_ignore_ascii_case(name));
+                notes.push((path, why.map_or("not supported yet", |(_, why)| why)));
+            }
+            (None, Some((_, shape))) => refused(below, shape, &format!("{path}."), notes),
+        }
+    }
+}
+
+fn listed(notes: &Notes) -> String {
+    let mut by_reason: Vec<(&str, Vec<String>)> = Vec::new();
+    for (member, why) in notes {
+        let member = format!("`{member}`");
+        match by_reason.iter_mut().find(|(known, _)| known == why) {
+            Some((_, members)) => members.push(member),
+            None => by_reason.push((why, vec![member])),
+        }
+    }
+    let texts = by_reason.iter();
+    let texts = texts.map(|(why, members)| format!("{}: {why}", members.join(", ")));
+    texts.collect::<Vec<_>>().join("; ").replace('|', "\\|")
+}
+
+/// Returns each service with its operations and the shapes of their requests.
+fn served() -> Vec<(Service, Vec<(&'static str, Shape)>)> {
+    let mut services: Vec<(Service, Vec<_>)> = Vec::new();
+    for operation in table::all() {
+        let Some((service, json)) = operation.service.zip(operation.json) else {
+            continue;
+        };
+        let request = (operation.name, (json.request)());
+        match services.last_mut() {
+            Some((last, requests)) if *last == service => requests.push(request),
+            _ => services.push((service, vec![request])),
+        }
+    }
+    services
+}
+
+fn page() -> String {
+    let model: Model = serde_json::from_str(include_str!("compatibility/model.json"))
+        .expect("tests/aws-model.py has written it");
+    let mut page = format!(
+        "# What works of AWS's API
+
+How to reach it is said [elsewhere](aws.md). This page is made from the types of requests and the model of botocore {}, which the AWS CLI and boto3 have:
+`UPDATE=1 cargo nextest run -p roadstead-server compatibility` writes it anew. An operation that is not in a table is refused by its name, and so is a member that is refused.
+",
+        model.botocore
+    );
+    for (service, requests) in served() {
+        let name = service.name();
+        let known = &model.services[name];
+        let _ = write!(
+            page,
+            "\n## {name}\n\n| operation | refused | without effect |\n|---|---|---|\n"
+        );
+        for (operation, shape) in &requests {
+            let paths = known.get(*operation);
+            let paths = paths.unwrap_or_else(|| panic!("AWS has no {name}:{operation}"));
+            let mut notes = Notes::new();
+            refused(&Members::of(paths), shape, "", &mut notes);
+            let inert = INERT.iter().filter(|(of, operations, ..)| {
+                *of == name
+                    && operations
+                        .iter()
+                        .any(|one| wildcard::matches(one, operation))
+            });
+            let inert = inert.flat_map(|(.., members, why)| {
+                members.iter().map(|member| ((*member).to_owned(), *why))
+            });
+            let inert: Notes = inert.collect();
+            let _ = writeln!(
+                page,
+                "| {operation} | {} | {} |",
+                listed(&notes),
+                listed(&inert)
+            );
+        }
+        let is_served = |operation: &&String| requests.iter().any(|(own, _)| own == *operation);
+        let mut absent: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for operation in known.keys().filter(|one| !is_served(one)) {
+            let mut reasons = ABSENT.iter();
+            let found = reasons.find(|(of, patterns, _)| {
+                *of == name && patterns.iter().any(|one| wildcard::matches(one, operation))
+            });
+            let why = found.map_or(ELSEWHERE, |(.., why)| why);
+            absent.entry(why).or_default().push(operation);
+        }
+        for (why, operations) in absent {
+            let _ = write!(page, "\nNot served{why}: {}.\n", operations.join(", "));
+        }
+    }
+    page
+}
+
+#[test]
+fn the_page_says_what_is_served() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/aws-compatibility.md");
+    let page = page();
+    if std::env::var_os("UPDATE").is_some() {
+        fs::write(&path, &page).unwrap();
+    }
+    let written = fs::read_to_string(&path).unwrap_or_default();
+    assert!(
+        written == page,
+        "docs/aws-compatibility.md is out of date: run this test with UPDATE=1"
+    );
+}

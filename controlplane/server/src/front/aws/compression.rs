@@ -1,0 +1,37 @@
+//! Bodies in gzip: AWS's SDKs compress a `PutMetricData` of more than 10 KiB by themselves.
+
+use std::io::Read as _;
+
+use flate2::read::GzDecoder;
+use http::header::CONTENT_ENCODING;
+use http::request::Parts;
+use roadstead_wire::Fault;
+
+use crate::front::credentials::Caller;
+use crate::front::http::LARGEST_BODY;
+
+/// Returns a body as it was before its compression. Nothing is unpacked for a caller who has not signed.
+pub(super) fn unpacked(head: &Parts, caller: &Caller, body: Vec<u8>) -> Result<Vec<u8>, Fault> {
+    let is_packed = head
+        .headers
+        .get(CONTENT_ENCODING)
+        .is_some_and(|encoding| encoding == "gzip");
+    if !is_packed || matches!(caller, Caller::Nobody) {
+        return Ok(body);
+    }
+    let mut plain = Vec::new();
+    match GzDecoder::new(body.as_slice())
+        .take(LARGEST_BODY as u64 + 1)
+        .read_to_end(&mut plain)
+    {
+        Ok(..=LARGEST_BODY) => Ok(plain),
+        Ok(_) => Err(Fault::new(
+            "RequestEntityTooLarge",
+            "The body of the request may have 1 MiB when it is unpacked.",
+        )),
+        Err(error) => Err(Fault::new(
+            "InvalidRequest",
+            format!("The body of the request is no gzip: {error}."),
+        )),
+    }
+}

@@ -1,0 +1,95 @@
+//! The console, for browsers: its files, and one WebSocket for each tab that carries all else.
+//!
+//! `connection` logs a tab in and numbers its requests → `operations` has the table of them → `asked` checks rights and sends answers.
+//! The live ones are `overview`, `views`, `logs` and `shell`. `monitor` judges the cluster once for all tabs.
+
+mod asked;
+mod connection;
+mod logs;
+mod monitor;
+mod operations;
+mod overview;
+mod shell;
+mod views;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use http::header::{ACCEPT, CONTENT_TYPE, LOCATION, SEC_WEBSOCKET_KEY};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use hyper::body::Incoming;
+use roadstead_console::files;
+use tokio_util::sync::CancellationToken;
+
+use super::websocket::WebSockets;
+use crate::access::permission::Origin;
+use crate::api::Api;
+use crate::front::aws;
+use monitor::Monitor;
+
+const PREFIX: &str = "/console/";
+const MOST_TABS: usize = 256;
+/// Several times a task definition.
+const LARGEST_MESSAGE: usize = 512 << 10;
+
+/// The console of this server.
+pub(super) struct Console {
+    monitor: Arc<Monitor>,
+    tabs: WebSockets,
+}
+
+/// Returns whether a request is for the console. A browser that asks for the bare address means it too.
+pub(super) fn is_wanted<T>(request: &Request<T>) -> bool {
+    let (uri, accept) = (request.uri(), request.headers().get(ACCEPT));
+    let is_browser = uri.query().is_none()
+        && accept.is_some_and(|types| types.as_bytes().starts_with(b"text/html"));
+    [Method::GET, Method::HEAD].contains(request.method())
+        && (uri.path().starts_with("/console") || uri.path() == "/" && is_browser)
+}
+
+impl Console {
+    pub(super) fn new(api: &Api, socket: &Path, stop: &CancellationToken) -> Self {
+        Self {
+            monitor: Arc::new(Monitor::new(api, socket)),
+            tabs: WebSockets::new(MOST_TABS, LARGEST_MESSAGE, stop),
+        }
+    }
+
+    pub(super) fn respond(&self, from: Origin, request: Request<Incoming>) -> Response<Vec<u8>> {
+        if !from.is_private() {
+            return plain(
+                StatusCode::BAD_REQUEST,
+                "Other hosts reach the console by https:// alone.",
+            );
+        }
+        match request.uri().path().strip_prefix(PREFIX) {
+            Some("socket") if request.headers().contains_key(SEC_WEBSOCKET_KEY) => {
+                let (monitor, address) = (
+                    Arc::clone(&self.monitor),
+                    aws::address(request.headers(), from),
+                );
+                self.tabs.accept(request, move |socket| {
+                    connection::serve(monitor, from, address, socket)
+                })
+            }
+            Some(path) => files::respond(path, request.headers())
+                .unwrap_or_else(|| plain(StatusCode::NOT_FOUND, "The console has no such file.")),
+            None => {
+                let mut response = plain(StatusCode::FOUND, PREFIX);
+                response
+                    .headers_mut()
+                    .insert(LOCATION, HeaderValue::from_static(PREFIX));
+                response
+            }
+        }
+    }
+}
+
+fn plain(status: StatusCode, text: &str) -> Response<Vec<u8>> {
+    let mut response = Response::new(text.into());
+    *response.status_mut() = status;
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+    response
+}

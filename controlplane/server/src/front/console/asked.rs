@@ -1,0 +1,161 @@
+//! One call of a tab: its input, the rights of who asks, and the way back.
+
+use std::sync::Arc;
+
+use roadstead_core::Rejection;
+use roadstead_core::document::console_session::ConsoleSession;
+use roadstead_wire::protocol::{Protocol, Service};
+use roadstead_wire::{json, request};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::sync::mpsc;
+
+use super::monitor::Monitor;
+use crate::access::permission::Origin;
+use crate::api::Api;
+use crate::api::roadstead::console_session;
+use crate::api::table::handler::console_problems;
+use crate::api::table::{self, Check, Operation};
+use crate::api::{Dialect, RequestContext};
+use crate::error::Refusal;
+use crate::front::json_call::{JsonCall, Via};
+
+/// What pages call. IAM and the stores of secrets are left out, since no page shows a secret or makes a key.
+const SERVICES: [Service; 7] = [
+    Service::Ecs,
+    Service::Ecr,
+    Service::ElasticLoadBalancing,
+    Service::ApplicationAutoScaling,
+    Service::CloudWatch,
+    Service::Logs,
+    Service::Acm,
+];
+
+/// How a call ends.
+pub(super) type Outcome = Result<(), Refusal>;
+
+/// A tab of a browser that has logged in.
+pub(super) struct Tab {
+    pub(super) monitor: Arc<Monitor>,
+    pub(super) token: String,
+    pub(super) session: ConsoleSession,
+    pub(super) from: Origin,
+    /// Where it has found this server.
+    pub(super) address: String,
+    pub(super) answers: mpsc::Sender<String>,
+}
+
+impl Tab {
+    /// Names who gives its commands.
+    pub(super) fn author(&self) -> String {
+        format!("{} in the console", self.session.name)
+    }
+
+    /// Checks whether the session may call an operation, without calling it.
+    pub(super) fn check(&self, operation: &Operation, input: json::Value) -> Outcome {
+        let (state, caller) = (self.monitor.api.newest(), &self.session.principal);
+        let check = Check::of(operation, input);
+        let allowed = operation.authorize_in_console(&check, &state, caller, self.from);
+        Ok(allowed.map_err(|denial| denial.into_fault(Protocol::Json))?)
+    }
+
+    /// Does the same for an action such as `ecs:DescribeServices`.
+    pub(super) fn require(&self, action: &str, input: &Value) -> Outcome {
+        self.check(find(action)?, parse(&input.to_string())?)
+    }
+
+    /// Calls an operation of the table, and returns its response as JSON.
+    pub(super) async fn call(
+        &self,
+        operation: &'static Operation,
+        input: json::Value,
+    ) -> Result<String, Refusal> {
+        let api = &self.monitor.api;
+        // Our own read operations work without a quorum, because operators use them during an outage.
+        let (caller, seen) = if operation.service.is_none() && operation.only_reads() {
+            (self.session.principal.clone(), None)
+        } else {
+            let seen = api.read().await?;
+            (
+                console_session::of_token(&seen, &self.token)?.principal,
+                Some(seen),
+            )
+        };
+        let context = RequestContext {
+            caller,
+            dialect: operation.service.map_or(Dialect::Native, |_| Dialect::Aws),
+            address: self.address.clone(),
+            peer: self.author(),
+        };
+        let call = JsonCall {
+            operation,
+            input,
+            context,
+            origin: self.from,
+            via: Via::Console,
+            seen,
+        };
+        Ok(call.run(api).await?)
+    }
+
+    pub(super) async fn say(&self, message: String) {
+        // The calls of a tab that has gone are cancelled.
+        drop(self.answers.send(message).await);
+    }
+}
+
+/// A call that is being answered.
+pub(super) struct Asked {
+    pub(super) tab: Arc<Tab>,
+    pub(super) id: u64,
+    pub(super) input: String,
+}
+
+impl Asked {
+    pub(super) fn api(&self) -> &Api {
+        &self.tab.monitor.api
+    }
+
+    /// Reads the input as `ctl` reads a file, and names each mistake on a line of its own.
+    pub(super) fn read<T: DeserializeOwned>(&self) -> Result<T, Rejection> {
+        let read = request::read(&parse(&self.input)?);
+        read.map_err(|problems| Rejection::invalid(console_problems(&problems)))
+    }
+
+    /// Sends one answer; a live call has many.
+    pub(super) async fn answer(&self, data: impl Serialize) -> Outcome {
+        self.answer_json(&to_json(&data)).await;
+        Ok(())
+    }
+
+    pub(super) async fn answer_json(&self, data: &str) {
+        self.tab
+            .say(format!(r#"{{"id":{},"data":{data}}}"#, self.id))
+            .await;
+    }
+}
+
+pub(super) fn to_json(data: &impl Serialize) -> String {
+    serde_json::to_string(data).expect("the keys of answers are texts")
+}
+
+pub(super) fn parse(input: &str) -> Result<json::Value, Rejection> {
+    json::parse(input).map_err(Rejection::invalid)
+}
+
+/// Finds an operation that pages may call: one of AWS's by its action, or one of our own by its name.
+pub(super) fn find(name: &str) -> Result<&'static Operation, Rejection> {
+    let operation = table::find(name).or_else(|| table::find(&format!("roadstead:{name}")));
+    let is_offered = |operation: &&Operation| {
+        operation.json.is_some()
+            && operation
+                .service
+                .is_none_or(|service| SERVICES.contains(&service))
+    };
+    operation.filter(is_offered).ok_or_else(|| {
+        Rejection::invalid(format!(
+            "The console has no operation {name:.100}; load the page again."
+        ))
+    })
+}

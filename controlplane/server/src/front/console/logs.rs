@@ -1,0 +1,245 @@
+//! Follows and searches the logs of a service or a task, on their hosts and in what the servers keep of tasks that are gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use roadstead_console::search::{Line, Search};
+use roadstead_core::Rejection;
+use roadstead_core::id::TaskId;
+use roadstead_core::state::task::{LastStatus, Task};
+use roadstead_proto::console::TaskLogsRequest;
+use roadstead_proto::console::console_client::ConsoleClient;
+use roadstead_store::LogStream;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+
+use super::asked::{Asked, Outcome};
+use crate::convert::name;
+use crate::error::Refusal;
+
+/// Of running tasks first, then the newest.
+const MOST_FOLLOWED: usize = 50;
+const MOST_SEARCHED: usize = 1000;
+/// The search ends after the log that brings so many.
+const ENOUGH_MATCHES: usize = 200;
+const LONGEST_TEXT: usize = 1024;
+const LONGEST_TAIL: i32 = 1000;
+/// A browser takes whatever it is sent, so a loud container has to wait here.
+const LINES_AT_ONCE: usize = 500;
+const BETWEEN_LINES: Duration = Duration::from_millis(100);
+/// Between looks for new tasks, and between tries to read a log.
+const PAUSE: Duration = Duration::from_secs(2);
+/// A log that is searched sends its next line within this.
+const SILENCE: Duration = Duration::from_secs(15);
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    cluster: Option<String>,
+    /// A service or a task.
+    name: String,
+    tail: i32,
+    text: String,
+    /// Seconds since the epoch.
+    since: Option<f64>,
+}
+
+/// A line of a log, or why none comes.
+#[derive(Serialize)]
+struct Entry {
+    task: String,
+    container: String,
+    #[serde(flatten)]
+    line: Option<Line>,
+    trouble: Option<String>,
+}
+
+/// Sends the last lines of each log and then the new ones, also of tasks that start later. The page puts them in order.
+pub(super) async fn follow(asked: &Asked) -> Outcome {
+    let (sender, mut receiver) = mpsc::channel(LINES_AT_ONCE);
+    let pass_on = async {
+        let mut entries = Vec::new();
+        while receiver.recv_many(&mut entries, LINES_AT_ONCE).await > 0 {
+            asked
+                .answer(json!({"entries": std::mem::take(&mut entries)}))
+                .await?;
+            sleep(BETWEEN_LINES).await;
+        }
+        Ok(())
+    };
+    tokio::try_join!(open_as_they_come(asked, sender), pass_on).map(drop)
+}
+
+async fn open_as_they_come(asked: &Asked, entries: mpsc::Sender<Entry>) -> Outcome {
+    let (wanted, client) = (asked.read::<Wanted>()?, asked.tab.monitor.client().await?);
+    let (mut states, mut readers, mut opened) =
+        (asked.api().node.watch(), JoinSet::new(), BTreeSet::new());
+    let key = |stream: &LogStream| (stream.task.clone(), stream.container.clone());
+    loop {
+        let (streams, all) = readable(asked, &wanted).await?;
+        while readers.try_join_next().is_some() {}
+        opened = &opened & &streams.iter().map(key).collect();
+        for stream in streams.iter().take(MOST_FOLLOWED) {
+            // During a deployment, the logs of old tasks are still being read.
+            if readers.len() < 2 * MOST_FOLLOWED && opened.insert(key(stream)) {
+                let request = TaskLogsRequest {
+                    follow: Some(true),
+                    tail: Some(wanted.tail.clamp(1, LONGEST_TAIL)),
+                    ..request(stream)
+                };
+                readers.spawn(read_on(client.clone(), request, entries.clone()));
+            }
+        }
+        asked
+            .answer(json!({"logs": all, "followed": opened.len()}))
+            .await?;
+        sleep(PAUSE).await;
+        if states.changed().await.is_err() {
+            return Ok(());
+        }
+    }
+}
+
+/// Reads one log to its end, and goes on where it was when its host or the leader was away.
+async fn read_on(
+    mut client: ConsoleClient,
+    mut request: TaskLogsRequest,
+    entries: mpsc::Sender<Entry>,
+) {
+    let (task, container) = (request.task().to_owned(), request.container().to_owned());
+    let tell = async |line, trouble| {
+        let entry = Entry {
+            task: task.clone(),
+            container: container.clone(),
+            line,
+            trouble,
+        };
+        // Readers end with their call.
+        drop(entries.send(entry).await);
+    };
+    loop {
+        let read = async {
+            let known = request.since;
+            let mut lines = client.task_logs(request.clone()).await?.into_inner();
+            tell(None, None).await;
+            while let Some(line) = lines.message().await? {
+                if line.timestamp > known {
+                    (request.since, request.tail) = (line.timestamp, None);
+                    tell(Some(Line::new(line.timestamp(), line.message())), None).await;
+                }
+            }
+            Ok::<_, Status>(())
+        };
+        let Err(status) = read.await else { return };
+        tell(None, Some(status.message().to_owned())).await;
+        if matches!(status.code(), Code::InvalidArgument | Code::NotFound) {
+            return;
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Searches one log after the other, and answers for each.
+pub(super) async fn search(asked: &Asked) -> Outcome {
+    let wanted: Wanted = asked.read()?;
+    if !(1..=LONGEST_TEXT).contains(&wanted.text.len()) {
+        return Err(Rejection::invalid(format!(
+            "The text to search for must have 1 to {LONGEST_TEXT} bytes."
+        ))
+        .into());
+    }
+    let (streams, all) = readable(asked, &wanted).await?;
+    let (mut client, mut sent) = (asked.tab.monitor.client().await?, 0);
+    for stream in streams.iter().take(MOST_SEARCHED) {
+        let mut search = Search::new(&wanted.text);
+        let read = async {
+            let mut lines = client
+                .task_logs(TaskLogsRequest {
+                    since: wanted.since,
+                    ..request(stream)
+                })
+                .await?
+                .into_inner();
+            let silent = |_| Status::unavailable("its host has stopped answering");
+            while let Some(line) = timeout(SILENCE, lines.message()).await.map_err(silent)?? {
+                search.read(line.timestamp(), line.message());
+            }
+            Ok::<_, Status>(())
+        };
+        let trouble = read.await.err().map(|status| status.message().to_owned());
+        let found = json!({
+            "logs": all, "task": stream.task, "container": stream.container,
+            "matches": search.matches, "count": search.count, "trouble": trouble,
+        });
+        asked.answer(found).await?;
+        sent += search.matches.len();
+        if sent >= ENOUGH_MATCHES {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the logs that the user may read, and how many there are in all. Who may read none of them is refused.
+async fn readable(asked: &Asked, wanted: &Wanted) -> Result<(Vec<LogStream>, usize), Refusal> {
+    let (state, cluster) = (
+        asked.api().newest(),
+        name::cluster(wanted.cluster.as_deref()),
+    );
+    let mut streams = asked
+        .api()
+        .services
+        .logs
+        .list(&state, &cluster, &wanted.name)
+        .await?;
+    streams.retain(|stream| {
+        // A family or a group may have the same name.
+        let is_meant = stream.task == wanted.name || stream.service.as_ref() == Some(&wanted.name);
+        is_meant
+            && state
+                .tasks
+                .get(&TaskId::new(&stream.task))
+                .is_none_or(|task| has_begun(task, &stream.container))
+    });
+    let (all, mut rights) = (streams.len(), BTreeMap::new());
+    streams.retain(|stream| {
+        let check = || {
+            asked.tab.require(
+                "logs:FilterLogEvents",
+                &json!({"logGroupName": stream.group}),
+            )
+        };
+        rights
+            .entry(stream.group.clone())
+            .or_insert_with(check)
+            .is_ok()
+    });
+    if streams.is_empty() {
+        rights.into_values().collect::<Outcome>()?;
+    }
+    Ok((streams, all))
+}
+
+/// A container that has never run has no log.
+fn has_begun(task: &Task, name: &str) -> bool {
+    let mut containers = task.containers.iter();
+    containers.any(|one| {
+        one.name == name
+            && (one.last_status == LastStatus::Running
+                || one.exit_code.is_some()
+                || task.running_since.is_some())
+    })
+}
+
+fn request(stream: &LogStream) -> TaskLogsRequest {
+    TaskLogsRequest {
+        cluster: Some(stream.cluster.clone()),
+        task: Some(stream.task.clone()),
+        container: Some(stream.container.clone()),
+        ..TaskLogsRequest::default()
+    }
+}

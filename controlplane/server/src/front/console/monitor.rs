@@ -1,0 +1,221 @@
+//! Keeps the overview up to date, once for all tabs and only while one looks.
+//!
+//! Each change of the state is judged at once. What takes other servers or the metrics is observed every few seconds.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use roadstead_console::overview::{self, Observed, Rows, Server};
+use roadstead_core::alarm::Action;
+use roadstead_core::document;
+use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_proto::console::console_client::ConsoleClient;
+use roadstead_proto::console::{DescribeControlPlaneRequest, QueryMetricsRequest};
+use serde::Serialize;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+
+use crate::api::Api;
+use crate::api::roadstead::metrics;
+use crate::clock;
+use crate::error::Refusal;
+
+const BETWEEN_OBSERVATIONS: Duration = Duration::from_secs(3);
+/// Longer than an election.
+const TIME_TO_CONFIRM: Duration = Duration::from_secs(3);
+const SHORTEST_REST: Duration = Duration::from_millis(50);
+const REQUESTS: &str =
+    "sum by (cluster, service, code) (increase(roadstead_deployment_answers_total[1m]))";
+
+/// Whether a majority of the servers confirms what this one knows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Majority {
+    #[default]
+    Unknown,
+    Present,
+    Lost,
+}
+
+/// Everything with its health.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Overview {
+    pub(super) rows: Arc<Rows>,
+    pub(super) majority: Majority,
+}
+
+type Observation = (Majority, Arc<Observed>);
+
+/// What all tabs of this server share.
+pub(super) struct Monitor {
+    pub(super) api: Api,
+    /// This server's own. Calls on it find the leader.
+    pub(super) socket: PathBuf,
+    overviews: Mutex<watch::Sender<Option<Overview>>>,
+}
+
+impl Monitor {
+    pub(super) fn new(api: &Api, socket: &Path) -> Self {
+        Self {
+            api: api.clone(),
+            socket: socket.to_owned(),
+            overviews: Mutex::default(),
+        }
+    }
+
+    /// Connects to what `ctl` calls.
+    pub(super) async fn client(&self) -> Result<ConsoleClient, Status> {
+        crate::own_socket::console(&self.socket).await
+    }
+
+    /// Returns the overview and its successors; it is `None` until the first is made.
+    pub(super) fn subscribe(self: &Arc<Self>) -> watch::Receiver<Option<Overview>> {
+        let mut shared = self.overviews.lock();
+        if !shared.is_closed() {
+            return shared.subscribe();
+        }
+        let (overviews, receiver) = watch::channel(None);
+        *shared = overviews.clone();
+        let monitor = Arc::clone(self);
+        tokio::spawn(async move {
+            let observations = watch::Sender::default();
+            tokio::select! {
+                () = overviews.closed() => {}
+                () = monitor.judge(observations.subscribe(), &overviews) => {}
+                () = Box::pin(monitor.observe(&observations)) => {}
+            }
+        });
+        receiver
+    }
+
+    async fn judge(
+        &self,
+        mut observations: watch::Receiver<Observation>,
+        overviews: &watch::Sender<Option<Overview>>,
+    ) {
+        let mut states = self.api.node.watch();
+        loop {
+            let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
+            let (majority, observed) = observations.borrow_and_update().clone();
+            let rows =
+                Arc::new(elsewhere(move || overview::rows(&state, &observed, clock::now())).await);
+            overviews.send_replace(Some(Overview { rows, majority }));
+            rest(began).await;
+            tokio::select! {
+                Ok(()) = states.changed() => {}
+                _ = observations.changed() => {}
+            }
+        }
+    }
+
+    async fn observe(&self, observations: &watch::Sender<Observation>) {
+        loop {
+            let majority = match timeout(TIME_TO_CONFIRM, self.api.read()).await {
+                Ok(Ok(_)) => Majority::Present,
+                Ok(Err(_)) | Err(_) => {
+                    // The questions that follow may wait for servers that are gone.
+                    observations.send_modify(|(majority, _)| *majority = Majority::Lost);
+                    Majority::Lost
+                }
+            };
+            let mut observed = Observed::default();
+            let outcomes = [
+                ("servers", self.observe_servers(&mut observed).await),
+                ("metrics", self.observe_traffic(&mut observed).await),
+                ("alarms", self.observe_state(&mut observed).await),
+            ];
+            for (part, outcome) in outcomes {
+                let problem = outcome
+                    .err()
+                    .map(|refusal| format!("They cannot be read: {}", refusal.into_message()));
+                observed.problems.insert(part, Vec::from_iter(problem));
+            }
+            observations.send_replace((majority, Arc::new(observed)));
+            sleep(BETWEEN_OBSERVATIONS).await;
+        }
+    }
+
+    async fn observe_servers(&self, observed: &mut Observed) -> Result<(), Refusal> {
+        let status = self
+            .client()
+            .await?
+            .describe_control_plane(DescribeControlPlaneRequest {})
+            .await?
+            .into_inner();
+        let servers = status.members.into_iter().map(|one| Server {
+            id: one.id(),
+            leads: one.leader(),
+            votes: one.voter(),
+            trouble: one.trouble,
+        });
+        observed.servers = servers.collect();
+        observed.load_balancers = status
+            .load_balancers
+            .into_iter()
+            .map(|one| (one.id().to_owned(), one.trouble))
+            .collect();
+        observed.problems.extend([
+            ("task network", status.network_problems),
+            ("registry", status.registry_problems),
+        ]);
+        Ok(())
+    }
+
+    async fn observe_traffic(&self, observed: &mut Observed) -> Result<(), Refusal> {
+        let request = QueryMetricsRequest {
+            query: Some(REQUESTS.to_owned()),
+            ..Default::default()
+        };
+        for series in metrics::query(&self.api, request).await?.series {
+            let label = |name| series.labels.get(name).map_or("", String::as_str);
+            let id = ServiceId {
+                cluster: ClusterName::new(label("cluster")),
+                service: ServiceName::new(label("service")),
+            };
+            let (traffic, count) = (
+                observed.traffic.entry(id).or_default(),
+                series.values.iter().sum::<f64>(),
+            );
+            traffic.requests += count;
+            if label("code") == "5xx" {
+                traffic.errors += count;
+            }
+        }
+        Ok(())
+    }
+
+    async fn observe_state(&self, observed: &mut Observed) -> Result<(), Refusal> {
+        let state = self.api.newest();
+        let (without_room, alarms) = elsewhere(move || {
+            (
+                overview::without_room(&state),
+                document::alarm::rules(&state),
+            )
+        })
+        .await;
+        observed.without_room = without_room;
+        let for_people = alarms?.into_iter().filter(|alarm| {
+            !alarm
+                .actions
+                .iter()
+                .any(|(_, action)| matches!(action, Action::Scale { .. }))
+        });
+        observed.alarms = for_people.map(|alarm| alarm.name).collect();
+        Ok(())
+    }
+}
+
+/// Runs work that grows with the cluster on another thread, so that raft does not wait for it.
+pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    tokio::task::spawn_blocking(work)
+        .await
+        .expect("a view does not panic")
+}
+
+/// Waits for as long as a pass has taken, so that a cluster that always changes costs half a core at most.
+pub(super) async fn rest(began: Instant) {
+    sleep(began.elapsed().max(SHORTEST_REST)).await;
+}

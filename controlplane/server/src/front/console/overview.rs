@@ -1,0 +1,113 @@
+//! Sends a tab the rows that its user may see, and from then on those that change.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use roadstead_console::overview::{Kind, Row, changes};
+use roadstead_core::id::ClusterName;
+use roadstead_core::principal::Principal;
+use serde::Serialize;
+use serde_json::json;
+
+use super::asked::{Asked, Outcome, Tab, to_json};
+use super::monitor::{Majority, Overview, elsewhere};
+
+#[derive(Serialize)]
+struct News<'a> {
+    /// `None` for a row that is gone.
+    rows: BTreeMap<&'a String, Option<&'a Row>>,
+    clusters: &'a [ClusterName],
+    majority: Majority,
+    /// How many rows the policies of the user leave out.
+    hidden: usize,
+}
+
+/// What a tab has been told.
+#[derive(Default)]
+struct Known {
+    overview: Overview,
+    hidden: BTreeSet<String>,
+    clusters: Option<Vec<ClusterName>>,
+}
+
+pub(super) async fn watch(asked: &Asked) -> Outcome {
+    let mut overviews = asked.tab.monitor.subscribe();
+    overviews.mark_changed();
+    let mut known = Known::default();
+    while overviews.changed().await.is_ok() {
+        let Some(new) = overviews.borrow_and_update().clone() else {
+            continue;
+        };
+        let tab = Arc::clone(&asked.tab);
+        let news;
+        (news, known) = elsewhere(move || (known.advance(&tab, new), known)).await;
+        if let Some(news) = news {
+            asked.answer_json(&news).await;
+        }
+    }
+    Ok(())
+}
+
+impl Known {
+    /// Returns what the tab has to be told, if anything.
+    fn advance(&mut self, tab: &Tab, new: Overview) -> Option<String> {
+        let old = std::mem::replace(&mut self.overview, new);
+        let (new, were_hidden) = (&self.overview, self.hidden.len());
+        let seen = changes(&old.rows, &new.rows).filter(|(key, row)| match row {
+            None => !self.hidden.remove(*key),
+            Some(row) if may_see(tab, row) => true,
+            Some(_) => {
+                self.hidden.insert((*key).clone());
+                false
+            }
+        });
+        let (rows, clusters) = (seen.collect(), clusters(tab));
+        let news = News {
+            rows,
+            clusters: &clusters,
+            majority: new.majority,
+            hidden: self.hidden.len(),
+        };
+        let is_same = news.rows.is_empty()
+            && (old.majority, were_hidden, self.clusters.as_ref())
+                == (news.majority, news.hidden, Some(&clusters));
+        let news = (!is_same).then(|| to_json(&news));
+        self.clusters = Some(clusters);
+        news
+    }
+}
+
+fn clusters(tab: &Tab) -> Vec<ClusterName> {
+    let state = tab.monitor.api.newest();
+    let active = state
+        .clusters
+        .keys()
+        .filter(|name| state.active_cluster(name).is_ok());
+    active
+        .filter(|name| {
+            tab.require("ecs:DescribeClusters", &json!({"clusters": [name]}))
+                .is_ok()
+        })
+        .cloned()
+        .collect()
+}
+
+/// A row needs the right to describe its thing.
+pub(super) fn may_see(tab: &Tab, row: &Row) -> bool {
+    matches!(tab.session.principal, Principal::Operator(_))
+        || require(tab, row.kind, row.cluster.as_ref(), &row.id).is_ok()
+}
+
+pub(super) fn require(tab: &Tab, kind: Kind, cluster: Option<&ClusterName>, id: &str) -> Outcome {
+    let (action, member) = match kind {
+        Kind::Service => ("ecs:DescribeServices", "services"),
+        Kind::Task => ("ecs:DescribeTasks", "tasks"),
+        Kind::Instance => ("ecs:DescribeContainerInstances", "containerInstances"),
+        Kind::Certificate => ("acm:DescribeCertificate", "CertificateArn"),
+        Kind::Alarm => ("cloudwatch:DescribeAlarms", "AlarmNames"),
+        Kind::Server | Kind::LoadBalancer | Kind::ControlPlane => {
+            return tab.require("ecs:ListClusters", &json!({}));
+        }
+    };
+    tab.require(action, &json!({"cluster": cluster, member: [id]}))
+}

@@ -1,0 +1,234 @@
+//! What the pages of a service, a task and a container instance show. Each is sent whole, at once and after every change.
+//!
+//! They come from this server's own state, and so also without a majority. Only the counts of a running deployment need the leader.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_console::overview::{self, Kind};
+use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, ServiceName, TaskId};
+use roadstead_core::state::service::Service;
+use roadstead_core::state::service::rollback::Rollback;
+use roadstead_core::state::task::Task;
+use roadstead_core::{ClusterState, arn};
+use roadstead_proto::console::WatchServiceRequest;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
+
+use super::asked::{Asked, Outcome, Tab, to_json};
+use super::monitor::{elsewhere, rest};
+use super::overview::{may_see, require};
+use crate::clock;
+use crate::convert::service::history::{Entry, entries};
+use crate::convert::{self, name, seconds};
+
+/// Those that run come first, and of them the broken ones.
+const MOST_TASKS: usize = 500;
+const MOST_DEPLOYMENTS: usize = 100;
+/// Some verdicts change with the time alone.
+const REFRESH: Duration = Duration::from_secs(5);
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Named {
+    cluster: Option<String>,
+    name: String,
+    /// The number of a deployment that is wanted, however old it is.
+    deployment: Option<String>,
+}
+
+impl Named {
+    fn cluster(&self) -> ClusterName {
+        name::cluster(self.cluster.as_deref())
+    }
+}
+
+pub(super) async fn service(asked: &Asked) -> Outcome {
+    watch(asked, Kind::Service, |tab, state, named| {
+        let id = ServiceId {
+            cluster: named.cluster(),
+            service: ServiceName::new(&named.name),
+        };
+        let service = state.services.get(&id)?;
+        let own = state.tasks.values().filter(|task| {
+            task.service
+                .as_ref()
+                .is_some_and(|of| of.name == id.service)
+                && task.cluster == id.cluster
+        });
+        let deployments = entries(state, service, clock::now()).enumerate();
+        let deployments = deployments.filter(|(age, one)| {
+            *age < MOST_DEPLOYMENTS || named.deployment == Some(one.deployment.id.0.to_string())
+        });
+        let mut described = convert::service::to_proto(state, service);
+        described.events.clear();
+        Some(json!({
+            "service": described,
+            "tasks": tasks(tab, state, own),
+            "deployments": Value::from_iter(deployments.map(|(_, one)| deployment(one))),
+            "rollback": rollback(state, service),
+            "listeners": listeners(state, service),
+        }))
+    })
+    .await
+}
+
+pub(super) async fn task(asked: &Asked) -> Outcome {
+    watch(asked, Kind::Task, |_, state, named| {
+        let task = state.tasks.get(&TaskId::new(&named.name)).filter(|task| task.cluster == named.cluster())?;
+        Some(json!({"task": convert::task::to_proto(state, task), "row": overview::task(state, task, clock::now())}))
+    })
+    .await
+}
+
+pub(super) async fn instance(asked: &Asked) -> Outcome {
+    watch(asked, Kind::Instance, |tab, state, named| {
+        let id = ContainerInstanceId::new(&named.name);
+        let host = state
+            .container_instances
+            .get(&id)
+            .filter(|host| host.cluster == named.cluster())?;
+        Some(json!({
+            "instance": convert::container_instance::to_proto(state, host),
+            "hostName": host.host_name,
+            "address": host.address,
+            "tasks": tasks(tab, state, state.live_tasks_on(&id)),
+        }))
+    })
+    .await
+}
+
+/// Passes on the newest deployments of a service, with what the leader has counted until now.
+pub(super) async fn deployments(asked: &Asked) -> Outcome {
+    let named: Named = asked.read()?;
+    require(
+        &asked.tab,
+        Kind::Service,
+        Some(&named.cluster()),
+        &named.name,
+    )?;
+    let request = WatchServiceRequest {
+        cluster: named.cluster,
+        service: Some(arn::short_name(&named.name).to_owned()),
+    };
+    let mut views = asked
+        .tab
+        .monitor
+        .client()
+        .await?
+        .watch_service(request)
+        .await?
+        .into_inner();
+    while let Some(view) = views.message().await? {
+        asked.answer(view.service_deployments).await?;
+    }
+    Ok(())
+}
+
+/// Lists the newest deployments of all services of a cluster.
+pub(super) fn deployments_in(state: &ClusterState, cluster: &ClusterName) -> Value {
+    let services = state
+        .services
+        .values()
+        .filter(|service| service.id.cluster == *cluster);
+    let mut all: Vec<_> = services
+        .flat_map(|service| entries(state, service, clock::now()).take(MOST_DEPLOYMENTS))
+        .collect();
+    all.sort_by_key(|one| Reverse(one.deployment.created_at));
+    all.into_iter()
+        .take(MOST_DEPLOYMENTS)
+        .map(deployment)
+        .collect()
+}
+
+/// Sends a view whenever it differs from the last one. It is `null` while the state has no such thing.
+async fn watch(
+    asked: &Asked,
+    kind: Kind,
+    view: fn(&Tab, &ClusterState, &Named) -> Option<Value>,
+) -> Outcome {
+    let named = Arc::new(asked.read::<Named>()?);
+    require(&asked.tab, kind, Some(&named.cluster()), &named.name)?;
+    let (mut states, mut sent) = (asked.api().node.watch(), String::new());
+    loop {
+        let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
+        let (tab, named) = (Arc::clone(&asked.tab), Arc::clone(&named));
+        let new = elsewhere(move || to_json(&view(&tab, &state, &named))).await;
+        if new != sent {
+            sent = new;
+            asked.answer_json(&sent).await;
+        }
+        rest(began).await;
+        if let Ok(Err(_)) = timeout(REFRESH, states.changed()).await {
+            return Ok(());
+        }
+    }
+}
+
+fn tasks<'a>(tab: &Tab, state: &ClusterState, tasks: impl Iterator<Item = &'a Arc<Task>>) -> Value {
+    let now = clock::now();
+    let mut all: Vec<_> = tasks
+        .map(|task| (task, overview::task(state, task, now)))
+        .collect();
+    all.sort_by_key(|(task, row)| (task.stopped(), row.health, Reverse(task.created_at)));
+    let shown = all
+        .iter()
+        .take(MOST_TASKS)
+        .filter(|(_, row)| may_see(tab, row));
+    let shown: Vec<_> = shown
+        .map(|(task, row)| {
+            let mut row = json!(row);
+            row["stopped"] = task.stopped().into();
+            row["createdAt"] = seconds(task.created_at).into();
+            row["service"] = json!(task.service.as_ref().map(|of| &of.name));
+            row["deployment"] = json!(task.service.as_ref().map(|of| of.deployment.0.to_string()));
+            row
+        })
+        .collect();
+    json!({"omitted": all.len() - shown.len(), "rows": shown})
+}
+
+fn deployment(entry: Entry<'_>) -> Value {
+    let (deployment, progress) = (entry.deployment, &entry.deployment.progress);
+    let source = entry
+        .service
+        .all_deployments(deployment.created_at)
+        .find(|(one, _)| Some(one.id) == deployment.source);
+    let mut described = json!(entry.reported(None, None));
+    described["steps"] = (0..progress.steps.len())
+        .map(|step| progress.describe_step(step))
+        .collect();
+    // It has the URLs and details of hooks, and no page shows it.
+    described["deploymentConfiguration"] = Value::Null;
+    described["stepsDone"] = progress.step.into();
+    described["stepEndsAt"] = progress.deadline().map(seconds).into();
+    described["rollsBack"] = deployment.rolls_back.into();
+    described["newestFailure"] = deployment.newest_failure.as_deref().into();
+    described["sourceDefinition"] = source
+        .map(|(one, _)| one.task_definition.to_string())
+        .into();
+    described
+}
+
+fn listeners(state: &ClusterState, service: &Service) -> Value {
+    let own = state.listeners.values().filter(|listener| {
+        service
+            .spec
+            .target_groups()
+            .any(|group| listener.forwards_to(group))
+    });
+    own.map(|one| json!({"loadBalancer": one.id.load_balancer, "protocol": one.protocol.name(), "port": one.port})).collect()
+}
+
+/// Names the revision that a rollback returns to, and the deployment that it stops, if any.
+fn rollback(state: &ClusterState, service: &Service) -> Option<Value> {
+    Some(match service.rollback()? {
+        Rollback::StopDeployment { deployment, to } => json!({
+            "to": to.to_string(),
+            "serviceDeploymentArn": state.arns().service_deployment(&service.id, deployment.id),
+        }),
+        Rollback::Redeploy(to) => json!({"to": to.to_string()}),
+    })
+}

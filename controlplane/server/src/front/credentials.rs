@@ -1,0 +1,221 @@
+//! Who has signed a request.
+
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::StatusCode;
+use http::header::AUTHORIZATION;
+use http::request::Parts;
+use roadstead_core::ClusterState;
+use roadstead_core::id::AccessKeyId;
+use roadstead_core::principal::Principal;
+use roadstead_wire::Fault;
+use roadstead_wire::protocol::{Protocol, Service};
+use roadstead_wire::signature::{Signature, SignatureError};
+use sha2::{Digest as _, Sha256};
+
+use crate::api::Api;
+use crate::api::aws::sts::{self, Opened};
+use crate::clock;
+
+/// Who has signed a request, and for which service.
+pub(super) enum Caller {
+    Signed {
+        principal: Principal,
+        service: String,
+        /// The state in which the access key was found.
+        seen: Option<Arc<ClusterState>>,
+    },
+    /// There is no signature.
+    Nobody,
+}
+
+/// More than a token and the name of a role.
+const LARGEST_UNSIGNED: usize = 32 * 1024;
+
+impl Caller {
+    /// Returns who asks with the state that was read for that, if the signature is for this service: one that was given away for another
+    /// must not open this one.
+    ///
+    /// # Errors
+    /// Fails as a wrong signature does, or when one is needed.
+    pub(super) fn for_call(
+        self,
+        wanted: Service,
+        unsigned: bool,
+        protocol: Protocol,
+    ) -> Result<(Principal, Option<Arc<ClusterState>>), Fault> {
+        let (who, service) = match self {
+            Self::Signed {
+                principal,
+                service,
+                seen,
+            } => ((principal, seen), service),
+            Self::Nobody if unsigned => {
+                return Ok((Principal::User(String::new()), None));
+            }
+            Self::Nobody => {
+                let text =
+                    "The request is not signed; `ctl aws env` gives AWS's tools an access key.";
+                return Err(Reason::Missing.fault(protocol, text.to_owned()));
+            }
+        };
+        let wanted = wanted.name();
+        if service == wanted {
+            return Ok(who);
+        }
+        let text =
+            format!("Credential should be scoped to correct service: '{wanted}', not '{service}'.");
+        Err(Reason::Wrong.fault(protocol, text))
+    }
+}
+
+/// Returns whose access key has signed a request.
+///
+/// # Errors
+/// Fails in AWS's words when the signature is wrong or too old.
+pub(super) async fn identify(
+    api: &Api,
+    protocol: Protocol,
+    head: &Parts,
+    body: &[u8],
+) -> Result<Caller, Fault> {
+    let refuse = |reason: Reason, message: &str| reason.fault(protocol, message.to_owned());
+    let signature = match Signature::read(head, body) {
+        Ok(signature) => signature,
+        // Only forms may come without one, and short ones.
+        Err(SignatureError::Missing)
+            if protocol == Protocol::Query && body.len() <= LARGEST_UNSIGNED =>
+        {
+            return Ok(Caller::Nobody);
+        }
+        Err(SignatureError::Missing) => {
+            let text = "The request is not signed; `ctl aws env` gives AWS's tools an access key.";
+            return Err(refuse(Reason::Missing, text));
+        }
+        Err(SignatureError::Incomplete(what)) => {
+            let text = format!("The signature of the request is not whole: {what} is missing.");
+            return Err(refuse(Reason::Incomplete, &text));
+        }
+    };
+    let Some(Found {
+        principal,
+        secret,
+        seen,
+    }) = find(api, &signature).await?
+    else {
+        let text = "The security token included in the request is invalid.";
+        return Err(refuse(Reason::Unknown, text));
+    };
+    if !signature.matches(&secret) {
+        let text = "The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key \
+                    and signing method.";
+        return Err(refuse(Reason::Wrong, text));
+    }
+    if let Some(why) = signature.out_of_time(clock::system_time()) {
+        return Err(refuse(Reason::Wrong, &why));
+    }
+    let principal = principal.ok_or_else(|| {
+        refuse(
+            Reason::Expired,
+            "The security token included in the request is expired",
+        )
+    })?;
+    Ok(Caller::Signed {
+        principal,
+        service: signature.service,
+        seen,
+    })
+}
+
+/// Returns the user and the password of basic authentication.
+pub(super) fn basic(head: &Parts) -> Option<(String, String)> {
+    let encoded = head
+        .headers
+        .get(AUTHORIZATION)?
+        .as_bytes()
+        .strip_prefix(b"Basic ")?;
+    let text = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
+    text.split_once(':')
+        .map(|(user, password)| (user.to_owned(), password.to_owned()))
+}
+
+/// Returns whose access key it is, if this is its secret.
+pub(super) async fn of_access_key(
+    api: &Api,
+    state: &ClusterState,
+    id: &str,
+    given: &str,
+) -> Result<Option<Principal>, Fault> {
+    let id = AccessKeyId::new(id);
+    let Some(key) = state.access_keys.get(&id).filter(|key| !key.inactive) else {
+        return Ok(None);
+    };
+    let secret = api.open_access_key(&id, key).await?;
+    // How long it takes to compare digests tells nothing of the secret.
+    Ok((Sha256::digest(secret) == Sha256::digest(given)).then(|| Principal::of_key(state, key)))
+}
+
+/// Who has an access key.
+struct Found {
+    /// Absent when it does not hold any more.
+    principal: Option<Principal>,
+    secret: String,
+    seen: Option<Arc<ClusterState>>,
+}
+
+async fn find(api: &Api, signature: &Signature) -> Result<Option<Found>, Fault> {
+    let id = AccessKeyId::new(&signature.access_key);
+    if let Some(token) = &signature.session_token {
+        let opened = sts::open(api, &id, token).await;
+        return Ok(opened.map(|opened: Opened| Found {
+            principal: (!opened.is_over).then_some(Principal::Session(opened.session)),
+            secret: opened.secret,
+            seen: None,
+        }));
+    }
+    // What was made or deleted a moment ago, on whichever server, is so here too.
+    let state = api.read().await?;
+    let Some(key) = state.access_keys.get(&id).filter(|key| !key.inactive) else {
+        return Ok(None);
+    };
+    let secret = api.open_access_key(&id, key).await?;
+    Ok(Some(Found {
+        principal: Some(Principal::of_key(&state, key)),
+        secret,
+        seen: Some(state),
+    }))
+}
+
+/// What is wrong with a signature.
+#[derive(Debug, Clone, Copy)]
+enum Reason {
+    Missing,
+    Incomplete,
+    Unknown,
+    Wrong,
+    Expired,
+}
+
+impl Reason {
+    /// The two families of protocols have each their own names for it, which clients match on.
+    fn fault(self, protocol: Protocol, message: String) -> Fault {
+        let (json, form) = match self {
+            Self::Missing => (
+                "MissingAuthenticationTokenException",
+                "MissingAuthenticationToken",
+            ),
+            Self::Incomplete => ("IncompleteSignatureException", "IncompleteSignature"),
+            Self::Unknown => ("UnrecognizedClientException", "InvalidClientTokenId"),
+            Self::Wrong => ("InvalidSignatureException", "SignatureDoesNotMatch"),
+            Self::Expired => ("ExpiredTokenException", "ExpiredToken"),
+        };
+        match protocol {
+            Protocol::Json | Protocol::Cbor => Fault::new(json, message),
+            Protocol::Query | Protocol::Ec2 => {
+                Fault::new(form, message).with_status(StatusCode::FORBIDDEN)
+            }
+        }
+    }
+}

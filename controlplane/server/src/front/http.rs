@@ -1,0 +1,269 @@
+//! The HTTP port, 7480 by default: accepts connections, with TLS for other hosts, and passes each request to its front end.
+
+mod tls;
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{Request, Response, StatusCode};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::{Body, Incoming};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use roadstead_wire::Fault;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::{debug, info, warn};
+
+use super::console::{self, Console};
+use super::websocket::WebSockets;
+use super::{aws, oci, prometheus, terminal};
+use crate::access::permission::Origin;
+use crate::api::Api;
+use crate::registry::Address;
+use tls::Tls;
+
+/// More than any other request: a secret has 64 KiB.
+pub(super) const LARGEST_BODY: usize = 1 << 20;
+/// ECR takes 20 MiB, which come in Base64.
+const LARGEST_LAYER_PART: usize = 28 << 20;
+const LAYER_PARTS_AT_ONCE: usize = 8;
+const MOST_CONNECTIONS: usize = 1024;
+/// Each has a connection of its own, which is no longer one of those.
+const MOST_TERMINALS: usize = 256;
+/// A client sends its head, and then its body, within this.
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// After the stop was asked for, a request that is under way gets so long to end.
+const TIME_TO_STOP: Duration = Duration::from_secs(3);
+/// Who connects and says nothing is not waited for.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+const BETWEEN_TRIES: Duration = Duration::from_secs(1);
+/// After a failure to accept, for instance for want of descriptors.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// What every connection works with.
+pub(crate) struct Server {
+    pub(crate) api: Api,
+    /// This server's own socket, by which it reaches containers.
+    pub(crate) socket: PathBuf,
+    /// What others call this host.
+    pub(crate) host: Option<String>,
+    pub(crate) stop: CancellationToken,
+}
+
+struct Served {
+    server: Server,
+    tls: Tls,
+    terminals: WebSockets,
+    console: Console,
+    layer_parts: Semaphore,
+}
+
+/// Listens and serves until the server stops, and then ends the requests that are under way. Another program may have the port: the
+/// control plane does without it until it is free.
+pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
+    let mut told = false;
+    let listener = loop {
+        let error = match TcpListener::bind(at).await {
+            Ok(listener) => break listener,
+            Err(error) => error,
+        };
+        if !std::mem::replace(&mut told, true) {
+            let error = &error as &dyn std::error::Error;
+            warn!(address = %at, error, "AWS's tools cannot reach this server; trying again");
+        }
+        tokio::select! {
+            () = server.stop.cancelled() => return,
+            () = tokio::time::sleep(BETWEEN_TRIES) => {}
+        }
+    };
+    if let Ok(local) = listener.local_addr() {
+        info!(address = %local, "serving AWS's tools");
+        // It is set once, here.
+        let _ = address.set(local);
+    }
+    let tls = Tls::new(crate::pki::host_names(at.ip(), server.host.as_deref()));
+    let terminals = WebSockets::new(MOST_TERMINALS, terminal::LARGEST, &server.stop);
+    let served = Served {
+        console: Console::new(&server.api, &server.socket, &server.stop),
+        server,
+        tls,
+        terminals,
+        layer_parts: Semaphore::new(LAYER_PARTS_AT_ONCE),
+    };
+    serve(listener, Arc::new(served)).await;
+}
+
+async fn serve(listener: TcpListener, served: Arc<Served>) {
+    let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+    let connections = TaskTracker::new();
+    loop {
+        let place = Arc::clone(&places).acquire_owned();
+        let accepted = tokio::select! {
+            () = served.server.stop.cancelled() => break,
+            accepted = async { (place.await, listener.accept().await) } => accepted,
+        };
+        match accepted {
+            (Ok(place), Ok((stream, from))) => {
+                let served = Arc::clone(&served);
+                connections.spawn(async move {
+                    welcome(stream, from, &served).await;
+                    drop(place);
+                });
+            }
+            (Err(_), _) => break,
+            (_, Err(error)) => {
+                warn!(
+                    error = &error as &dyn std::error::Error,
+                    "cannot take a connection of AWS's tools"
+                );
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+    connections.close();
+    connections.wait().await;
+}
+
+/// The first byte of a connection in TLS.
+const HANDSHAKE: u8 = 0x16;
+
+/// Other hosts speak HTTPS, and this one what it likes, on the same port.
+async fn welcome(stream: TcpStream, from: SocketAddr, served: &Arc<Served>) {
+    let mut first = [0];
+    let peeked = tokio::select! {
+        peeked = timeout(READ_TIMEOUT, stream.peek(&mut first)) => peeked,
+        () = served.server.stop.cancelled() => return,
+    };
+    if !matches!(peeked, Ok(Ok(1))) {
+        return;
+    }
+    // The end of a blob must not wait for the acknowledgement of its beginning.
+    if let Err(error) = stream.set_nodelay(true) {
+        debug!(%from, %error, "a connection may be slow");
+    }
+    let secure = first == [HANDSHAKE];
+    let origin = Origin {
+        address: from,
+        secure,
+    };
+    if !secure {
+        converse(stream, origin, served).await;
+        return;
+    }
+    match timeout(
+        HANDSHAKE_TIMEOUT,
+        served.tls.accept(&served.server.api, stream),
+    )
+    .await
+    {
+        Ok(Ok(stream)) => converse(stream, origin, served).await,
+        Ok(Err(error)) => debug!(%from, %error, "no TLS with one of AWS's tools"),
+        Err(_) => debug!(%from, "one of AWS's tools has not ended its handshake"),
+    }
+}
+
+async fn converse(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    from: Origin,
+    served: &Arc<Served>,
+) {
+    let server = &served.server;
+    let service = service_fn(async |request| {
+        Ok::<_, Infallible>(if from.is_private() && oci::is_wanted(&request) {
+            Box::pin(oci::respond(&server.api, from, request)).await
+        } else {
+            answer(served, from, request).await.map(oci::whole)
+        })
+    });
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(READ_TIMEOUT)
+        .serve_connection(TokioIo::new(stream), service)
+        .with_upgrades();
+    let mut connection = std::pin::pin!(connection);
+    let ended = tokio::select! {
+        ended = &mut connection => ended,
+        () = server.stop.cancelled() => {
+            connection.as_mut().graceful_shutdown();
+            match timeout(TIME_TO_STOP, connection).await {
+                Ok(ended) => ended,
+                Err(_) => return,
+            }
+        }
+    };
+    if let Err(error) = ended {
+        let from = from.address;
+        debug!(%from, %error, "a connection of AWS's tools has ended early");
+    }
+}
+
+async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Response<Vec<u8>> {
+    let server = &served.server;
+    let is_allowed = from.is_private();
+    if is_allowed && terminal::is_wanted(&request) {
+        return terminal::begin(server, request, &served.terminals);
+    }
+    if console::is_wanted(&request) {
+        return served.console.respond(from, request);
+    }
+    let (head, body) = request.into_parts();
+    let is_layer = head
+        .headers
+        .get("x-amz-target")
+        .is_some_and(|target| target.as_bytes().ends_with(b".UploadLayerPart"));
+    // Its signature can be checked only when all of it is in memory.
+    let place = is_layer.then(|| served.layer_parts.try_acquire());
+    let largest = if is_layer {
+        LARGEST_LAYER_PART
+    } else {
+        LARGEST_BODY
+    };
+    let body = if let Some(Err(_)) = place {
+        Err(Fault::new(
+            "ThrottlingException",
+            format!(
+                "This server takes {LAYER_PARTS_AT_ONCE} parts of layers at a time; try again."
+            ),
+        ))
+    } else if is_allowed {
+        read(body, largest).await
+    } else {
+        let text = "Other hosts reach this port by https:// alone.";
+        Err(Fault::new("InvalidRequest", text))
+    };
+    if prometheus::is_wanted(&head) {
+        return prometheus::respond(&server.api, from, &head, body).await;
+    }
+    aws::respond_to(&server.api, from, &head, body).await
+}
+
+pub(super) async fn read(
+    body: impl Body<Error: Into<Box<dyn std::error::Error + Send + Sync>>>,
+    largest: usize,
+) -> Result<Vec<u8>, Fault> {
+    let body = Limited::new(body, largest).collect();
+    match timeout(READ_TIMEOUT, body).await {
+        Ok(Ok(body)) => Ok(body.to_bytes().into()),
+        Ok(Err(error)) => {
+            let text = format!(
+                "The body of the request cannot be read: {error}; it may have {} MiB.",
+                largest >> 20
+            );
+            Err(Fault::new("RequestEntityTooLarge", text)
+                .with_status(StatusCode::PAYLOAD_TOO_LARGE))
+        }
+        Err(_) => Err(Fault::new(
+            "RequestTimeout",
+            "The body of the request did not come within 30 s.",
+        )),
+    }
+}

@@ -1,0 +1,112 @@
+//! Runs an operation for a front end that speaks JSON: checks the permissions, calls the handler and writes the audit event.
+
+use std::sync::Arc;
+
+use roadstead_core::ClusterState;
+use roadstead_wire::Fault;
+use roadstead_wire::json::Value;
+use roadstead_wire::protocol::{Protocol, Service};
+use tracing::{debug, info};
+
+use crate::access::audit;
+use crate::access::permission::Origin;
+use crate::actions;
+use crate::api::table::{Check, Operation};
+use crate::api::{Api, RequestContext};
+
+/// The front end that received a call.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Via {
+    Aws(Protocol),
+    Console,
+}
+
+#[derive(Debug)]
+pub(crate) struct JsonCall {
+    pub(crate) operation: &'static Operation,
+    pub(crate) input: Value,
+    pub(crate) context: RequestContext,
+    pub(crate) origin: Origin,
+    pub(crate) via: Via,
+    /// A state that was read after the request arrived. Without one, the newest local state decides, which needs no quorum.
+    pub(crate) seen: Option<Arc<ClusterState>>,
+}
+
+impl JsonCall {
+    /// Returns the response as JSON.
+    pub(crate) async fn run(self, api: &Api) -> Result<String, Fault> {
+        let Self {
+            operation,
+            input,
+            context,
+            origin,
+            via,
+            seen,
+        } = self;
+        let state = seen.clone().unwrap_or_else(|| api.newest());
+        let api = api.for_request(context, seen);
+        let RequestContext { caller, peer, .. } = &api.context;
+        let check = Check::of(operation, input);
+        let audit = || {
+            let resources = check.resources(&state, caller);
+            api.services.audit.begin(
+                peer.clone(),
+                Some(origin.address),
+                check.action(),
+                resources,
+            )
+        };
+        let (allowed, protocol) = match via {
+            Via::Aws(protocol) => (check.authorize(&state, caller, origin), protocol),
+            Via::Console => (
+                operation.authorize_in_console(&check, &state, caller, origin),
+                Protocol::Json,
+            ),
+        };
+        let (user, from) = (peer.as_str(), origin.address);
+        let (service, name) = (
+            operation.service.map_or("roadstead", Service::name),
+            operation.name,
+        );
+        if let Err(denial) = allowed {
+            audit().end(audit::DENIED);
+            let fault = denial.into_fault(protocol);
+            info!(user, %from, service, operation = name, outcome = fault.code, "denied by policies");
+            return Err(fault);
+        }
+        let entry = check.is_audited().then(audit);
+        let handler = operation
+            .json
+            .expect("front ends look up only operations that take JSON");
+        let response = actions::by(peer.clone(), (handler.call)(&api, check.input())).await;
+        let response = response.map_err(|fault| in_words_of(operation.service, fault));
+        let outcome = response
+            .as_ref()
+            .map_or_else(|fault| fault.code.as_str(), |_| audit::DONE);
+        if let Some(entry) = entry {
+            entry.end(outcome);
+        }
+        if check.is_write() {
+            info!(user, %from, service, operation = name, outcome, "changed by AWS's protocols");
+        } else {
+            debug!(user, %from, service, operation = name, outcome, "asked by AWS's protocols");
+        }
+        response
+    }
+}
+
+/// Services have each their own name for one thing.
+fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
+    let code = match (service, fault.code.as_str()) {
+        (Some(Service::Acm), "CertificateNotFound") => "ResourceNotFoundException",
+        (
+            Some(Service::Acm | Service::Ssm | Service::ApplicationAutoScaling),
+            "ValidationError",
+        ) => "ValidationException",
+        _ => return fault,
+    };
+    Fault {
+        code: code.to_owned(),
+        ..fault
+    }
+}

@@ -1,0 +1,86 @@
+//! Prometheus' protocols on the port of AWS's tools: `/metrics` to scrape, and `/api/v1/` to query.
+//!
+//! Clients give an access key and its secret by basic authentication. Its policies must allow `cloudwatch:GetMetricData`.
+
+mod answer;
+
+use http::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
+use http::request::Parts;
+use http::{Response, StatusCode};
+use roadstead_wire::Fault;
+use roadstead_wire::protocol::Protocol;
+use serde_json::json;
+use tracing::info;
+
+use crate::access::permission::Origin;
+use crate::api::Api;
+use crate::api::table::{Check, fields};
+use crate::front::credentials;
+
+const SCRAPE: &str = "/metrics";
+const API: &str = "/api/v1/";
+const JSON: &str = "application/json";
+const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+pub(super) fn is_wanted(head: &Parts) -> bool {
+    head.uri.path() == SCRAPE || head.uri.path().starts_with(API)
+}
+
+pub(super) async fn respond(
+    api: &Api,
+    from: Origin,
+    head: &Parts,
+    body: Result<Vec<u8>, Fault>,
+) -> Response<Vec<u8>> {
+    let answered = async {
+        let body = body?;
+        let admitted = admit(api, from, head).await;
+        admitted.inspect_err(|fault| info!(from = %from.address, outcome = fault.code, "refused by Prometheus' protocols"))?;
+        let uri = head.uri.clone();
+        let read = api.services.metrics.read(move |store| {
+            let parameters = answer::Parameters::read(uri.query().unwrap_or_default(), &body);
+            match uri.path().strip_prefix(API) {
+                Some(path) => Ok((JSON, answer::api(store, path, &parameters)?)),
+                None => Ok((TEXT, answer::scrape(store, &parameters)?)),
+            }
+        });
+        read.await
+    };
+    let (status, (content_type, text)) = match answered.await {
+        Ok(answer) => (StatusCode::OK, answer),
+        Err(Fault {
+            code,
+            message,
+            status,
+        }) => {
+            let error = json!({"status": "error", "errorType": code, "error": message});
+            (status, (JSON, error.to_string()))
+        }
+    };
+    let mut response = Response::new(text.into_bytes());
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    if status == StatusCode::UNAUTHORIZED {
+        headers.insert(
+            WWW_AUTHENTICATE,
+            HeaderValue::from_static("Basic realm=\"roadstead\""),
+        );
+    }
+    response
+}
+
+async fn admit(api: &Api, from: Origin, head: &Parts) -> Result<(), Fault> {
+    let unknown = || {
+        let text = "give an access key as the user and its secret as the password; `ctl access-key create` makes one";
+        Fault::new("unauthorized", text).with_status(StatusCode::UNAUTHORIZED)
+    };
+    let (id, given) = credentials::basic(head).ok_or_else(unknown)?;
+    let state = api.read().await?;
+    let caller = credentials::of_access_key(api, &state, &id, &given)
+        .await?
+        .ok_or_else(unknown)?;
+    let check = Check::like("cloudwatch:GetMetricData", fields([]));
+    let allowed = check.authorize(&state, &caller, from);
+    allowed.map_err(|denial| denial.into_fault(Protocol::Query))
+}

@@ -1,0 +1,279 @@
+//! What containers ask at 169.254.170.2, where Amazon ECS answers them: who they are, the credentials of their task's role, and to be
+//! left alone for a while. Their agent passes it on. Requests of AWS's protocols go the way of all others.
+
+pub(crate) mod relay;
+
+use std::time::Duration;
+
+use http::request::Parts;
+use http::{Method, Response, StatusCode};
+use roadstead_core::id::{ContainerInstanceId, TaskId};
+use roadstead_core::principal::Session;
+use roadstead_core::state::task::Task;
+use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
+use roadstead_core::{ClusterState, Command, Timestamp};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::access::permission::Origin;
+use crate::access::task_role::{WHOLE_TASK, endpoint_id, key, role_of};
+use crate::api::Api;
+use crate::api::aws::sts;
+use crate::clock;
+use crate::convert;
+use crate::front::aws::respond;
+
+/// Long enough for a control plane that is away for hours.
+const CREDENTIALS_VALID: u64 = 6 * 60 * 60;
+/// The beginning of the year 10000, in milliseconds.
+const END_OF_CALENDAR: i64 = 253_402_300_800_000;
+
+/// Who asks.
+struct Asking<'a> {
+    task: &'a Task,
+    definition: &'a TaskDefinition,
+    id: &'a str,
+}
+
+impl<'a> Asking<'a> {
+    /// Finds the task of an id, if it is on the host that passes the request on.
+    fn find(state: &'a ClusterState, instance: &ContainerInstanceId, id: &'a str) -> Option<Self> {
+        let (task, _) = id.split_once('-')?;
+        let task = state.tasks.get(&TaskId::new(task))?;
+        let definition = state.task_definitions.get(&task.task_definition)?;
+        (task.container_instance == *instance).then_some(Self {
+            task,
+            definition,
+            id,
+        })
+    }
+
+    fn is(&self, state: &ClusterState, container: &str) -> bool {
+        key(state).is_some_and(|key| endpoint_id(&key, &self.task.id, container) == self.id)
+    }
+
+    fn container(&self, state: &ClusterState) -> Option<&'a ContainerDefinition> {
+        let mut containers = self.definition.content.containers.iter();
+        containers.find(|container| self.is(state, &container.name))
+    }
+}
+
+/// Answers a container of this host.
+pub(crate) async fn answer(
+    api: &Api,
+    instance: &ContainerInstanceId,
+    from: Origin,
+    head: Parts,
+    body: Vec<u8>,
+) -> Response<Vec<u8>> {
+    let path = head.uri.path().to_owned();
+    let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
+    let is_own = matches!(parts[..], ["v2" | "v3" | "v4" | "api", ..]);
+    if !is_own {
+        return respond(api, from, head, body).await;
+    }
+    let Ok(state) = api.read().await else {
+        return told(
+            StatusCode::SERVICE_UNAVAILABLE,
+            &json!("the control plane is not reached"),
+        );
+    };
+    let id = if parts[0] == "v2" {
+        parts.get(2)
+    } else {
+        parts.get(1)
+    };
+    let asking = id.and_then(|id| Asking::find(&state, instance, id));
+    let Some(asking) = asking else {
+        return told(StatusCode::NOT_FOUND, &json!("there is no such container"));
+    };
+    let found = match parts[..] {
+        ["v2", "credentials", _] if asking.is(&state, WHOLE_TASK) => {
+            credentials(api, &state, &asking).await
+        }
+        ["v3" | "v4", _, ..] => metadata(&state, &asking, &parts[2..]),
+        ["api", _, "task-protection", "v1", "state"] if asking.container(&state).is_some() => {
+            protection(api, &asking, &head.method, &body).await
+        }
+        _ => None,
+    };
+    match found {
+        Some(found) => told(StatusCode::OK, &found),
+        None => told(StatusCode::NOT_FOUND, &json!("there is nothing here")),
+    }
+}
+
+fn told(status: StatusCode, value: &Value) -> Response<Vec<u8>> {
+    let mut response = Response::new(value.to_string().into_bytes());
+    *response.status_mut() = status;
+    let json = http::HeaderValue::from_static("application/json");
+    response
+        .headers_mut()
+        .insert(http::header::CONTENT_TYPE, json);
+    response
+}
+
+async fn credentials(api: &Api, state: &ClusterState, asking: &Asking<'_>) -> Option<Value> {
+    let role = role_of(state, asking.task, asking.definition)?;
+    let session = Session {
+        role: role.name.clone(),
+        role_id: role.id.clone(),
+        name: asking.task.id.to_string(),
+        tags: Vec::new(),
+    };
+    let made = sts::make(api, session, CREDENTIALS_VALID).await.ok()?;
+    Some(json!({
+        "RoleArn": state.arns().role(&role.path, &role.name),
+        "AccessKeyId": made.access_key_id,
+        "SecretAccessKey": made.secret_access_key,
+        "Token": made.session_token,
+        "Expiration": made.expiration,
+    }))
+}
+
+/// Writes a time, which an agent may have told. One that no calendar has is none.
+fn date(at: Option<Timestamp>) -> Option<String> {
+    let at = at.filter(|at| (0..END_OF_CALENDAR).contains(&at.0));
+    let since = Duration::from_millis(at?.0.unsigned_abs());
+    Some(humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + since).to_string())
+}
+
+/// Describes a container or its task, as version 4 of ECS's endpoint does.
+fn metadata(state: &ClusterState, asking: &Asking<'_>, rest: &[&str]) -> Option<Value> {
+    let own = asking.container(state)?;
+    let (task, definition) = (asking.task, asking.definition);
+    match rest {
+        [] => Some(container(state, task, definition, own)),
+        ["task" | "taskWithTags"] => {
+            let containers = definition.content.containers.iter();
+            let containers = containers.map(|one| container(state, task, definition, one));
+            let instance = state.container_instances.get(&task.container_instance);
+            let zone = instance.and_then(|one| one.attribute("ecs.availability-zone"));
+            let mut told = json!({
+                "Cluster": state.arns().cluster(&task.cluster),
+                "TaskARN": state.arns().task(&task.cluster, &task.id),
+                "Family": definition.id.family.as_str(),
+                "Revision": definition.id.revision.to_string(),
+                "ServiceName": task.service.as_ref().map(|one| one.name.as_str()),
+                "DesiredStatus": convert::task::desired_status(task.desired_status),
+                "KnownStatus": convert::task::last_status(task.last_status),
+                "PullStartedAt": date(task.times.pull_started),
+                "PullStoppedAt": date(task.times.pull_stopped),
+                "AvailabilityZone": zone,
+                "LaunchType": convert::service::settings::launch_type_name(task.launch_type()),
+                "Containers": containers.collect::<Vec<_>>(),
+            });
+            if rest == ["taskWithTags"] {
+                let tags = task.settings.tags.iter();
+                let tags: serde_json::Map<String, Value> = tags
+                    .map(|(key, value)| (key.clone(), json!(value)))
+                    .collect();
+                told["TaskTags"] = Value::Object(tags);
+            }
+            Some(without_nothing(told))
+        }
+        _ => None,
+    }
+}
+
+fn container(
+    state: &ClusterState,
+    task: &Task,
+    definition: &TaskDefinition,
+    container: &ContainerDefinition,
+) -> Value {
+    let observed = task
+        .containers
+        .iter()
+        .find(|one| one.name == container.name);
+    let status = observed.map_or("PENDING", |one| convert::task::last_status(one.last_status));
+    let runtime_id = observed.and_then(|one| one.runtime_id.clone());
+    let ports = observed
+        .map_or(&[][..], |one| one.port_bindings.as_slice())
+        .iter();
+    let ports = ports.map(|one| {
+        json!({"ContainerPort": one.container_port, "HostPort": one.host_port, "Protocol": one.protocol.name()})
+    });
+    let log = container.log_configuration.as_ref();
+    let network = json!({
+        "NetworkMode": convert::task_definition::network_mode(definition.content.network_mode),
+        "IPv4Addresses": task.address.iter().map(ToString::to_string).collect::<Vec<_>>(),
+    });
+    let arn = state.arns().task(&task.cluster, &task.id);
+    without_nothing(json!({
+        "DockerId": runtime_id,
+        "DockerName": runtime_id,
+        "Name": container.name,
+        "Image": container.image,
+        "ImageID": observed.and_then(|one| one.image_digest.clone()),
+        "Labels": {
+            "com.amazonaws.ecs.cluster": task.cluster.as_str(),
+            "com.amazonaws.ecs.container-name": container.name,
+            "com.amazonaws.ecs.task-arn": arn,
+            "com.amazonaws.ecs.task-definition-family": definition.id.family.as_str(),
+            "com.amazonaws.ecs.task-definition-version": definition.id.revision.to_string(),
+        },
+        "DesiredStatus": convert::task::desired_status(task.desired_status),
+        "KnownStatus": status,
+        "ExitCode": observed.and_then(|one| one.exit_code),
+        "Limits": {"CPU": container.cpu_units, "Memory": container.memory_mib},
+        "CreatedAt": date(Some(task.created_at)),
+        "StartedAt": date(task.times.started),
+        "Type": "NORMAL",
+        "LogDriver": log.map(|_| "awslogs"),
+        "LogOptions": log.map(|one| &one.options),
+        "ContainerARN": state.arns().container(&task.cluster, &task.id, &container.name),
+        "Networks": [network],
+        "Ports": ports.collect::<Vec<_>>(),
+    }))
+}
+
+/// Amazon ECS leaves out what it does not know.
+fn without_nothing(mut value: Value) -> Value {
+    if let Some(members) = value.as_object_mut() {
+        members.retain(|_, member| !member.is_null());
+    }
+    value
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Wanted {
+    protection_enabled: bool,
+    expires_in_minutes: Option<u32>,
+}
+
+/// Tells or changes how long the task's service must leave it alone.
+async fn protection(api: &Api, asking: &Asking<'_>, method: &Method, body: &[u8]) -> Option<Value> {
+    let id = &asking.task.id;
+    let failure =
+        |text: &str| Some(json!({"error": {"Code": "InvalidParameterException", "Message": text}}));
+    if method == Method::PUT {
+        let Ok(wanted) = serde_json::from_slice::<Wanted>(body) else {
+            return failure("the body has ProtectionEnabled, and may have ExpiresInMinutes");
+        };
+        let minutes = wanted.expires_in_minutes.unwrap_or(120);
+        if !(1..=2880).contains(&minutes) || asking.task.service.is_none() {
+            return failure("only tasks of services can be protected, for 1 to 2880 minutes");
+        }
+        let length = Duration::from_secs(u64::from(minutes) * 60);
+        let command = Command::ProtectTasks {
+            tasks: vec![id.clone()],
+            until: wanted
+                .protection_enabled
+                .then(|| clock::now().after(length)),
+        };
+        if api.command(command).await.is_err() {
+            return failure("the control plane does not take it now; try again");
+        }
+    }
+    let state = api.newest();
+    let task = state.tasks.get(id)?;
+    let until = task.protection(clock::now());
+    let protection = json!({
+        "ProtectionEnabled": until.is_some(),
+        "ExpirationDate": date(until),
+        "TaskArn": state.arns().task(&task.cluster, id),
+    });
+    Some(json!({"protection": without_nothing(protection)}))
+}

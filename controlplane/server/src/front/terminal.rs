@@ -1,0 +1,293 @@
+//! The terminal of a command in a container, on a WebSocket of AWS's session plugin. It reaches the container as `ctl exec` does.
+
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt as _, StreamExt as _};
+use http::header::SEC_WEBSOCKET_KEY;
+use http::{Request, Response};
+use hyper::body::{Bytes, Incoming};
+use roadstead_proto::stream::purpose::Purpose as Wanted;
+use roadstead_proto::stream::to_agent::Message as ToThere;
+use roadstead_proto::stream::to_client::Message as FromThere;
+use roadstead_proto::stream::{Execute, Open, Purpose, TerminalSize, ToAgent, ToClient};
+use roadstead_wire::data_channel::{DataChannel, Said};
+use serde::Deserialize;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::{sleep, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::{Error, Message};
+use tonic::{Status, Streaming};
+use tracing::{debug, info};
+
+use super::websocket::WebSockets;
+use crate::api::Api;
+use crate::api::aws::ecs::execute_command::{Allowed, allowed};
+use crate::clock;
+use crate::front::http::Server;
+
+const PREFIX: &str = "/v1/data-channel/";
+/// The plugin says who it is, and that it is ready, within this.
+const DEADLINE: Duration = Duration::from_secs(10);
+/// More than a plugin sends at once.
+pub(super) const LARGEST: usize = 64 * 1024;
+const QUEUE: usize = 16;
+const BETWEEN_PINGS: Duration = Duration::from_secs(30);
+/// Of a plugin that is asked twice in it.
+const SILENCE: Duration = Duration::from_secs(75);
+/// Until the plugin has said its own.
+const USUAL: TerminalSize = TerminalSize {
+    columns: 80,
+    rows: 24,
+};
+
+/// The first message of a plugin.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Introduction {
+    token_value: String,
+}
+
+/// Returns whether a request wants to become a session.
+pub(super) fn is_wanted<B>(request: &Request<B>) -> bool {
+    request.uri().path().starts_with(PREFIX) && request.headers().contains_key(SEC_WEBSOCKET_KEY)
+}
+
+/// Turns the connection of a request into a session, and returns what opens it.
+pub(super) fn begin(
+    server: &Server,
+    request: Request<Incoming>,
+    terminals: &WebSockets,
+) -> Response<Vec<u8>> {
+    let session = request.uri().path()[PREFIX.len()..].to_owned();
+    let (api, socket) = (server.api.clone(), server.socket.clone());
+    terminals.accept(request, async move |stream| {
+        if let Err(error) = serve(&api, &socket, &session, stream).await {
+            debug!(session, %error, "a session of AWS's plugin has ended early");
+        }
+    })
+}
+
+#[derive(Debug, thiserror::Error)]
+enum SessionError {
+    #[error(transparent)]
+    WebSocket(#[from] Error),
+    #[error("{0}")]
+    Message(&'static str),
+}
+
+/// Messages carry a time that nobody looks at.
+fn now() -> u64 {
+    clock::now().0.unsigned_abs()
+}
+
+/// The half of a session that speaks to the plugin. Both halves have the state of the channel.
+struct Speaker<S> {
+    plugin: Mutex<SplitSink<WebSocketStream<S>, Message>>,
+    channel: parking_lot::Mutex<DataChannel>,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
+    async fn send(&self, frame: Vec<u8>) -> Result<(), SessionError> {
+        self.say(Message::binary(frame)).await
+    }
+
+    async fn say(&self, message: Message) -> Result<(), SessionError> {
+        Ok(self.plugin.lock().await.send(message).await?)
+    }
+
+    /// Returns the next thing that the plugin says; `None` when it has gone.
+    async fn hear(
+        &self,
+        plugin: &mut SplitStream<WebSocketStream<S>>,
+    ) -> Result<Option<Said>, SessionError> {
+        loop {
+            let silent = SessionError::Message("the plugin has fallen silent");
+            let frame = timeout(SILENCE, plugin.next()).await.map_err(|_| silent)?;
+            let frame = match frame.transpose()? {
+                None | Some(Message::Close(_)) => return Ok(None),
+                Some(Message::Binary(frame)) => frame,
+                Some(_) => continue,
+            };
+            let received = self.channel.lock().receive(&frame, now());
+            let (said, acknowledgement) = received.map_err(SessionError::Message)?;
+            if let Some(acknowledgement) = acknowledgement {
+                self.send(acknowledgement).await?;
+            }
+            if said.is_some() {
+                return Ok(said);
+            }
+        }
+    }
+
+    async fn shake_hands(
+        &self,
+        plugin: &mut SplitStream<WebSocketStream<S>>,
+    ) -> Result<(), SessionError> {
+        let request = self.channel.lock().handshake(now());
+        self.send(request).await?;
+        let ready = async {
+            while let Some(said) = self.hear(plugin).await? {
+                if said == Said::Ready {
+                    return Ok(());
+                }
+            }
+            Err(SessionError::Message("the plugin has gone"))
+        };
+        let late = SessionError::Message("the plugin does not get ready");
+        timeout(DEADLINE, ready).await.unwrap_or(Err(late))?;
+        let complete = self.channel.lock().handshake_complete(now());
+        self.send(complete).await
+    }
+
+    async fn close(&self, id: &str, output: &str) -> Result<(), SessionError> {
+        let closed = self.channel.lock().closed(id, output, now());
+        self.send(closed).await
+    }
+}
+
+async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
+    api: &Api,
+    socket: &Path,
+    id: &str,
+    mut plugin: WebSocketStream<S>,
+) -> Result<(), SessionError> {
+    let introduced = timeout(DEADLINE, plugin.next()).await;
+    let introduced = match introduced {
+        Ok(Some(Ok(Message::Text(text)))) => serde_json::from_str::<Introduction>(&text).ok(),
+        _ => None,
+    };
+    let allowed = match introduced {
+        Some(introduced) => allowed(api, &introduced.token_value).await,
+        None => None,
+    };
+    let (to_plugin, mut plugin) = plugin.split();
+    let speaker = Speaker {
+        plugin: Mutex::new(to_plugin),
+        channel: parking_lot::Mutex::default(),
+    };
+    let Some(allowed) = allowed else {
+        let text = "The token of the session is not valid any more.";
+        return speaker.close(id, text).await;
+    };
+    speaker.shake_hands(&mut plugin).await?;
+    let output = match open(socket, allowed.clone()).await {
+        // Each direction goes on while the other one waits: a command that reads nothing still writes.
+        Ok((there, from_there)) => tokio::select! {
+            output = pass_input(&speaker, &mut plugin, there) => output?,
+            output = pass_output(&speaker, from_there) => output?,
+            output = until_withdrawn(api, &allowed) => output,
+            error = keep_awake(&speaker) => return Err(error),
+        },
+        Err(status) => status.message().to_owned(),
+    };
+    speaker.close(id, &output).await?;
+    speaker.say(Message::Close(None)).await?;
+    // A connection that ends while the plugin still acknowledges takes away what it has not read yet.
+    let gone = async { while let Some(Ok(_)) = plugin.next().await {} };
+    // One that stays has been told everything.
+    let _ = timeout(DEADLINE, gone).await;
+    Ok(())
+}
+
+/// Waits until the user of a session is removed. Returns what people are told.
+async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
+    let mut states = api.node.watch();
+    match states.wait_for(|state| allowed.is_withdrawn(state)).await {
+        Ok(_) => format!("{} was removed.", allowed.caller),
+        Err(_) => "The server stops.".to_owned(),
+    }
+}
+
+/// A plugin that is there answers, so that one that has vanished is noticed.
+async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &Speaker<S>) -> SessionError {
+    loop {
+        sleep(BETWEEN_PINGS).await;
+        if let Err(error) = speaker.say(Message::Ping(Bytes::new())).await {
+            return error;
+        }
+    }
+}
+
+/// Begins the command, by this server's own socket: whichever server leads, it finds the agent.
+pub(super) async fn open(
+    socket: &Path,
+    allowed: Allowed,
+) -> Result<(mpsc::Sender<ToAgent>, Streaming<ToClient>), Status> {
+    info!(
+        caller = allowed.caller,
+        task = allowed.task,
+        "a terminal is opened"
+    );
+    let execute = Execute {
+        command: allowed.command,
+        input: true,
+        terminal: Some(USUAL),
+        ..Execute::default()
+    };
+    let open = ToThere::Open(Open {
+        cluster: allowed.cluster,
+        task: allowed.task,
+        container: allowed.container,
+        purpose: Some(Purpose {
+            purpose: Some(Wanted::Execute(execute)),
+        }),
+    });
+    let (there, to_there) = mpsc::channel(QUEUE);
+    let opened = there.send(to_agent(open)).await;
+    opened.map_err(|_| Status::internal("the stream was not opened"))?;
+    let mut console = crate::own_socket::console(socket).await?;
+    let stream = console.open_stream(ReceiverStream::new(to_there)).await?;
+    Ok((there, stream.into_inner()))
+}
+
+pub(super) fn to_agent(message: ToThere) -> ToAgent {
+    ToAgent {
+        message: Some(message),
+    }
+}
+
+/// Passes on what the plugin says until it goes. Returns what people are told.
+async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
+    speaker: &Speaker<S>,
+    plugin: &mut SplitStream<WebSocketStream<S>>,
+    there: mpsc::Sender<ToAgent>,
+) -> Result<String, SessionError> {
+    loop {
+        let message = match speaker.hear(plugin).await? {
+            None | Some(Said::Terminate) => return Ok(String::new()),
+            Some(Said::Ready) => continue,
+            Some(Said::Input(data)) => ToThere::Data(data),
+            Some(Said::Size { columns, rows }) => {
+                ToThere::TerminalSize(TerminalSize { columns, rows })
+            }
+        };
+        // A command that has ended says so itself.
+        let _ = there.send(to_agent(message)).await;
+    }
+}
+
+/// Passes on what the command writes until it ends. Returns what people are told.
+async fn pass_output<S: AsyncRead + AsyncWrite + Unpin>(
+    speaker: &Speaker<S>,
+    mut from_there: Streaming<ToClient>,
+) -> Result<String, SessionError> {
+    loop {
+        let message = match from_there.message().await {
+            Ok(Some(message)) => message.message,
+            Ok(None) => return Ok("The connection to the container was lost.".to_owned()),
+            Err(status) => return Ok(status.message().to_owned()),
+        };
+        match message {
+            Some(FromThere::Data(data) | FromThere::ErrorData(data)) => {
+                let output = speaker.channel.lock().output(&data, now());
+                speaker.send(output).await?;
+            }
+            Some(FromThere::End(end)) => return Ok(end.failure.unwrap_or_default()),
+            Some(FromThere::Join(_) | FromThere::Opened(_) | FromThere::EndOfData(_)) | None => {}
+        }
+    }
+}

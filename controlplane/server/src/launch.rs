@@ -1,0 +1,364 @@
+//! Validates a request for standalone tasks and places them, for RunTask, StartTask and schedules. Nothing here writes.
+
+mod chosen;
+pub(crate) mod scheduled;
+
+use prost::Message;
+use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::id::{ClusterName, ContainerInstanceId};
+use roadstead_core::scheduler::{Constraint, Demand, Kind, Nowhere, Scratch, Strategy, capacity};
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::service::{
+    CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
+};
+use roadstead_core::state::task::{ClientToken, ContainerOverride, NewTask, TaskSettings};
+use roadstead_core::state::task_definition::TaskDefinition;
+use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse};
+use sha2::{Digest as _, Sha256};
+
+use crate::convert::service::settings;
+use crate::convert::{name, placement, task as convert};
+use crate::{clock, id};
+
+const MOST_TASKS: i32 = 10;
+/// ECS takes overrides of up to 8192 characters.
+const LARGEST_OVERRIDES: usize = 8192;
+const LONGEST_STARTED_BY: usize = 128;
+const LONGEST_TOKEN: usize = 64;
+
+/// A checked request.
+pub(crate) struct Wanted {
+    pub(crate) cluster: ClusterName,
+    pub(crate) definition: Option<String>,
+    pub(crate) count: i32,
+    pub(crate) group: Option<String>,
+    pub(crate) started_by: Option<String>,
+    pub(crate) strategy: Vec<Strategy>,
+    pub(crate) constraints: Vec<Constraint>,
+    pub(crate) launch_type: Option<LaunchType>,
+    pub(crate) capacity_providers: Vec<CapacityProvider>,
+    pub(crate) overrides: Vec<ContainerOverride>,
+    pub(crate) settings: TaskSettings,
+    /// Whether the tasks get the tags of their definition too.
+    pub(crate) propagate_tags: bool,
+    /// Where a user wants one task each; without any, they are placed.
+    pub(crate) instances: Vec<ContainerInstanceId>,
+}
+
+impl Wanted {
+    pub(crate) fn read(request: RunTaskRequest) -> Result<Self, Rejection> {
+        let (propagate_tags, settings) = read_settings(&request)?;
+        let constraints = placement::constraints(&request.placement_constraints)?;
+        let count = request.count.unwrap_or(1);
+        if !(1..=MOST_TASKS).contains(&count) {
+            return Err(Rejection::invalid("count must be 1 to 10."));
+        }
+        if request
+            .started_by
+            .as_ref()
+            .is_some_and(|text| text.len() > LONGEST_STARTED_BY)
+        {
+            return Err(Rejection::invalid(
+                "startedBy may have at most 128 characters.",
+            ));
+        }
+        if request
+            .group
+            .as_ref()
+            .is_some_and(|group| group.starts_with("service:") || group.len() > 255)
+        {
+            return Err(Rejection::invalid(
+                "group must have at most 255 characters and not begin with service:.",
+            ));
+        }
+        if request.overrides.as_ref().map_or(0, Message::encoded_len) > LARGEST_OVERRIDES {
+            return Err(Rejection::invalid(
+                "overrides may have at most 8192 characters.",
+            ));
+        }
+        let overrides = request.overrides.unwrap_or_default();
+        let settings = TaskSettings {
+            size: convert::size_from_proto(&overrides)?,
+            distinct_instance: constraints.contains(&Constraint::DistinctInstance),
+            task_role_arn: overrides.task_role_arn.filter(|arn| !arn.is_empty()),
+            execution_role_arn: overrides.execution_role_arn.filter(|arn| !arn.is_empty()),
+            ..settings
+        };
+        Ok(Self {
+            cluster: name::cluster(request.cluster.as_deref()),
+            definition: request.task_definition,
+            count,
+            group: request.group,
+            started_by: request.started_by,
+            constraints,
+            strategy: placement::strategies(&request.placement_strategy)?,
+            launch_type: settings::launch_type(request.launch_type.as_deref())?,
+            capacity_providers: settings::capacity_providers(&request.capacity_provider_strategy)?,
+            overrides: overrides
+                .container_overrides
+                .into_iter()
+                .map(convert::override_from_proto)
+                .collect::<Result<_, _>>()?,
+            settings,
+            propagate_tags,
+            instances: Vec::new(),
+        })
+    }
+
+    pub(crate) fn check_overrides(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
+        let unknown = self
+            .overrides
+            .iter()
+            .find(|one| definition.container(&one.name).is_none());
+        let bad = |(name, _): &(String, String)| name.is_empty() || name.contains('=');
+        if self
+            .overrides
+            .iter()
+            .any(|one| one.environment.iter().any(bad))
+        {
+            return Err(Rejection::invalid(
+                "overrides have an environment name that is empty or contains '='.",
+            ));
+        }
+        for one in &self.overrides {
+            let secrets = definition.container(&one.name);
+            let secrets = secrets.map_or(&[][..], |container| &container.advanced.secrets);
+            let mut names = one.environment.iter().map(|(name, _)| name);
+            if let Some(name) = names.find(|name| secrets.iter().any(|one| one.name == **name)) {
+                return Err(Rejection::invalid(format!(
+                    "The secret name must be unique and not shared with any new or existing environment variables set on the container, such as '{name}'."
+                )));
+            }
+        }
+        match unknown {
+            None => {
+                let sized = definition.sized(self.settings.size, &self.overrides);
+                sized.content.check()
+            }
+            Some(one) => Err(Rejection::invalid(format!(
+                "overrides name container '{}', which is not in the task definition.",
+                one.name
+            ))),
+        }
+    }
+
+    /// Places as many as fit; the first that does not tells why for each instance.
+    pub(crate) fn place(
+        &self,
+        state: &ClusterState,
+        definition: &TaskDefinition,
+    ) -> (Vec<NewTask>, Vec<Failure>) {
+        let mut scratch = Scratch::new(state);
+        let group = self
+            .group
+            .clone()
+            .unwrap_or_else(|| format!("family:{}", definition.id.family));
+        let demand = Demand {
+            cluster: &self.cluster,
+            kind: Kind::Group(&group),
+            needed: definition
+                .sized(self.settings.size, &self.overrides)
+                .reservation(),
+            required: definition.requirements(),
+            volumes: definition.shared_volumes(&self.cluster),
+            strategy: &self.strategy,
+            constraints: definition.constraints_with(&self.constraints),
+            capacity: capacity::groups(
+                state,
+                &self.cluster,
+                self.launch_type,
+                &self.capacity_providers,
+            ),
+            instance: None,
+        };
+        if !self.instances.is_empty() {
+            return self.place_where_chosen(state, definition, &demand);
+        }
+        let mut tasks = Vec::new();
+        let mut places = scratch.places(&demand);
+        for _ in 0..self.count {
+            match places.take() {
+                Ok(container_instance) => {
+                    tasks.push(self.new_task(definition, container_instance));
+                }
+                Err(nowhere) => return (tasks, failures(state, &self.cluster, nowhere)),
+            }
+        }
+        (tasks, Vec::new())
+    }
+
+    fn new_task(&self, definition: &TaskDefinition, on: ContainerInstanceId) -> NewTask {
+        NewTask {
+            id: id::task(),
+            cluster: self.cluster.clone(),
+            task_definition: definition.id.clone(),
+            container_instance: on,
+            service: None,
+            group: self.group.clone(),
+            started_by: self.started_by.clone(),
+            overrides: self.overrides.clone(),
+            settings: self.settings_for(definition),
+        }
+    }
+
+    fn settings_for(&self, definition: &TaskDefinition) -> TaskSettings {
+        let mut settings = self.settings.clone();
+        if self.propagate_tags {
+            let own = |key: &String| self.settings.tags.iter().any(|(one, _)| one == key);
+            let propagated = definition.content.tags.iter();
+            let propagated = propagated.filter(|(key, _)| !own(key));
+            settings.tags.extend(propagated.cloned());
+        }
+        settings
+    }
+
+    /// Answers a request that was carried out before with the tasks that it has started then.
+    pub(crate) fn repeated(
+        &self,
+        state: &ClusterState,
+    ) -> Result<Option<RunTaskResponse>, Rejection> {
+        let Some(token) = &self.settings.client_token else {
+            return Ok(None);
+        };
+        let (started, same) = state.started_by_token(&self.cluster, token, clock::now());
+        if !same {
+            return Err(Rejection::new(
+                Exception::ConflictException,
+                format!("clientToken {} was used for another request.", token.token),
+            ));
+        }
+        let tasks = started.iter().filter_map(|id| state.tasks.get(id));
+        let tasks = tasks.map(|task| convert::to_proto(state, task));
+        Ok((!started.is_empty()).then(|| RunTaskResponse {
+            tasks: tasks.collect(),
+            failures: Vec::new(),
+        }))
+    }
+}
+
+/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity, platform and subnets are
+/// checked; here they lead to the same hosts.
+fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejection> {
+    let launch_type = settings::launch_type(request.launch_type.as_deref())?;
+    let providers = settings::capacity_providers(&request.capacity_provider_strategy)?;
+    check_capacity(launch_type, &providers)?;
+    let network = settings::network(request.network_configuration.as_ref())?;
+    let propagate_tags = match settings::propagate_tags(request.propagate_tags.as_deref())? {
+        Some(PropagateTags::Service) => {
+            return Err(Rejection::invalid(
+                "propagateTags SERVICE is for tasks of services; use TASK_DEFINITION.",
+            ));
+        }
+        Some(PropagateTags::TaskDefinition) => true,
+        Some(PropagateTags::None) | None => false,
+    };
+    let mut tags = settings::tags(&request.tags);
+    check_tags(&tags)?;
+    if request.enable_ecs_managed_tags == Some(true) {
+        let cluster = name::cluster(request.cluster.as_deref()).to_string();
+        tags.push(("aws:ecs:clusterName".to_owned(), cluster));
+    }
+    let token = request.client_token.clone();
+    if token
+        .as_ref()
+        .is_some_and(|token| token.len() > LONGEST_TOKEN)
+    {
+        return Err(Rejection::invalid(
+            "clientToken may have at most 64 characters.",
+        ));
+    }
+    let fargate = providers.iter().any(|one| one.name.starts_with("FARGATE"));
+    let settings = TaskSettings {
+        launch_type: launch_type.or(fargate.then_some(LaunchType::Fargate)),
+        security_groups: network.map(|one| one.security_groups).unwrap_or_default(),
+        tags,
+        client_token: token.map(|token| ClientToken {
+            token,
+            request: fingerprint(request),
+        }),
+        ..TaskSettings::default()
+    };
+    Ok((propagate_tags, settings))
+}
+
+/// Stands for all that a request says.
+fn fingerprint(request: &RunTaskRequest) -> String {
+    let digest = Sha256::digest(request.encode_to_vec());
+    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(crate) fn check_instances(
+    state: &ClusterState,
+    cluster: &ClusterName,
+) -> Result<(), Rejection> {
+    let mut instances = state.container_instances.values();
+    if instances.any(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive) {
+        return Ok(());
+    }
+    Err(Rejection::invalid(
+        "No Container Instances were found in your cluster.",
+    ))
+}
+
+fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: Nowhere) -> Vec<Failure> {
+    let arns = state.arns();
+    let failure =
+        |(instance, unfit): (ContainerInstanceId, roadstead_core::scheduler::Unfit)| Failure {
+            arn: Some(arns.container_instance(cluster, &instance)),
+            reason: Some(unfit.failure_reason().to_owned()),
+            detail: unfit.detail(),
+        };
+    nowhere.0.into_iter().map(failure).collect()
+}
+
+/// Finds the revision that a reference means now: a family alone is its newest active one.
+pub(crate) fn resolve(
+    state: &ClusterState,
+    reference: Option<&str>,
+) -> Result<TaskDefinitionId, Rejection> {
+    let (family, revision) = name::task_definition(reference)?;
+    let usable = state.usable_task_definition(&family, revision);
+    let usable = usable.map_err(|rejection| {
+        // ECS's words first: clients look for them.
+        let words = rejection.message.trim_end_matches('.');
+        let named = reference.unwrap_or_default();
+        Rejection::new(
+            rejection.exception,
+            format!("{words}. '{named}' names no active revision."),
+        )
+    })?;
+    Ok(usable.id.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tasks_keep_what_their_request_says() {
+        let request = RunTaskRequest {
+            launch_type: Some("FARGATE".to_owned()),
+            enable_ecs_managed_tags: Some(true),
+            propagate_tags: Some("TASK_DEFINITION".to_owned()),
+            client_token: Some("once".to_owned()),
+            ..RunTaskRequest::default()
+        };
+        let (propagate_tags, settings) = read_settings(&request).unwrap();
+        assert!(propagate_tags);
+        assert_eq!(settings.launch_type, Some(LaunchType::Fargate));
+        let cluster = ("aws:ecs:clusterName".to_owned(), "default".to_owned());
+        assert_eq!(settings.tags, [cluster]);
+        assert_eq!(settings.client_token.unwrap().token, "once");
+    }
+
+    #[test]
+    fn tags_of_a_service_are_for_its_own_tasks() {
+        let request = RunTaskRequest {
+            propagate_tags: Some("SERVICE".to_owned()),
+            ..RunTaskRequest::default()
+        };
+        let refusal = read_settings(&request).unwrap_err();
+        assert!(refusal.message.contains("TASK_DEFINITION"), "{refusal}");
+    }
+}

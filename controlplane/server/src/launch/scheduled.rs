@@ -1,0 +1,55 @@
+//! The request of RunTask that a schedule keeps: checked when it is stored, and placed each time that it is due.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::state::task::NewTask;
+use roadstead_core::state::task_definition::TaskDefinition;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::ecs::{Failure, RunTaskRequest};
+
+use super::{Wanted, check_instances, resolve};
+
+/// Returns the text that is kept of a request, unless RunTask would refuse it.
+pub(crate) fn write(state: &ClusterState, request: &RunTaskRequest) -> Result<String, Rejection> {
+    if request.client_token.is_some() {
+        return Err(Rejection::invalid(
+            "A clientToken would let a schedule run only once; leave it out.",
+        ));
+    }
+    checked(state, request.clone())?;
+    serde_json::to_string(request).map_err(|error| Rejection::invalid(error.to_string()))
+}
+
+pub(crate) fn read(text: &str) -> Result<RunTaskRequest, Rejection> {
+    serde_json::from_str(text).map_err(|error| {
+        Rejection::client(format!(
+            "The request of the schedule cannot be read: {error}."
+        ))
+    })
+}
+
+/// Places all tasks of a request, or none.
+pub(crate) fn place(state: &ClusterState, text: &str) -> Result<Vec<NewTask>, Rejection> {
+    let (wanted, definition) = checked(state, read(text)?)?;
+    check_instances(state, &wanted.cluster)?;
+    let (tasks, failures) = wanted.place(state, definition);
+    if i32::try_from(tasks.len()) == Ok(wanted.count) {
+        return Ok(tasks);
+    }
+    let reasons: BTreeSet<_> = failures.iter().map(Failure::reason).collect();
+    let reasons = Vec::from_iter(reasons).join(", ");
+    Err(Rejection::client(format!(
+        "no container instance fits ({reasons})"
+    )))
+}
+
+fn checked(
+    state: &ClusterState,
+    request: RunTaskRequest,
+) -> Result<(Wanted, &TaskDefinition), Rejection> {
+    let wanted = Wanted::read(request)?;
+    state.active_cluster(&wanted.cluster)?;
+    let definition = &state.task_definitions[&resolve(state, wanted.definition.as_deref())?];
+    wanted.check_overrides(definition)?;
+    Ok((wanted, definition))
+}

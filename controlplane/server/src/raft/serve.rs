@@ -1,0 +1,78 @@
+//! Handles the raft messages that other members send to this one.
+
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use roadstead_proto::raft::Payload;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tonic::{Request, Response, Status};
+
+use super::{AUTHOR, Node, TypeConfig, decode, encode};
+
+impl Node {
+    pub(crate) async fn serve_append(
+        &self,
+        request: Request<Payload>,
+    ) -> Result<Response<Payload>, Status> {
+        let entries: AppendEntriesRequest<TypeConfig> = question(request)?;
+        self.elections.hear_from(&entries.vote);
+        let appended = self.raft.append_entries(entries).await;
+        // A deposed leader is no leader.
+        if let Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)) =
+            &appended
+        {
+            self.elections.hear();
+        }
+        answer(&appended)
+    }
+
+    pub(crate) async fn serve_vote(
+        &self,
+        request: Request<Payload>,
+    ) -> Result<Response<Payload>, Status> {
+        answer(&self.elections.vote(question(request)?).await)
+    }
+
+    pub(crate) fn serve_pre_vote(
+        &self,
+        request: Request<Payload>,
+    ) -> Result<Response<Payload>, Status> {
+        answer(&self.elections.answer(&question(request)?))
+    }
+
+    pub(crate) async fn serve_install_snapshot(
+        &self,
+        request: Request<Payload>,
+    ) -> Result<Response<Payload>, Status> {
+        let installed = self.raft.install_snapshot(question(request)?).await;
+        if installed.is_ok() {
+            self.elections.hear();
+        }
+        answer(&installed)
+    }
+
+    pub(crate) async fn serve_propose(
+        &self,
+        request: Request<Payload>,
+    ) -> Result<Response<Payload>, Status> {
+        let author = request
+            .metadata()
+            .get_bin(AUTHOR)
+            .and_then(|value| value.to_bytes().ok());
+        let author = author.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        match self.propose_here(question(request)?, author).await? {
+            Ok(written) => answer(&written),
+            Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
+        }
+    }
+}
+
+fn question<T: DeserializeOwned>(request: Request<Payload>) -> Result<T, Status> {
+    let body = request.into_inner().body;
+    decode(&body)
+        .map_err(|error| Status::invalid_argument(format!("message of another version: {error}")))
+}
+
+fn answer<T: Serialize>(value: &T) -> Result<Response<Payload>, Status> {
+    let body = encode(value).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(Response::new(Payload { body }))
+}

@@ -1,0 +1,50 @@
+//! Reads the scalable targets and their policies from the state.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::document::scalable_target::ScalableTarget;
+use roadstead_core::document::scaling_policy::ScalingPolicy;
+use roadstead_core::id::ServiceId;
+use roadstead_core::scaling::{Policy, Target};
+use roadstead_core::state::service::scaling::service_of;
+use roadstead_core::{ClusterState, Rejection, document};
+use tracing::warn;
+
+/// Returns the services that scale, with their policies.
+pub(super) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target>, Rejection> {
+    let mut policies = by_resource(state)?;
+    let targets = document::all::<ScalableTarget>(state)?
+        .into_iter()
+        .filter_map(|one| {
+            let target = Target {
+                bounds: one.bounds(),
+                scale_out_suspended: one.suspended.dynamic_scaling_out_suspended,
+                scale_in_suspended: one.suspended.dynamic_scaling_in_suspended,
+                policies: policies.remove(&one.resource).unwrap_or_default(),
+            };
+            Some((service_of(&one.resource)?, target))
+        });
+    Ok(targets.collect())
+}
+
+/// Returns the policies of each target, by their names.
+fn by_resource(
+    state: &ClusterState,
+) -> Result<BTreeMap<String, BTreeMap<String, Policy>>, Rejection> {
+    let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
+    for policy in document::all::<ScalingPolicy>(state)? {
+        match policy.rule() {
+            Ok(rule) => drop(
+                all.entry(policy.resource)
+                    .or_default()
+                    .insert(policy.name, rule),
+            ),
+            // Older versions stored policies unchecked.
+            Err(why) => warn!(
+                policy.resource,
+                policy.name, why, "this scaling policy has no effect; put it again"
+            ),
+        }
+    }
+    Ok(all)
+}

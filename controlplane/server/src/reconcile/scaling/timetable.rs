@@ -1,0 +1,84 @@
+//! Carries scheduled actions out. The write that gives a target its new bounds also marks the actions as done, so each
+//! time acts once.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::document::scalable_target::ScalableTarget;
+use roadstead_core::document::scheduled_action::ScheduledAction;
+use roadstead_core::state::service::scaling::service_of;
+use roadstead_core::{ClusterState, Command, Rejection, Timestamp, scaling};
+use tracing::warn;
+
+use crate::convert::count;
+use crate::store::document;
+
+/// The scheduled actions of one target. It holds while the documents are those that it was read from.
+#[derive(Debug)]
+pub(crate) struct Timetable {
+    target: ScalableTarget,
+    actions: Vec<scaling::ScheduledAction>,
+    next: Timestamp,
+}
+
+/// Returns the timetables that have something left to do.
+pub(crate) fn timetables(
+    state: &ClusterState,
+    now: Timestamp,
+) -> Result<Vec<Timetable>, Rejection> {
+    let mut by_resource = BTreeMap::<_, Vec<_>>::new();
+    for action in document::all::<ScheduledAction>(state)? {
+        match action.rule() {
+            Ok(rule) => by_resource.entry(action.resource).or_default().push(rule),
+            // Older versions stored actions unchecked.
+            Err(why) => warn!(
+                action.resource,
+                action.name, why, "this scheduled action has no effect; put it again"
+            ),
+        }
+    }
+    let targets = document::all::<ScalableTarget>(state)?.into_iter();
+    let targets = targets.filter(|one| !one.suspended.scheduled_scaling_suspended);
+    let timetables = targets.filter_map(|target| {
+        let mut actions = by_resource.remove(&target.resource)?;
+        for action in &mut actions {
+            action.after = action.after.max(target.scheduled_until);
+        }
+        let next = actions.iter().filter_map(|one| one.next(now)).min()?;
+        Some(Timetable {
+            target,
+            actions,
+            next,
+        })
+    });
+    Ok(timetables.collect())
+}
+
+impl Timetable {
+    /// Returns the commands for what is due. The count changes first: if the rest is lost, the actions are still due.
+    pub(crate) fn due(
+        &self,
+        state: &ClusterState,
+        now: Timestamp,
+    ) -> Result<Vec<Command>, Rejection> {
+        let due =
+            (self.next <= now).then(|| self.target.bounds().after_actions(&self.actions, now));
+        let Some(((bounds, name), service)) = due.flatten().zip(service_of(&self.target.resource))
+        else {
+            return Ok(Vec::new());
+        };
+        let target = ScalableTarget {
+            least: count(bounds.least),
+            most: count(bounds.most),
+            scheduled_until: now,
+            ..self.target.clone()
+        };
+        let mut commands = Vec::from_iter(bounds.enforce(
+            state,
+            &service,
+            &format!("scheduled action {name}"),
+            now,
+        ));
+        commands.push(document::replacement(state, &target.resource, &target)?);
+        Ok(commands)
+    }
+}

@@ -1,0 +1,47 @@
+//! Time and randomness from a seed, for the thread that simulates.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use roadstead_core::Timestamp;
+use tokio::time::Instant;
+
+/// Where simulated time begins: a day in September 2001.
+const BEGIN: Timestamp = Timestamp(1_000_000_000_000);
+
+thread_local! {
+    static SOURCE: RefCell<Option<Source>> = const { RefCell::new(None) };
+}
+
+#[derive(Debug)]
+struct Source {
+    begin: Instant,
+    random: StdRng,
+}
+
+pub(crate) fn begin(seed: u64) {
+    let source = Source {
+        begin: Instant::now(),
+        random: StdRng::seed_from_u64(seed),
+    };
+    SOURCE.set(Some(source));
+}
+
+pub(crate) fn end() {
+    SOURCE.set(None);
+}
+
+/// Returns the simulated time of day, in a simulation.
+pub(crate) fn now() -> Option<Timestamp> {
+    SOURCE.with_borrow(|source| {
+        let elapsed: Duration = source.as_ref()?.begin.elapsed();
+        Some(BEGIN.after(elapsed))
+    })
+}
+
+/// Returns 128 bits from the seed, in a simulation.
+pub(crate) fn draw() -> Option<u128> {
+    SOURCE.with_borrow_mut(|source| Some(source.as_mut()?.random.random()))
+}

@@ -1,0 +1,95 @@
+//! Creates the long-lived parts of a server on a running raft node, and starts their background jobs. Nothing listens yet.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::access::audit::Audit;
+use crate::api::{Api, Services};
+use crate::backup::resume::Resumption;
+use crate::container_logs::ContainerLogs;
+use crate::hosts::Hosts;
+use crate::issuer::Issuers;
+use crate::metrics::Metrics;
+use crate::raft::Node;
+use crate::registry::Registry;
+use crate::sealing::{self, Sealing};
+use crate::session::{LogRelay, StreamRelay};
+use crate::store::Store;
+use crate::{Config, acme, backup, reconcile, renewal};
+
+/// The jobs run on `tasks` until `stop`.
+pub(crate) fn start(
+    node: &Arc<Node>,
+    config: &Arc<Config>,
+    sealing_keys: &Arc<sealing::Store>,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) -> Api {
+    let metrics = Arc::new(Metrics::new(node, config));
+    let reigns = reconcile::follow(node, config, metrics.reader(), tasks, stop.clone());
+    let sealing = Arc::new(Sealing::new(node, sealing_keys));
+    let services = Services {
+        config: Arc::clone(config),
+        audit: Arc::new(Audit::new(node, config)),
+        logs: Arc::new(ContainerLogs::new(node, config)),
+        registry: Arc::new(Registry::new(node, &sealing, config, stop.clone())),
+        hosts: Arc::new(Hosts::new(node, &reigns, config, stop.clone())),
+        issuers: Issuers::default(),
+        log_relay: LogRelay::default(),
+        streams: StreamRelay::default(),
+        resumption: Resumption::default(),
+        stop: stop.clone(),
+        metrics,
+        reigns,
+        sealing,
+    };
+    let api = Api::new(node, services);
+    for job in jobs(&api) {
+        tasks.spawn(job);
+    }
+    api
+}
+
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
+    let Services {
+        config,
+        sealing,
+        reigns,
+        audit,
+        logs,
+        metrics,
+        registry,
+        hosts,
+        resumption,
+        stop,
+        ..
+    } = &*api.services;
+    let node = &api.node;
+    let until_stop = |job: BoxFuture<'static, ()>| -> BoxFuture<'static, ()> {
+        let job = stop.clone().run_until_cancelled_owned(job);
+        Box::pin(async { job.await.unwrap_or_default() })
+    };
+    let orders = acme::Orders::new(Store::new(node, None), sealing, reigns);
+    let resume = resumption
+        .clone()
+        .run(Arc::clone(node), Arc::clone(hosts), Arc::clone(config));
+    let (logs, sealing) = (Arc::clone(logs), Arc::clone(sealing));
+    let (stop_logs, stop_sealing) = (stop.clone(), stop.clone());
+    [
+        Box::pin(Arc::clone(metrics).run(reigns.clone(), stop.clone())),
+        Box::pin(Arc::clone(registry).run()),
+        Box::pin(orders.run(stop.clone())),
+        Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
+        until_stop(Box::pin(resume)),
+        until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),
+        until_stop(Box::pin(renewal::keep(
+            Arc::clone(config),
+            Arc::clone(node),
+        ))),
+        Box::pin(async move { logs.expire(&stop_logs).await }),
+        Box::pin(async move { sealing.keep(&stop_sealing).await }),
+    ]
+}

@@ -1,0 +1,121 @@
+//! Reads and writes of the replicated state, for handlers and background jobs.
+
+pub(crate) mod document;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
+
+use crate::error::Refusal;
+use crate::raft::Node;
+
+/// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
+pub(crate) const MOST_DECISIONS: usize = 100;
+
+/// A handle to the raft log. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct Store {
+    pub(crate) node: Arc<Node>,
+    /// A state that was already read for the current request. It serves one read, and only before the first write.
+    seen: Arc<Mutex<Option<Arc<ClusterState>>>>,
+}
+
+impl Store {
+    /// `seen` must have been read after the request arrived.
+    pub(crate) fn new(node: &Arc<Node>, seen: Option<Arc<ClusterState>>) -> Self {
+        Self {
+            node: Arc::clone(node),
+            seen: Arc::new(Mutex::new(seen)),
+        }
+    }
+
+    /// Returns the newest state that this server has; it may be behind.
+    pub(crate) fn newest(&self) -> Arc<ClusterState> {
+        self.node.newest()
+    }
+
+    /// Returns a state that holds every acknowledged write.
+    pub(crate) async fn read(&self) -> Result<Arc<ClusterState>, Refusal> {
+        if let Some(seen) = self.take_seen() {
+            return Ok(seen);
+        }
+        Ok(self.node.read().await?)
+    }
+
+    fn take_seen(&self) -> Option<Arc<ClusterState>> {
+        let mut seen = self.seen.lock();
+        seen.take()
+    }
+
+    /// Writes a command, if no rule refuses it.
+    pub(crate) async fn command(&self, command: Command) -> Result<(), Refusal> {
+        self.write(command).await.map(drop)
+    }
+
+    /// Writes a command and returns a state that holds it.
+    pub(crate) async fn write(&self, command: Command) -> Result<Arc<ClusterState>, Refusal> {
+        self.take_seen();
+        self.node.write(command).await??;
+        Ok(self.node.newest())
+    }
+
+    /// Writes several commands as one, and returns a state that holds them.
+    pub(crate) async fn write_all(
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        self.take_seen();
+        for outcome in self.node.propose(commands).await? {
+            outcome?;
+        }
+        Ok(self.node.newest())
+    }
+
+    /// Writes several commands at once, each of which may be refused, and returns a state that holds the others.
+    pub(crate) async fn write_each(
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), Refusal> {
+        self.take_seen();
+        let outcomes = self.node.propose(commands).await?;
+        Ok((outcomes, self.node.newest()))
+    }
+
+    /// Writes several commands as one: all of them or, when one would be refused, none.
+    pub(crate) async fn write_whole(
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        let mut state = ClusterState::clone(&*self.read().await?);
+        for command in &commands {
+            state.apply(command.clone())?;
+        }
+        self.write_all(commands).await
+    }
+
+    /// Writes what is decided on the newest state, and decides again when somebody else was faster.
+    pub(crate) async fn change(
+        &self,
+        decide: impl Fn(&ClusterState) -> Result<Command, Rejection> + Sync,
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        self.retry(&|state| Ok(decide(state)?)).await
+    }
+
+    /// The loop of [`Self::change`], which is compiled once for all callers.
+    async fn retry(
+        &self,
+        decide: &(dyn Fn(&ClusterState) -> Result<Command, Refusal> + Sync),
+    ) -> Result<Arc<ClusterState>, Refusal> {
+        for _ in 0..MOST_DECISIONS {
+            let command = decide(&*self.read().await?)?;
+            match self.node.write(command).await? {
+                Err(rejection) if rejection.exception == Exception::Stale => {}
+                Err(rejection) => return Err(rejection.into()),
+                Ok(_) => return Ok(self.node.newest()),
+            }
+        }
+        let message = "it is changed again and again meanwhile; try again";
+        Err(Rejection::new(Exception::Stale, message).into())
+    }
+}

@@ -1,0 +1,24 @@
+//! Changes a stored document without losing a concurrent change.
+
+use std::sync::Arc;
+
+use roadstead_core::ClusterState;
+pub(crate) use roadstead_core::document::{
+    Document, all, find, is_there, readable, removal, replacement,
+};
+
+use crate::error::Refusal;
+use crate::store::Store;
+
+/// Writes the document that `decide` makes of the current one; `None` deletes it. `decide` runs again if another write came first.
+pub(crate) async fn change<T: Document>(
+    store: &Store,
+    name: &str,
+    decide: impl Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal> + Sync,
+) -> Result<Arc<ClusterState>, Refusal> {
+    let command = |state: &ClusterState| match decide(state, find(state, name)?)? {
+        Some(after) => Ok(replacement(state, name, &after)?),
+        None => Ok(removal::<T>(state, name)),
+    };
+    store.retry(&command).await
+}
