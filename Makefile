@@ -7,20 +7,29 @@ binaries := $(CURDIR)/target/$(machine)/debug
 # For packages and benchmarks.
 optimised := $(CURDIR)/target/$(machine)/dist
 
-# Static, so that the same file runs on every host, and so that the sample service can be an image of its own. One set
-# of flags for everything, so that nothing is compiled twice.
-cargo := RUSTFLAGS="-C target-feature=+crt-static" CARGO_BUILD_TARGET=$(machine) cargo
+# Static, so that the same file runs on every host, and so that the sample service can be an image of its own.
+static := -C target-feature=+crt-static
+cargo-optimised := RUSTFLAGS="$(static)" CARGO_BUILD_TARGET=$(machine) cargo
+# Tests start `ctl` thousands of times, and an unoptimised `ctl` has half a million relocations. Only packages are position-independent.
+cargo := RUSTFLAGS="$(static) -C relocation-model=static" CARGO_BUILD_TARGET=$(machine) cargo
+# Incremental compilation slows a first build down. Only `make test-server` uses it, in a target folder of its own.
+export CARGO_INCREMENTAL ?= 0
 programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sample-service
 # What the tests need of the dependencies beside the programs: with it, `make test` goes on where `make demo` has ended.
 as_tests := --features tokio/test-util,rustix/fs,tracing-subscriber/default,roadstead-server/simulation
 
-.PHONY: build build-optimised demo demo-down package test test-long test-systemd test-vagrant screenshots fuzz simulate check bench bench-lb bench-network
+# Two slots for each core; .config/nextest.toml says how many each test takes.
+nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc)))
+# A mirror of Terraform's AWS provider; see tests/skipped.sh.
+export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
+
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-systemd test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
 
 build-optimised:
-	$(cargo) build --locked --profile dist $(programs) --bin bench
+	$(cargo-optimised) build --locked --profile dist $(programs) $(more)
 
 demo:
 	tests/setup.sh build run
@@ -32,25 +41,33 @@ demo-down:
 
 test:
 	tests/setup.sh build run test
-	$(cargo) build --locked --workspace --bins --tests
-	PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked
+	$(cargo) build --locked --workspace --all-targets
+	PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" $(nextest) -E "$$(tests/skipped.sh)"
 	tests/systemd.sh "$(binaries)"
 	tests/package.sh "$(binaries)"
 
+# The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
+test-server:
+	tests/setup.sh build test
+	CARGO_INCREMENTAL=1 cargo nextest run --locked --target-dir target/server -p roadstead-server --lib $(TEST)
+
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
-# `make test` has built, and goes on after a failure. The release is built first, unless ROADSTEAD_RELEASED_CTL names its `ctl`.
-long := $(cargo) nextest run --workspace --locked --profile long
-ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh)
+# `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0) and
+# ROADSTEAD_CTL_0_2_0 name their `ctl`.
+long := $(nextest) --profile long
+ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh d64d75d)
+ROADSTEAD_CTL_0_2_0 ?= $$(tests/released.sh 4255e49)
 test-long:
 	tests/setup.sh build run test long
 	$(cargo) build --locked --workspace --bins --tests
-	released="$(ROADSTEAD_RELEASED_CTL)" || exit; status=0; \
-	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$released" $(long) --run-ignored only || status=$$?; \
+	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" || exit; status=0; \
+	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" \
+	    $(long) --run-ignored only -E "$$(tests/skipped.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
-# A .deb and a tarball in target/packages, of optimised binaries; on two cores that takes more than twenty minutes.
+# A .deb and a tarball in target/packages, of optimised binaries.
 package:
 	tests/setup.sh build
 	$(MAKE) build-optimised
@@ -73,7 +90,7 @@ test-vagrant:
 screenshots:
 	tests/setup.sh build run test
 	$(cargo) build --locked --workspace --bins --tests
-	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=console)'
+	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/console/$$name.png; done
 
 # The load balancer's parsers and rules on this much random input each; `make test` has 256 of each.
@@ -91,21 +108,25 @@ simulate:
 	    cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
 
 # Advisories need the network; they are checked where there is one, by `cargo deny check`.
-check:
+check: lint
+	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
+
+# Every check except Clippy, which needs a build.
+lint:
 	tests/setup.sh build check
 	cargo fmt --all --check
-	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
-	cargo deny --locked check licenses sources bans
+	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console
+	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/released_data
 	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 
 bench:
 	tests/setup.sh build run bench
-	$(MAKE) build-optimised
+	$(MAKE) build-optimised more="--bin bench"
 	tests/bench.sh "$(optimised)"
-	$(cargo) run --locked --profile dist -p roadstead-store --example day_of_metrics
+	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics
 	cargo bench --locked -p roadstead-core --bench passes
 
 # The load balancer against nginx and HAProxy, on every kind of work, and the instructions of one request.

@@ -137,7 +137,13 @@ for_mode() {
             need_command openssl openssl "signs its tokens"
             ;;
         check)
-            need_tool cargo-deny "checks licences and sources of the dependencies"
+            # Building it takes minutes.
+            if command -v micromamba >/dev/null; then
+                need_program cargo-deny cargo-deny "checks licences and sources of the dependencies"
+            else
+                need_tool cargo-deny "checks licences and sources of the dependencies"
+            fi
+            need_program ruff ruff "checks Python scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
             need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
