@@ -3,6 +3,11 @@
 //! The generated clients call [`Transport`]. A server receives an [`Incoming`] call, and the method's descriptor ([`Unary`],
 //! [`ServerStream`] or [`Bidirectional`]) converts between its bytes and the handler's types.
 
+#![expect(
+    clippy::needless_pass_by_value,
+    reason = "the three kinds of method share the signatures of `decode` and `encode`"
+)]
+
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -63,10 +68,10 @@ fn encode(message: &impl Message) -> Bytes {
 }
 
 fn decode<T: Message + Default>(message: &[u8]) -> Result<T, Status> {
-    T::decode(message).map_err(undecodable)
+    T::decode(message).map_err(|error| undecodable(&error))
 }
 
-fn undecodable(error: prost::DecodeError) -> Status {
+fn undecodable(error: &prost::DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use crate::frames::{ACK, Frames, PING, frame};
 use crate::within;

@@ -40,8 +40,8 @@ fn check<T: Document>(kind: DocumentKind) {
             let document: T = serde_json::from_str(line)
                 .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
             let (old, new) = (
-                serde_json::from_str(line).unwrap(),
-                serde_json::to_value(document).unwrap(),
+                serde_json::from_str(line).expect("the line is JSON"),
+                serde_json::to_value(document).expect("a document serializes"),
             );
             assert!(
                 keeps(&old, &new),

@@ -30,8 +30,10 @@ pub(crate) struct Json {
 pub(crate) struct Grpc {
     pub(crate) path: &'static str,
     pub(crate) client_streams: bool,
-    pub(crate) call: fn(&Api, Incoming) -> BoxFuture<'_, Result<Messages<Bytes>, Status>>,
+    pub(crate) call: fn(&Api, Incoming) -> BoxFuture<'_, GrpcResult>,
 }
+
+type GrpcResult = Result<Messages<Bytes>, Status>;
 
 /// Adds the front ends in the brackets to an operation.
 macro_rules! serve {

@@ -86,7 +86,7 @@ impl<'a> Members<'a> {
         let Some(Value::List(values)) = self.get(list) else {
             return Vec::new();
         };
-        let texts = values.iter().filter_map(|value| value.member(name)?.text());
+        let texts = values.iter().filter_map(|value| field(value, name)?.text());
         texts.filter(|text| !text.is_empty()).collect()
     }
 
