@@ -91,7 +91,7 @@ screenshots:
 	tests/setup.sh build run test
 	$(cargo) build --locked --workspace --bins --tests
 	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=e2e) & test(/^console::/)'
-	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/console/$$name.png; done
+	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
 
 # The load balancer's parsers and rules on this much random input each; `make test` has 256 of each.
 CASES := 200000

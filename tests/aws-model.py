@@ -4,7 +4,7 @@
     pip install --no-deps --target DIRECTORY botocore==VERSION
     PYTHONPATH=DIRECTORY tests/aws-model.py > controlplane/server/src/front/aws/compatibility/model.json
 
-docs/aws-compatibility.md compares it with what Roadstead serves. Of Amazon EC2 only operations on what is there have their members.
+docs/reference/aws-compatibility.md compares it with what Roadstead serves. Of Amazon EC2 only operations on what is there have their members.
 """
 
 import json

@@ -30,11 +30,9 @@ install "$binaries/ctl" "$root/bin/ctl"
 install "$binaries"/{load,sample-service} tests/demo.sh tests/demo-down.sh vagrant/provision.sh "$root/lib/roadstead/"
 strip --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
 install --mode 0644 vagrant/units/*.service "$root/lib/roadstead/units/"
-install --mode 0644 README.md CHANGELOG.md docs/*.md "$share/doc/roadstead/"
-for topic in console load-balancer registry; do
-    install -D --mode 0644 --target-directory "$share/doc/roadstead/$topic" "docs/$topic"/*
-done
-install --mode 0644 controlplane/console/web/vendor/LICENSES.txt "$share/doc/roadstead/console/"
+install --mode 0644 README.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md "$share/doc/roadstead/"
+cp --recursive --no-preserve=mode docs "$share/doc/roadstead/"
+install -D --mode 0644 --target-directory "$share/doc/roadstead/console" controlplane/console/web/vendor/LICENSES.txt
 "$binaries/ctl" man-pages "$share/man/man1"
 "$binaries/ctl" completions bash >"$share/bash-completion/completions/ctl"
 "$binaries/ctl" completions zsh >"$share/zsh/vendor-completions/_ctl"

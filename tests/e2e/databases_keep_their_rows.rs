@@ -1,4 +1,4 @@
-//! PostgreSQL as docs/database.md has it: its rows outlive deployments and the power of its host, a web application reads them, and
+//! PostgreSQL as docs/guides/database.md has it: its rows outlive deployments and the power of its host, a web application reads them, and
 //! a migration that fails stops the deployment.
 
 use std::fs;
@@ -11,7 +11,7 @@ use roadstead_tests::web::free_port;
 use roadstead_tests::{Cluster, binaries, debian, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(60);
-const GUIDE: &str = include_str!("../../docs/database.md");
+const GUIDE: &str = include_str!("../../docs/guides/database.md");
 const DEPLOYMENTS: usize = 10;
 
 const WEB: &str = r#"

@@ -1,4 +1,4 @@
-//! Every example of docs/load-balancer.md, and of the pages that it leads to, does what the page says.
+//! Every example of docs/guides/load-balancer.md, and of the pages that it leads to, does what the page says.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -10,35 +10,35 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use roadstead_tests::{Cluster, binaries, eventually};
 
-/// The pages in the order of the table of docs/load-balancer.md: the examples of each build on those before.
+/// The pages in the order of the table of docs/guides/load-balancer.md: the examples of each build on those before.
 const GUIDE: &str = concat!(
-    include_str!("../../docs/load-balancer.md"),
+    include_str!("../../docs/guides/load-balancer.md"),
     "\n",
-    include_str!("../../docs/load-balancer/rules.md"),
+    include_str!("../../docs/guides/load-balancer/rules.md"),
     "\n",
-    include_str!("../../docs/load-balancer/https.md"),
+    include_str!("../../docs/guides/load-balancer/https.md"),
     "\n",
-    include_str!("../../docs/load-balancer/protocols.md"),
+    include_str!("../../docs/guides/load-balancer/protocols.md"),
     "\n",
-    include_str!("../../docs/load-balancer/headers.md"),
+    include_str!("../../docs/guides/load-balancer/headers.md"),
     "\n",
-    include_str!("../../docs/load-balancer/tcp.md"),
+    include_str!("../../docs/guides/load-balancer/tcp.md"),
     "\n",
-    include_str!("../../docs/load-balancer/target-groups.md"),
+    include_str!("../../docs/guides/load-balancer/target-groups.md"),
     "\n",
-    include_str!("../../docs/load-balancer/health.md"),
+    include_str!("../../docs/guides/load-balancer/health.md"),
     "\n",
-    include_str!("../../docs/load-balancer/waiting.md"),
+    include_str!("../../docs/guides/load-balancer/waiting.md"),
     "\n",
-    include_str!("../../docs/load-balancer/limits.md"),
+    include_str!("../../docs/guides/load-balancer/limits.md"),
     "\n",
-    include_str!("../../docs/load-balancer/observe.md"),
+    include_str!("../../docs/guides/load-balancer/observe.md"),
     "\n",
-    include_str!("../../docs/load-balancer/answers.md"),
+    include_str!("../../docs/guides/load-balancer/answers.md"),
     "\n",
-    include_str!("../../docs/load-balancer/table-file.md"),
+    include_str!("../../docs/guides/load-balancer/table-file.md"),
     "\n",
-    include_str!("../../docs/load-balancer/differences.md"),
+    include_str!("../../docs/guides/load-balancer/differences.md"),
 );
 /// The ports that it takes on this host.
 const PORTS: [&str; 8] = [

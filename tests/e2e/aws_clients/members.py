@@ -1,4 +1,4 @@
-"""Sends each member of each request once, as far as this SDK knows it, and holds the answer against docs/aws-compatibility.md: what is refused
+"""Sends each member of each request once, as far as this SDK knows it, and holds the answer against docs/reference/aws-compatibility.md: what is refused
 there is refused by its name, and nothing else is. Every answer fits AWS's own model."""
 
 import collections
@@ -12,7 +12,7 @@ from answers import watch
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-PAGE = pathlib.Path(__file__).parents[3] / "docs/aws-compatibility.md"
+PAGE = pathlib.Path(__file__).parents[3] / "docs/reference/aws-compatibility.md"
 SERVICES = {"elasticloadbalancing": "elbv2", "monitoring": "cloudwatch"}
 # Deeper are only messages that contain each other.
 DEEPEST = 6

@@ -320,7 +320,7 @@ fn a_resource_stands_in_a_file_once() {
 
 #[test]
 fn the_example_of_the_guide_is_a_project_file() {
-    let guide = include_str!("../../../../docs/apply.md");
+    let guide = include_str!("../../../../docs/guides/apply.md");
     let (_, example) = guide.split_once("```yaml shop.yaml\n").unwrap();
     let (example, _) = example.split_once("```").unwrap();
     let project = project(example);

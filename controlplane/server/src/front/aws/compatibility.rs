@@ -1,4 +1,4 @@
-//! Makes docs/aws-compatibility.md: what of AWS's API works here, what is refused and what has no effect, and why. It compares the types of
+//! Makes docs/reference/aws-compatibility.md: what of AWS's API works here, what is refused and what has no effect, and why. It compares the types of
 //! requests with what botocore knows (`model.json`, by tests/aws-model.py), and the test fails when the page is out of date.
 
 mod reasons;
@@ -102,7 +102,7 @@ fn page() -> String {
     let mut page = format!(
         "# What works of AWS's API
 
-How to reach it is said [elsewhere](aws.md). This page is made from the types of requests and the model of botocore {}, which the AWS CLI and boto3 have:
+How to reach it is said [elsewhere](../guides/aws.md). This page is made from the types of requests and the model of botocore {}, which the AWS CLI and boto3 have:
 `UPDATE=1 cargo nextest run -p roadstead-server compatibility` writes it anew. An operation that is not in a table is refused by its name, and so is a member that is refused.
 ",
         model.botocore
@@ -155,7 +155,8 @@ How to reach it is said [elsewhere](aws.md). This page is made from the types of
 
 #[test]
 fn the_page_says_what_is_served() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/aws-compatibility.md");
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/aws-compatibility.md");
     let page = page();
     if std::env::var_os("UPDATE").is_some() {
         fs::write(&path, &page).unwrap();
@@ -163,6 +164,6 @@ fn the_page_says_what_is_served() {
     let written = fs::read_to_string(&path).unwrap_or_default();
     assert!(
         written == page,
-        "docs/aws-compatibility.md is out of date: run this test with UPDATE=1"
+        "docs/reference/aws-compatibility.md is out of date: run this test with UPDATE=1"
     );
 }
