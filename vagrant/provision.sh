@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes this host, which runs systemd, a host of Roadstead: packages, binary, users, units, and the roles asked for.
-# `provision.sh --help` says how, docs/guides/operations.md what stands where and why. Vagrantfile uses this very script.
+# `provision.sh --help` says how, docs/reference/hosts.md what stands where and why. Vagrantfile uses this very script.
 #
 # It looks at what is there and changes only what is missing or old, so it can be run again at any time: to finish what
 # was interrupted, to add a role, to upgrade.

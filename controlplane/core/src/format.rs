@@ -1,4 +1,4 @@
-//! Which commands a server of an older format would misread. docs/guides/operations.md has the table of formats.
+//! Which commands a server of an older format would misread. docs/reference/formats.md has the table of formats.
 //!
 //! Such a server stops at a command that it does not know, and silently leaves out a field that it does not know. Servers say their
 //! format since 11; one that says none counts as format 1, the only older one that was released.
