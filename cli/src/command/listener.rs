@@ -14,25 +14,39 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a listener on a port of every load balancer process.
+    /// Create a listener on a load balancer port.
+    ///
+    /// Every `ctl lb` process listens on the port. The listener uses HTTP unless you pass --certificate or --tcp.
+    ///
+    /// Give it a default action for requests that match no rule: --target-group, --redirect or --fixed-response.
+    #[command(after_help = "\
+Examples:
+  ctl listener create --load-balancer shop --port 80 --target-group web
+  ctl listener create --load-balancer shop --port 443 --certificate shop.example --target-group web")]
     Create {
         /// Name or ARN of the load balancer.
         #[arg(long)]
         load_balancer: String,
-        /// Port that it listens on.
+        /// Port to listen on.
         #[arg(long)]
         port: i32,
         #[command(flatten)]
         protocol: protocol::Args,
         #[command(flatten)]
         limits: limits::Args,
-        /// What happens to requests that no rule takes.
+        /// Default action for requests that match no rule.
         #[command(flatten)]
         action: action::Args,
     },
-    /// Change what a listener speaks, what it lets through, or what happens to requests that no rule takes.
+    /// Change a listener's protocol, limits or default action.
+    ///
+    /// Settings that you omit keep their current values.
+    #[command(after_help = "\
+Examples:
+  ctl listener modify shop:80 --target-group web=9 --target-group next=1
+  ctl listener modify shop:443 --rate-limit 50 --burst 100")]
     Modify {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
         #[command(flatten)]
         protocol: protocol::Args,
@@ -41,35 +55,45 @@ pub(crate) enum Command {
         #[command(flatten)]
         action: action::Args,
     },
-    /// Add a certificate for clients that ask for its names.
+    /// Add a certificate to an HTTPS listener.
+    ///
+    /// The listener selects a certificate by the server name that the client requests (SNI).
+    #[command(after_help = "Examples:\n  ctl listener add-certificate shop:443 blog.example")]
     AddCertificate {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
-        /// ARN or domain name.
+        /// Domain name or ARN of the certificate.
         certificate: String,
     },
-    /// Remove a certificate that is not the default one.
+    /// Remove a certificate from a listener.
+    ///
+    /// You cannot remove the default certificate. Replace it with `ctl listener modify --certificate`.
     RemoveCertificate {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
-        /// ARN or domain name.
+        /// Domain name or ARN of the certificate.
         certificate: String,
     },
-    /// List the certificates of a listener.
+    /// List a listener's certificates.
     Certificates {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
     },
-    /// List the listeners of every load balancer, or of one.
+    /// List listeners.
+    #[command(after_help = "\
+Examples:
+  ctl listener list
+  ctl listener list shop")]
     #[command(visible_alias = "describe")]
     List {
-        /// Name or ARN of a load balancer; all of them when none is named.
+        /// Name or ARN of a load balancer [default: all load balancers].
         #[arg(value_name = "LOAD_BALANCER")]
         load_balancer: Option<String>,
     },
-    /// Delete a listener with its rules.
+    /// Delete a listener and its rules.
+    #[command(after_help = "Examples:\n  ctl listener delete shop:80")]
     Delete {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
     },
 }

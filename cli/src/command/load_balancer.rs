@@ -13,24 +13,35 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a load balancer; every `ctl lb` process serves its listeners.
+    /// Create a load balancer.
+    ///
+    /// A load balancer is a named set of listeners, which every `ctl lb` process serves. Add listeners with
+    /// `ctl listener create`.
+    #[command(after_help = "\
+Examples:
+  ctl load-balancer create shop
+  ctl load-balancer create orders --internal")]
     Create {
         /// Name of the new load balancer.
         name: String,
-        /// It is for requests from tasks: its scheme is `internal`.
+        /// Create an internal load balancer, for requests from tasks.
+        ///
+        /// Containers reach it at `NAME.elb.internal`. By default, its listeners accept only clients in private address
+        /// ranges and the cluster's hosts.
         #[arg(long)]
         internal: bool,
-        /// A security group that it belongs to; may be given several times.
+        /// Add the load balancer to a security group (repeatable).
         #[arg(long = "security-group", value_name = "ID")]
         security_groups: Vec<String>,
     },
-    /// List the load balancers.
+    /// List load balancers.
     #[command(visible_alias = "describe")]
     List {
-        /// Only these; all of them when none is named.
+        /// Names or ARNs of load balancers [default: all].
         names: Vec<String>,
     },
-    /// Delete a load balancer with its listeners.
+    /// Delete a load balancer and its listeners.
+    #[command(after_help = "Examples:\n  ctl load-balancer delete shop")]
     Delete {
         /// Name or ARN of the load balancer.
         #[arg(value_name = "LOAD_BALANCER")]

@@ -9,11 +9,17 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// List the log groups of task definitions, and how long each is kept.
+    /// List log groups and their retention periods.
     List,
-    /// Say how long the logs of a group are kept on the servers.
+    /// Set how long the servers keep a log group's logs.
+    #[command(after_help = "\
+Examples:
+  ctl log-group set-retention /ecs/web --days 30
+  ctl log-group set-retention /ecs/web --unlimited")]
     SetRetention {
-        /// Name of the log group, such as /ecs/web; without one, a container logs to its family's name.
+        /// Name of the log group, such as /ecs/web.
+        ///
+        /// A container without `awslogs-group` logs to a group named after its task definition family.
         #[arg(value_name = "GROUP")]
         group: String,
         #[command(flatten)]
@@ -24,10 +30,13 @@ pub(crate) enum Command {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Retention {
-    /// So many days after a container's last line; the numbers are CloudWatch's.
+    /// Delete a container's log this many days after its last line.
+    ///
+    /// As in CloudWatch, the value must be 1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827,
+    /// 2192, 2557, 2922, 3288 or 3653.
     #[arg(long)]
     days: Option<i32>,
-    /// For as long as the servers have room.
+    /// Keep logs until the servers' log storage is full.
     #[arg(long)]
     unlimited: bool,
 }

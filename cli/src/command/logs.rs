@@ -31,19 +31,21 @@ const LOOK: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Logs {
-    /// A service, a log group such as /ecs/web, a family, or a task.
+    /// Service, log group (such as /ecs/web), task definition family or task.
     #[arg(value_name = "SERVICE|GROUP|FAMILY|TASK")]
     name: String,
-    /// Go on with what is written from now on, also by new tasks.
+    /// Stream new lines, including those of new tasks.
     #[arg(short, long)]
     follow: bool,
-    /// Only lines since then: a duration such as 10m, or a time such as 2026-01-31T08:00:00Z.
+    /// Show only lines written since this time.
+    ///
+    /// Use a duration such as 10m, or a timestamp such as 2026-01-31T08:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = since)]
     since: Option<SystemTime>,
-    /// Only lines that contain this text.
+    /// Show only lines that contain this text (case-sensitive).
     #[arg(long, value_name = "TEXT")]
     filter: Option<String>,
-    /// Begin each container's log with its last so many lines.
+    /// Show the last N lines of each container's log [default: all].
     #[arg(long, value_name = "LINES", value_parser = clap::value_parser!(i32).range(1..))]
     tail: Option<i32>,
 }

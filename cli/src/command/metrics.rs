@@ -86,32 +86,47 @@ const INSTANCES: &View = &[
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Tasks, CPU, memory, network and disk of a service, and the requests of each revision.
+    /// Show a service's resource usage and requests over time.
+    ///
+    /// Shows running tasks, CPU, memory, network and disk I/O, and each revision's request rate, errors and p95
+    /// latency.
+    #[command(after_help = "\
+Examples:
+  ctl metrics service web
+  ctl metrics service web --since 6h")]
     Service {
         /// Name or ARN of the service.
         service: String,
         #[command(flatten)]
         span: Span,
     },
-    /// CPU, memory, disk and network of each host.
+    /// Show each host's CPU, memory, disk and network usage over time.
+    #[command(after_help = "Examples:\n  ctl metrics instances --since 1d")]
     Instances(Span),
-    /// Evaluate an expression of Prometheus' query language, over all clusters.
+    /// Run a PromQL query across all clusters.
+    #[command(
+        after_help = "Examples:\n  ctl metrics query 'sum by (service) (roadstead_task_memory_bytes)' --since 1h"
+    )]
     Query {
-        /// Such as 'sum by (service) (rate(roadstead_task_cpu_seconds_total[1m]))'.
+        /// PromQL expression to evaluate.
+        ///
+        /// For example: `sum by (service) (rate(roadstead_task_cpu_seconds_total[1m]))`.
         query: String,
         #[command(flatten)]
         span: Span,
     },
-    /// List the names and labels of the metrics of the last hour.
+    /// List the names and labels of metrics recorded in the last hour.
     List,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Span {
-    /// How far back to look, at most 366d.
+    /// Length of the history to show, up to 366d.
     #[arg(long, value_name = "DURATION", default_value = "15m")]
     since: String,
-    /// Time between two values [default: a 90th of --since, at least 10s].
+    /// Time between values, such as 30s or 5m.
+    ///
+    /// The default is 1/90 of --since, rounded up to a multiple of 10s.
     #[arg(long, value_name = "DURATION")]
     step: Option<String>,
 }

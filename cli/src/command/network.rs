@@ -10,28 +10,41 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show each host's subnet and links, and what is wrong.
+    /// Show each host's subnet and links, and any network problems.
     Describe,
-    /// Change settings. Another mode or port interrupts tasks on different hosts for some seconds.
+    /// Change the task network's settings.
+    ///
+    /// Changing the mode or a port interrupts traffic between tasks on different hosts for a few seconds.
+    #[command(after_help = "\
+Examples:
+  ctl network set --mode wireguard
+  ctl network set --range 10.96.0.0/14")]
     Set(Set),
 }
 
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct Set {
-    /// How hosts are linked; auto takes routes where they work, else VXLAN.
+    /// Type of link between hosts.
+    ///
+    /// `auto`, the initial mode, uses direct routes where they work and VXLAN elsewhere. `wireguard` encrypts the
+    /// traffic.
     #[arg(long, ignore_case = true, value_parser = ["auto", "vxlan", "wireguard"])]
     mode: Option<String>,
-    /// Where the subnets of new hosts come from, such as 10.208.0.0/14, or auto.
+    /// Address range for host subnets, such as 10.208.0.0/14, or `auto`.
+    ///
+    /// A new range applies only to new hosts.
     #[arg(long)]
     range: Option<String>,
-    /// UDP port of VXLAN; 8472 at first.
+    /// UDP port for VXLAN (initially 8472).
     #[arg(long, value_name = "PORT")]
     vxlan_port: Option<u16>,
-    /// UDP port of WireGuard; 51820 at first.
+    /// UDP port for WireGuard (initially 51820).
     #[arg(long, value_name = "PORT")]
     wireguard_port: Option<u16>,
-    /// Leave the checksums of VXLAN to the network card. That is faster, and breaks TCP with some kernels and drivers.
+    /// Offload VXLAN checksums to the network card (initially false).
+    ///
+    /// Offloading is faster, but breaks TCP with some kernels and drivers.
     #[arg(long, value_name = "BOOLEAN")]
     checksum_offload: Option<bool>,
 }

@@ -13,51 +13,80 @@ use crate::{config, input, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Give a person a role, and print a token with which they run `ctl join`.
+    /// Grant a user a role and print a join token.
+    ///
+    /// The user passes the token to `ctl join` on their own machine.
+    #[command(after_help = "\
+Examples:
+  ctl operator add alice --role operator --cluster prod > token
+  ctl operator add bob --role viewer --valid 8h > token")]
     Add {
         #[command(flatten)]
         grant: Grant,
-        /// How long the token can be used, at most a day.
+        /// How long the token is valid, up to 24h.
         #[arg(long, default_value = "1h", value_name = "DURATION")]
         valid: String,
     },
-    /// Give a person a role without a token: one more, or one for `ctl login`.
+    /// Grant or remove a role without creating a join token.
+    ///
+    /// Use this command for users who have already joined, or who log in with `ctl login`.
+    #[command(after_help = "\
+Examples:
+  ctl operator grant alice@example.com --role admin
+  ctl operator grant alice --role none --cluster prod")]
     Grant(Grant),
-    /// List the people who have a role.
+    /// List users and their roles.
     List,
-    /// End a person's certificates, connections, console sessions and access keys at once.
+    /// Remove a user and revoke their access immediately.
+    ///
+    /// Ends the user's certificates, connections, console sessions and access keys. Tokens and access keys that the
+    /// user created under other names stay valid.
+    #[command(after_help = "Examples:\n  ctl operator remove alice")]
     Remove {
-        /// Their name; for who has joined with all rights, that of `ctl join --name`.
+        /// Name of the user.
+        ///
+        /// For a user who joined with a token from `ctl token create`, use the name from `ctl join --name`.
         name: String,
     },
-    /// Show or name the provider of OpenID Connect at which `ctl login` asks who somebody is.
+    /// Show or set the OpenID Connect provider for `ctl login`.
+    ///
+    /// Without flags, shows the current provider.
+    #[command(after_help = "\
+Examples:
+  ctl operator provider
+  ctl operator provider --issuer https://login.example.com --client-id roadstead")]
     Provider(Provider),
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Grant {
-    /// Their name; for `ctl login`, their email address.
+    /// Name of the user; for `ctl login`, normally their email address.
     name: String,
-    /// admin, operator or viewer; none takes it away. With --cluster it holds in that cluster alone.
+    /// Role to grant: admin, operator or viewer, or `none` to remove the role.
+    ///
+    /// With --cluster, the role applies only in that cluster. Otherwise it is global, regardless of your current
+    /// context.
     #[arg(long)]
     role: String,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Provider {
-    /// Its URL, such as `https://accounts.google.com`.
+    /// Issuer URL of the provider, such as `https://accounts.google.com`.
     #[arg(long, value_name = "URL", requires = "client_id")]
     issuer: Option<String>,
-    /// A client there that may use the device flow.
+    /// ID of a client at the provider that is allowed to use the device flow.
     #[arg(long, value_name = "ID", requires = "issuer")]
     client_id: Option<String>,
-    /// File with the client's secret, where it has one; `-` is standard input.
+    /// File that contains the client secret, if any (`-` for standard input).
     #[arg(long, value_name = "FILE", requires = "issuer")]
     client_secret_file: Option<String>,
-    /// The claim that is a person's name here [default: email].
+    /// Claim to use as the user name [default: email].
     #[arg(long, requires = "issuer")]
     claim: Option<String>,
-    /// End logins; who is logged in stays so for 12 hours at most.
+    /// Disable `ctl login`.
+    ///
+    /// Users who are already logged in keep their access for up to 12 hours.
     #[arg(long, conflicts_with = "issuer")]
     off: bool,
 }

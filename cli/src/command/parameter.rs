@@ -12,33 +12,43 @@ use crate::{input, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Give a parameter a value, and create it if it is new. Containers that start from now on get it.
+    /// Create a parameter or change its value.
     ///
-    /// The value is read from standard input, without its last line end; at a terminal it is typed and not shown.
+    /// Running containers keep the old value. Containers that start afterwards get the new one.
+    ///
+    /// Without --file, the value is read from standard input, and one trailing newline is removed. In a terminal, `ctl`
+    /// prompts for the value without echoing it.
+    #[command(after_help = "\
+Examples:
+  ctl parameter set /prod/url
+  echo https://shop.example | ctl parameter set /prod/url --type String")]
     Set {
         /// Name of the parameter, such as /prod/url.
         #[arg(value_name = "PARAMETER")]
         name: String,
-        /// File with the value, taken byte for byte.
+        /// Read the value from a file, including any trailing newline.
         #[arg(long, value_name = "FILE")]
         file: Option<String>,
-        /// String, StringList or SecureString; a new one is a SecureString.
+        /// Parameter type: String, StringList or SecureString.
+        ///
+        /// A new parameter defaults to SecureString. An existing parameter keeps its type.
         #[arg(long = "type", value_name = "TYPE")]
         kind: Option<String>,
-        /// What it is for.
+        /// Description of the parameter.
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Print the value of a parameter.
+    /// Print a parameter's value.
+    #[command(after_help = "Examples:\n  ctl parameter get /prod/url")]
     Get {
-        /// Name or ARN.
+        /// Name or ARN of the parameter.
         parameter: String,
     },
-    /// List the parameters.
+    /// List parameters, without their values.
     List,
     /// Delete a parameter.
     Delete {
-        /// Name or ARN.
+        /// Name or ARN of the parameter.
         parameter: String,
     },
 }

@@ -8,16 +8,25 @@ use roadstead_client::proto::ecs::{
 pub(super) const DAEMON: &str = "DAEMON";
 const HEADING: &str = "Placement";
 
-/// What tasks and services both take.
+/// Placement flags for both tasks and services.
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct Placement {
-    /// `distinctInstance`, or an expression such as 'attribute:disk == ssd'. Can be repeated; all must hold.
+    /// Restrict the instances that tasks can run on (repeatable).
+    ///
+    /// Use an expression such as 'attribute:disk == ssd', or `distinctInstance` to put each task on a different
+    /// instance. An instance must meet all constraints.
     #[arg(long = "constraint", value_name = "EXPRESSION", help_heading = HEADING)]
     constraints: Vec<String>,
-    /// spread:zone, spread:host, spread:attribute:NAME, binpack:cpu, binpack:memory or random. Can be repeated; a later one breaks ties.
+    /// Strategy for choosing among eligible instances (repeatable).
+    ///
+    /// Use spread:zone, spread:host, spread:attribute:NAME, binpack:cpu, binpack:memory or random. Each strategy breaks
+    /// the ties of the previous one. The default is spread:zone, then spread:host.
     #[arg(long = "placement-strategy", value_name = "TYPE[:FIELD]", help_heading = HEADING)]
     placement_strategies: Vec<String>,
-    /// Uses the hosts whose attribute capacity-provider is NAME: BASE tasks first, the rest by WEIGHT. Can be repeated.
+    /// Place tasks on a capacity provider's instances (repeatable).
+    ///
+    /// An instance belongs to the provider if its `capacity-provider` attribute is NAME. The first BASE tasks run on
+    /// this provider, and the rest are split between providers by WEIGHT. WEIGHT defaults to 1, and BASE to 0.
     #[arg(long = "capacity-provider", value_name = "NAME[:WEIGHT[:BASE]]", value_parser = capacity_provider, help_heading = HEADING)]
     capacity_providers: Vec<CapacityProviderStrategyItem>,
 }
@@ -26,10 +35,10 @@ pub(crate) struct Placement {
 pub(crate) struct OfNewService {
     #[command(flatten)]
     placement: Placement,
-    /// Run one task on each host that meets the constraints, in place of a desired count.
+    /// Run one task on each eligible instance, instead of a desired count.
     #[arg(long, conflicts_with = "desired_count", help_heading = HEADING)]
     daemon: bool,
-    /// Whether tasks move to stay evenly spread, as when a host joins [default: on].
+    /// Move tasks to keep them evenly spread, as when a host joins [default: on].
     #[arg(long, value_enum, help_heading = HEADING)]
     rebalancing: Option<Switch>,
 }
@@ -38,10 +47,10 @@ pub(crate) struct OfNewService {
 pub(crate) struct OfUpdate {
     #[command(flatten)]
     placement: Placement,
-    /// Take away the service's constraints.
+    /// Remove all of the service's placement constraints.
     #[arg(long, conflicts_with = "constraints", help_heading = HEADING)]
     no_constraints: bool,
-    /// Whether tasks move to stay evenly spread, as when a host joins.
+    /// Move tasks to keep them evenly spread, as when a host joins.
     #[arg(long, value_enum, help_heading = HEADING)]
     rebalancing: Option<Switch>,
 }

@@ -12,18 +12,31 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Say what `ctl service update` would do with the same flags.
+    /// Preview a service update.
+    ///
+    /// Accepts the flags of `ctl service update`, except --no-wait and --progress-timeout. Nothing is changed, and
+    /// --image does not register a revision. Exits with code 1 if a service would not reach a steady state.
+    #[command(after_help = "\
+Examples:
+  ctl plan update web --image shop:2
+  ctl plan update web --desired-count 20")]
     Update(Box<Change>),
-    /// Say what draining container instances would do.
+    /// Preview draining container instances.
+    ///
+    /// Exits with code 1 if a service would not reach a steady state.
+    #[command(after_help = "Examples:\n  ctl plan drain 3f2a && ctl instance drain 3f2a")]
     Drain {
-        /// Ids or ARNs of container instances.
+        /// IDs, ID prefixes or ARNs of container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
-    /// Say what would happen if container instances were lost, all at once.
+    /// Preview the simultaneous loss of container instances.
+    ///
+    /// Exits with code 1 if a service would not reach a steady state.
+    #[command(after_help = "Examples:\n  ctl plan loss 3f2a 9c41")]
     #[command(alias = "lose")]
     Loss {
-        /// Ids or ARNs of container instances.
+        /// IDs, ID prefixes or ARNs of container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },

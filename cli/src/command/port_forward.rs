@@ -23,22 +23,29 @@ use crate::stream::{self, CHUNK, Receiver, Sender, Stream, Target};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-The port need not be published, and the program may listen on localhost alone. It runs until Ctrl-C.
+The container port does not have to be published, and the application can listen on localhost only.
+Forwarding continues until you press Ctrl-C.
 
 Examples:
-    ctl port-forward web 8080:80
-    ctl port-forward db 5432")]
+  ctl port-forward web 8080:80
+  ctl port-forward db 5432")]
 pub(crate) struct PortForward {
-    /// A task, or a service: then its newest running task, and another one when that is gone.
+    /// Task ID or ARN, or service name.
+    ///
+    /// For a service, `ctl` uses its newest running task, and switches to another task if that one stops.
     #[arg(value_name = "TASK|SERVICE")]
     target: String,
-    /// Port of the container, with the one of this host before it if that is another; 0 takes a free one.
+    /// Container ports to forward, each with an optional local port.
+    ///
+    /// LOCAL defaults to the container port. Use 0 to pick a free local port.
     #[arg(required = true, value_name = "[LOCAL:]REMOTE", value_parser = ports)]
     ports: Vec<Ports>,
-    /// Address of this host on which to listen.
+    /// Local address to listen on.
     #[arg(long, default_value_t = IpAddr::V4(Ipv4Addr::LOCALHOST))]
     address: IpAddr,
-    /// Which container; may be left out when the task has only one, or one of them maps the port.
+    /// Container to connect to.
+    ///
+    /// Optional if the task has only one container, or if one of its containers maps the port.
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
 }

@@ -7,22 +7,24 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::input;
 
-/// HTTPS with a certificate, HTTP without.
+/// Listener protocol: HTTPS with a certificate, otherwise HTTP or TCP.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Args {
-    /// Speaks HTTPS with this certificate, given by its ARN or one of its names.
+    /// Serve HTTPS with this certificate (domain name or ARN).
     #[arg(long, value_name = "CERTIFICATE")]
     certificate: Option<String>,
-    /// PEM file with the authorities of clients: who has no certificate from them is turned away.
+    /// Require client certificates signed by a CA in this PEM file (mutual TLS).
     #[arg(long, value_name = "FILE")]
     client_authority: Option<String>,
-    /// Asks clients for no certificate any more.
+    /// Stop requiring client certificates.
     #[arg(long, conflicts_with = "client_authority")]
     no_client_authority: bool,
-    /// Speaks HTTP without TLS.
+    /// Serve HTTP without TLS (the default for a new listener).
     #[arg(long, conflicts_with_all = ["certificate", "client_authority", "no_client_authority"])]
     plain: bool,
-    /// Passes connections on as they are; rules may ask for the source, and as --host for the name that a client of TLS asks for.
+    /// Forward TCP connections unchanged.
+    ///
+    /// Rules on a TCP listener can match the source address (--source-ip) and the TLS server name (--host).
     #[arg(long, conflicts_with_all = ["certificate", "client_authority", "no_client_authority", "plain"])]
     tcp: bool,
 }

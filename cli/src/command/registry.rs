@@ -18,30 +18,50 @@ use crate::{config, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Log docker, podman, buildah and skopeo in for 12 hours, and print the registry's address.
+    /// Log in to the registry and print its address.
+    ///
+    /// Logs in Docker, Podman, Buildah and Skopeo, whichever are installed, and installs the control plane's CA
+    /// certificate for the registry's address. The login is valid for 12 hours.
     Login(login::Login),
-    /// Show the settings, where blobs are stored, and what is wrong.
+    /// Show the registry's settings, storage and any problems.
     Describe,
-    /// Change settings; the others stay.
+    /// Change the registry's settings.
+    ///
+    /// Settings that you omit keep their current values.
+    #[command(after_help = "\
+Examples:
+  ctl registry set --address registry.example.com:7480
+  ctl registry set --refuse-findings critical")]
     Set(Box<Set>),
-    /// Cache the images of another registry. Hosts then get them from here, under their usual names.
+    /// Add a pull-through cache for another registry.
+    ///
+    /// Hosts then pull that registry's images through the cache. Task definitions keep their image names.
+    #[command(after_help = "Examples:\n  ctl registry add-cache docker-hub docker.io")]
     AddCache {
-        /// Beginning of the names of its repositories here, such as docker-hub.
+        /// Prefix for the names of the cached repositories, such as docker-hub.
         prefix: String,
-        /// The other registry, as HOST[:PORT], or as http://HOST:PORT for one without TLS.
+        /// Upstream registry, as `HOST[:PORT]`, or `http://HOST:PORT` without TLS.
         upstream: String,
-        /// Secret with {"username": …, "password": …} for it.
+        /// Secret that contains credentials for the upstream registry.
+        ///
+        /// Its value must be JSON of the form `{"username": "…", "password": "…"}`.
         #[arg(long, value_name = "NAME")]
         secret: Option<String>,
     },
-    /// Stop caching; the repositories stay.
+    /// Remove a pull-through cache, but keep its repositories.
     RemoveCache {
-        /// Prefix of the cache.
+        /// Prefix of the cache to remove.
         prefix: String,
     },
-    /// Replace the known vulnerabilities of each release that the files name, and scan its images again.
+    /// Import vulnerability advisories from OSV files.
+    ///
+    /// Replaces all advisories for the distribution releases in the files, and re-evaluates the scanned images of those
+    /// releases.
+    #[command(
+        after_help = "Examples:\n  ctl registry import-advisories debian-all.zip alpine-all.zip"
+    )]
     ImportAdvisories {
-        /// OSV records: an all.zip, a JSON file, or a directory of them.
+        /// OSV data: all.zip archives, JSON files or directories of them.
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
@@ -50,28 +70,41 @@ pub(crate) enum Command {
 #[derive(Debug, clap::Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct Set {
-    /// Address that clients are told [default: the one by which they come].
+    /// Registry address to advertise to clients.
+    ///
+    /// By default, each client is given the address that it connected to.
     #[arg(long, value_name = "HOST[:PORT]")]
     address: Option<String>,
-    /// One more address that means this registry in task definitions; may be given several times.
+    /// Treat images at this address as images in this registry (repeatable).
+    ///
+    /// Use this flag to keep existing image names, such as those of ECR, in task definitions.
     #[arg(long = "add-address", value_name = "HOST[:PORT]")]
     add_addresses: Vec<String>,
-    /// An address that no longer does.
+    /// Stop treating this address as this registry (repeatable).
     #[arg(long = "remove-address", value_name = "HOST[:PORT]")]
     remove_addresses: Vec<String>,
-    /// A layer that no image has stays for so long; it must outlast the longest push [default: 1h].
+    /// How long to keep a layer that no image references (initially 1h).
+    ///
+    /// A push that takes longer than the grace period is rejected.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     grace_period: Option<u64>,
-    /// The blobs of a server that is away for so long are copied again [default: 10m].
+    /// Re-replicate a server's blobs after it is down this long (initially 10m).
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     repair_after: Option<u64>,
-    /// Start no image with a finding of this severity or a higher one: critical, high, medium, low or none [default: none].
+    /// Block images with vulnerabilities of this severity or higher.
+    ///
+    /// Use critical, high, medium or low, or `none` (the initial value) to turn blocking off. An image that a service
+    /// is already running is never blocked.
     #[arg(long, value_name = "SEVERITY")]
     refuse_findings: Option<String>,
-    /// Move all blobs to S3-compatible storage, as https://HOST/BUCKET.
+    /// Move all blobs to an S3-compatible bucket, as `https://HOST/BUCKET`.
+    ///
+    /// You cannot move them back to the servers' disks, or to another bucket.
     #[arg(long, value_name = "URL", requires = "bucket_secret")]
     bucket: Option<String>,
-    /// Secret with {"accessKeyId": …, "secretAccessKey": …} for the bucket.
+    /// Secret that contains credentials for the bucket.
+    ///
+    /// Its value must be JSON of the form `{"accessKeyId": "…", "secretAccessKey": "…"}`.
     #[arg(long, value_name = "NAME", requires = "bucket")]
     bucket_secret: Option<String>,
     /// Region of the bucket [default: us-east-1].

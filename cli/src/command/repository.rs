@@ -14,26 +14,42 @@ use crate::{input, output};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a repository.
+    #[command(after_help = "\
+Examples:
+  ctl repository create shop/web
+  ctl repository create shop/web --immutable --scan-on-push")]
     Create(Settings),
-    /// Change settings of a repository; the others stay.
+    /// Change a repository's settings.
+    ///
+    /// Settings that you omit keep their current values.
+    #[command(after_help = "\
+Examples:
+  ctl repository set shop/web --immutable --except latest
+  ctl repository set shop/web --lifecycle-policy policy.json")]
     Set(Settings),
-    /// List the repositories.
+    /// List repositories.
     List,
-    /// List the images of a repository, newest first, with who uses each.
+    /// List a repository's images, newest first.
+    ///
+    /// Also shows the tasks, services and task definitions that use each image.
+    #[command(after_help = "Examples:\n  ctl repository images shop/web")]
     Images {
         /// Name of the repository.
         repository: String,
     },
-    /// Delete an image, or one of its several tags, unless it is in use.
+    /// Delete an image or one of its tags.
+    ///
+    /// If you name one of an image's several tags, only that tag is deleted. You cannot delete an image that is in use.
+    #[command(after_help = "Examples:\n  ctl repository delete-image shop/web:1")]
     DeleteImage {
-        /// REPOSITORY:TAG or REPOSITORY@DIGEST.
+        /// Image, as REPOSITORY:TAG or REPOSITORY@DIGEST.
         image: String,
     },
     /// Delete a repository.
     Delete {
         /// Name of the repository.
         name: String,
-        /// Delete its images too, unless one is in use.
+        /// Also delete the repository's images; fails if any image is in use.
         #[arg(long)]
         force: bool,
     },
@@ -43,25 +59,29 @@ pub(crate) enum Command {
 pub(crate) struct Settings {
     /// Name of the repository, such as shop/web.
     name: String,
-    /// Refuse a push that would move a tag.
+    /// Reject pushes that would move an existing tag.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     immutable: Option<bool>,
-    /// Tags for which the opposite of --immutable holds, such as latest or dev-*; may be given several times.
+    /// Exempt matching tags, such as latest or dev-*, from --immutable (repeatable).
+    ///
+    /// With --immutable=false, the matching tags are the only immutable ones. You can give up to 5 patterns.
     #[arg(long, value_name = "PATTERN", requires = "immutable")]
     except: Vec<String>,
-    /// Scan each image that is pushed.
+    /// Scan each pushed image for vulnerabilities.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     scan_on_push: Option<bool>,
-    /// Which images expire, in ECR's JSON.
+    /// Expire images according to this lifecycle policy, in ECR's JSON format.
     #[arg(long, value_name = "FILE")]
     lifecycle_policy: Option<String>,
-    /// Let no image expire.
+    /// Remove the lifecycle policy.
     #[arg(long, conflicts_with = "lifecycle_policy")]
     no_lifecycle_policy: bool,
-    /// Start only images that this public key has signed, such as cosign.pub; given several times, one of them is enough.
+    /// Start only images signed with this public key, such as cosign.pub.
+    ///
+    /// Repeat the flag to accept a signature from any of several keys. The keys replace the repository's current keys.
     #[arg(long, value_name = "FILE")]
     signing_key: Vec<String>,
-    /// Demand no signature.
+    /// Stop requiring signatures.
     #[arg(long, conflicts_with = "signing_key")]
     no_signing_key: bool,
 }

@@ -13,12 +13,19 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a rule of a listener.
+    /// Create a listener rule.
+    ///
+    /// A listener applies the first rule whose conditions all match the request. Give the rule an action:
+    /// --target-group, --redirect or --fixed-response.
+    #[command(after_help = "\
+Examples:
+  ctl rule create --listener shop:80 --priority 10 --path '/api/*' --target-group api
+  ctl rule create --listener shop:80 --priority 20 --host old.example --redirect https://shop.example")]
     Create {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         #[arg(long)]
         listener: String,
-        /// Rules are tried from the lowest to the highest: 1 to 50000.
+        /// Priority of the rule, from 1 (evaluated first) to 50000.
         #[arg(long)]
         priority: i32,
         #[command(flatten)]
@@ -26,32 +33,41 @@ pub(crate) enum Command {
         #[command(flatten)]
         action: action::Args,
     },
-    /// Change the conditions of a rule, or what happens to its requests.
+    /// Change a rule's conditions or action.
     ///
-    /// Conditions are replaced as a whole: give all that the rule is to have.
+    /// New conditions replace all existing ones, so repeat any that you want to keep.
+    #[command(after_help = "\
+Examples:
+  ctl rule modify shop:80:10 --path '/api/*' --path '/v2/*'
+  ctl rule modify shop:80:10 --target-group api=9 --target-group next=1")]
     Modify {
-        /// ARN of the rule, or LOAD_BALANCER:PORT:PRIORITY.
+        /// Rule, as LOAD_BALANCER:PORT:PRIORITY or an ARN.
         rule: String,
         #[command(flatten)]
         conditions: condition::Args,
         #[command(flatten)]
         action: action::Args,
     },
-    /// Give rules other priorities, all at once: two may change places.
+    /// Change the priorities of several rules atomically.
+    ///
+    /// All priorities change at once, so you can swap two rules.
+    #[command(after_help = "Examples:\n  ctl rule set-priorities shop:80:10=20 shop:80:20=10")]
     SetPriorities {
-        /// Rules, by ARN or as LOAD_BALANCER:PORT:PRIORITY, with their new priorities.
+        /// Rules (LOAD_BALANCER:PORT:PRIORITY or ARN) and their new priorities.
         #[arg(required = true, value_name = "RULE=PRIORITY")]
         priorities: Vec<String>,
     },
-    /// List the rules of a listener.
+    /// List a listener's rules.
+    #[command(after_help = "Examples:\n  ctl rule list shop:80")]
     #[command(visible_alias = "describe")]
     List {
-        /// ARN of the listener, or LOAD_BALANCER:PORT.
+        /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
     },
     /// Delete a rule.
+    #[command(after_help = "Examples:\n  ctl rule delete shop:80:10")]
     Delete {
-        /// ARN of the rule, or LOAD_BALANCER:PORT:PRIORITY.
+        /// Rule, as LOAD_BALANCER:PORT:PRIORITY or an ARN.
         rule: String,
     },
 }

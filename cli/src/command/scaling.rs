@@ -16,34 +16,52 @@ use crate::output::scaling as view;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Set the minimum and maximum of a service, and add or replace policies; its other policies stay.
-    #[command(
-        after_help = "Example:\n  ctl scaling set web --min 2 --max 10 --out 'cpu>70 for 2m' --in 'cpu<30 for 5m'"
-    )]
+    /// Set a service's scaling range and policies.
+    ///
+    /// Adds or replaces only the policies that you specify. --min and --max are required the first time.
+    #[command(after_help = "\
+Examples:
+  ctl scaling set web --min 2 --max 10 --track cpu=60
+  ctl scaling set web --min 2 --max 10 --out 'cpu>70 for 2m' --in 'cpu<30 for 5m'")]
     Set(Box<set::Set>),
-    /// Change the minimum or maximum of a service at certain times.
+    /// Change a service's minimum or maximum task count on a schedule.
+    ///
+    /// Creates or replaces a scheduled action. Set up scaling with `ctl scaling set` first.
+    #[command(after_help = "\
+Examples:
+  ctl scaling schedule web morning --when 'cron(0 8 ? * MON-FRI *)' --min 6
+  ctl scaling schedule web evening --when 'cron(0 20 ? * MON-FRI *)' --min 2")]
     Schedule(Box<Schedule>),
-    /// List the services of all clusters that scale.
+    /// List the services that have auto scaling, in all clusters.
     List,
-    /// Show the policies, alarms and scheduled actions of a service.
+    /// Show a service's scaling policies, alarms and scheduled actions.
+    #[command(after_help = "Examples:\n  ctl scaling describe web")]
     Describe(Name),
-    /// Show when a service has scaled, and why.
+    /// Show a service's recent scaling activities and their causes.
+    #[command(after_help = "Examples:\n  ctl scaling activities web")]
     Activities(Name),
-    /// Keep policies and scheduled actions from changing a service.
+    /// Suspend a service's scaling policies and scheduled actions.
     Suspend(Name),
-    /// Let them change it again.
+    /// Resume a service's scaling policies and scheduled actions.
     Resume(Name),
-    /// Keep tasks from being stopped by a scale-in or a deployment.
+    /// Protect tasks from being stopped by a scale-in or a deployment.
+    #[command(after_help = "Examples:\n  ctl scaling protect f6d11e82 --for 30m")]
     Protect {
         #[command(flatten)]
         tasks: Tasks,
-        /// For how long: 1m to 48h.
+        /// How long to protect the tasks, from 1m to 48h.
         #[arg(long = "for", default_value = "2h", value_parser = humantime::parse_duration)]
         duration: Duration,
     },
-    /// End that protection.
+    /// Remove scale-in protection from tasks.
     Unprotect(Tasks),
-    /// Stop scaling a service, which keeps its desired count; or delete one policy or scheduled action.
+    /// Stop scaling a service, or delete one policy or scheduled action.
+    ///
+    /// The service keeps its current desired count.
+    #[command(after_help = "\
+Examples:
+  ctl scaling delete web
+  ctl scaling delete web --schedule morning")]
     Delete(Delete),
 }
 
@@ -55,17 +73,17 @@ pub(crate) struct Name {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Tasks {
-    /// Ids or ARNs of up to 10 tasks.
+    /// IDs, ID prefixes or ARNs of up to 10 tasks.
     #[arg(required = true, value_name = "TASK")]
     tasks: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]
 struct Capacity {
-    /// The fewest tasks.
+    /// Minimum number of tasks.
     #[arg(long, value_name = "TASKS")]
     min: Option<u32>,
-    /// The most tasks.
+    /// Maximum number of tasks.
     #[arg(long, value_name = "TASKS")]
     max: Option<u32>,
 }
@@ -82,10 +100,13 @@ pub(crate) struct Schedule {
     service: String,
     /// Name of the scheduled action.
     name: String,
-    /// Such as 'cron(0 8 ? * MON-FRI *)' or 'at(2031-01-31T08:00:00)'.
+    /// When to run the action, as an EventBridge schedule expression.
+    ///
+    /// For example: 'cron(0 8 ? * MON-FRI *)' or 'at(2031-01-31T08:00:00)'. A cron expression has six fields: minute,
+    /// hour, day of month, month, day of week and year.
     #[arg(long, value_name = "EXPRESSION")]
     when: String,
-    /// Such as Europe/Berlin.
+    /// Time zone of --when, such as Europe/Berlin.
     #[arg(long, default_value = "UTC")]
     timezone: String,
     #[command(flatten)]
@@ -96,10 +117,10 @@ pub(crate) struct Schedule {
 pub(crate) struct Delete {
     /// Name of the service.
     service: String,
-    /// Only this policy.
+    /// Delete only this policy.
     #[arg(long, value_name = "NAME")]
     policy: Option<String>,
-    /// Only this scheduled action.
+    /// Delete only this scheduled action.
     #[arg(long, value_name = "NAME", conflicts_with = "policy")]
     schedule: Option<String>,
 }

@@ -16,9 +16,11 @@ const SEVERITIES: [&str; 4] = ["critical", "high", "medium", "low"];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Scan {
-    /// REPOSITORY:TAG or REPOSITORY@DIGEST, with or without the registry's address.
+    /// Image, as REPOSITORY:TAG or REPOSITORY@DIGEST.
+    ///
+    /// The name can include the registry's address.
     image: String,
-    /// End with exit code 1 when a finding has this severity or a higher one.
+    /// Exit with code 1 if any finding has this severity or higher.
     #[arg(long, value_name = "SEVERITY", value_parser = SEVERITIES, ignore_case = true)]
     fail_on: Option<String>,
 }

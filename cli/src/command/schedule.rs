@@ -17,19 +17,23 @@ use crate::output::schedule as view;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create or replace a schedule.
-    #[command(
-        after_help = "Example:\n  ctl schedule set nightly backup --when 'cron(0 3 * * ? *)' --timezone Europe/Berlin"
-    )]
+    #[command(after_help = "\
+Examples:
+  ctl schedule set nightly backup --when 'cron(0 3 * * ? *)' --timezone Europe/Berlin
+  ctl schedule set sync worker --when 'rate(15 minutes)' --skip-if-running -- sync --all")]
     Set(Box<Set>),
-    /// List the schedules with their next and last runs.
+    /// List schedules with their next and last runs.
     List,
-    /// Show a schedule with its last 20 runs.
+    /// Show a schedule and its last 20 runs.
+    #[command(after_help = "Examples:\n  ctl schedule describe nightly")]
     Describe(Name),
-    /// Start no tasks until it is resumed.
+    /// Pause a schedule, so that it starts no tasks until you resume it.
     Pause(Name),
-    /// Go on with its next time; those in between are left out.
+    /// Resume a paused schedule.
+    ///
+    /// Runs that were due during the pause are skipped.
     Resume(Name),
-    /// Delete a schedule; its tasks run on.
+    /// Delete a schedule without stopping its running tasks.
     Delete(Name),
 }
 
@@ -43,34 +47,47 @@ pub(crate) struct Name {
 pub(crate) struct Set {
     /// Name of the schedule.
     name: String,
-    /// What runs; a family alone means the revision that is the newest at each run.
+    /// Task definition to run.
+    ///
+    /// Without a revision, each run uses the family's newest revision.
     #[arg(value_name = "FAMILY[:REVISION]", required_unless_present = "file")]
     task_definition: Option<String>,
-    /// Such as 'cron(0 3 * * ? *)', 'rate(15 minutes)' or 'at(2031-01-31T08:00:00)'.
+    /// When to run, as an EventBridge schedule expression.
+    ///
+    /// For example: 'cron(0 3 * * ? *)', 'rate(15 minutes)' or 'at(2031-01-31T08:00:00)'. A cron expression has six
+    /// fields: minute, hour, day of month, month, day of week and year.
     #[arg(long, value_name = "EXPRESSION")]
     when: String,
-    /// Such as Europe/Berlin [default: UTC].
+    /// Time zone of --when, such as Europe/Berlin [default: UTC].
     #[arg(long)]
     timezone: Option<String>,
-    /// Leave a run out while a task of an earlier one has not stopped.
+    /// Skip a run if a task from an earlier run has not stopped.
     #[arg(long)]
     skip_if_running: bool,
-    /// The request, as `ctl task run --file` takes it. Flags override it.
+    /// Read the request from a JSON or YAML file (`-` for standard input).
+    ///
+    /// The format is the same as for `ctl task run --file`. Flags override the file.
     #[arg(long)]
     file: Option<String>,
-    /// How many tasks each run starts: 1 to 10.
+    /// Number of tasks that each run starts, from 1 to 10 [default: 1].
     #[arg(long)]
     count: Option<i32>,
-    /// What the container runs in place of its own command, split into words as a shell does.
+    /// Override the container's command.
+    ///
+    /// The value is split into arguments using shell quoting rules.
     #[arg(long, allow_hyphen_values = true)]
     command: Option<String>,
-    /// The same, word by word behind `--`.
+    /// Command and arguments after `--`, as an alternative to --command.
     #[arg(last = true, value_name = "WORD", conflicts_with = "command")]
     words: Vec<String>,
-    /// Gives the container a variable; one without a value passes on the one of this command. Can be repeated.
+    /// Set an environment variable in the container (repeatable).
+    ///
+    /// Without a value, the variable's current value in your environment is stored in the schedule.
     #[arg(long = "env", short, value_name = "NAME[=VALUE]")]
     environment: Vec<String>,
-    /// Which container --command and --env are for; may be left out when only one is essential.
+    /// Container that the command and --env apply to.
+    ///
+    /// Optional if the task has only one essential container.
     #[arg(long)]
     container: Option<String>,
 }

@@ -16,48 +16,67 @@ const PREVIOUS: &str = "AWSPREVIOUS";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Give a secret a value, and create it if it is new. Containers that start from now on get it.
+    /// Create a secret or store a new version of it.
     ///
-    /// The value is read from standard input, without its last line end; at a terminal it is typed and not shown.
+    /// Running containers keep the old value. Containers that start afterwards get the new one.
+    ///
+    /// Without --file, the value is read from standard input, and one trailing newline is removed. In a terminal, `ctl`
+    /// prompts for the value without echoing it.
+    #[command(after_help = "\
+Examples:
+  ctl secret set prod/db
+  head -c 24 /dev/urandom | base64 | ctl secret set prod/db
+  ctl secret set prod/tls-key --file key.pem")]
     Set {
         /// Name of the secret, such as prod/db.
         #[arg(value_name = "SECRET")]
         name: String,
-        /// File with the value, taken byte for byte.
+        /// Read the value from a file, including any trailing newline.
         #[arg(long, value_name = "FILE")]
         file: Option<String>,
-        /// What a new secret is for.
+        /// Description of the secret; ignored if the secret already exists.
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Print the value of a secret.
+    /// Print a secret's value.
+    ///
+    /// For a binary secret, use `--output json`, which prints the value in base64.
+    #[command(after_help = "\
+Examples:
+  ctl secret get prod/db
+  ctl secret get prod/db --stage AWSPREVIOUS")]
     Get {
-        /// Name or ARN.
+        /// Name or ARN of the secret.
         secret: String,
-        /// Stage of the version that is printed.
+        /// Staging label of the version to print.
         #[arg(long, default_value = CURRENT)]
         stage: String,
     },
-    /// List the secrets.
+    /// List secrets, without their values.
     List,
-    /// Show a secret with its versions and their stages.
+    /// Show a secret's versions and their staging labels.
     Describe {
-        /// Name or ARN.
+        /// Name or ARN of the secret.
         secret: String,
     },
-    /// Make the version that was current before the current one again.
+    /// Make a secret's previous version current again.
+    #[command(after_help = "Examples:\n  ctl secret rollback prod/db")]
     Rollback {
-        /// Name or ARN.
+        /// Name or ARN of the secret.
         secret: String,
     },
-    /// Delete a secret with all its versions, at once.
+    /// Delete a secret and all its versions immediately.
+    ///
+    /// There is no recovery window, so you cannot restore the secret.
     Delete {
-        /// Name or ARN.
+        /// Name or ARN of the secret.
         secret: String,
     },
-    /// Bring back a secret that waits for its deletion, as AWS's tools leave it.
+    /// Restore a secret that is scheduled for deletion.
+    ///
+    /// Only secrets deleted through the AWS API have a recovery window. `ctl secret delete` is permanent.
     Restore {
-        /// Name or ARN.
+        /// Name or ARN of the secret.
         secret: String,
     },
 }

@@ -8,13 +8,18 @@ use crate::error::Error;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Take a server that is gone for good out of the control plane; its certificate is revoked, and its number never used again.
+    /// Permanently remove a server from the control plane.
+    ///
+    /// Use this command for a server that will not return. Its certificate is revoked, and its number is never reused.
+    #[command(after_help = "Examples:\n  ctl server remove 3")]
     Remove {
-        /// Its number, as `ctl status` shows it.
+        /// Number of the server, as shown by `ctl status`.
         #[arg(value_name = "SERVER")]
         id: i64,
     },
-    /// Make this host's server the only member, when a majority is gone for good; says first what may be lost.
+    /// Recover the control plane after the permanent loss of its quorum.
+    ///
+    /// Makes this host's server the only member. The command lists what may be lost and asks for confirmation first.
     Recover(crate::daemon::recover::Args),
 }
 

@@ -25,52 +25,97 @@ const AT_ONCE: usize = 10;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a service, and follow its first rollout.
+    /// Create a service.
+    ///
+    /// The command returns as soon as the service exists. Pass --wait to follow its first rollout.
+    #[command(after_help = "\
+Examples:
+  ctl service create web --task-definition web --desired-count 2 --wait
+  ctl service create web --task-definition web --load-balancer web:web:8080
+  ctl service create --file service.json")]
     Create(Box<create::Create>),
-    /// Change a service, and follow the rollout when that starts one.
+    /// Update a service and follow the rollout, if one starts.
+    ///
+    /// Settings that you omit keep their current values, and deployment settings also apply to later deployments. Exits
+    /// with code 4 if the rollout fails, or code 5 if it fails and a rollback has started.
+    #[command(after_help = "\
+Examples:
+  ctl service update web --image shop:2
+  ctl service update web --desired-count 4
+  ctl service update web --force-new-deployment")]
     Update(Box<update::Update>),
-    /// Go back to the task definition whose rollout completed last before the current one, and follow.
+    /// Roll a service back to its previous revision and follow the rollout.
+    ///
+    /// If a deployment is in progress, the service returns to the revision that it ran before. Otherwise, the service
+    /// redeploys the last task definition that completed a rollout before the current one.
+    #[command(after_help = "Examples:\n  ctl service rollback web")]
     Rollback(update::Rollback),
-    /// Give a service an HTTPS address: a certificate, listeners, rules and a target group, as far as they are missing.
+    /// Publish a service over HTTPS.
+    ///
+    /// Creates the certificate, listeners, rules and target group that are missing, so you can safely run it again. To
+    /// obtain a certificate, first register an ACME account with `ctl certificate register`.
+    #[command(after_help = "\
+Examples:
+  ctl service expose web --host shop.example
+  ctl service expose web --host shop.example --container-port 8080 --health-check-path /health")]
     Expose(Box<expose::Expose>),
-    /// List the deployments of the last 90 days with their receipts, newest first.
+    /// List a service's deployments and their receipts, newest first.
+    ///
+    /// The list covers the last 90 days.
+    #[command(after_help = "Examples:\n  ctl service deployments web")]
     Deployments {
         /// Name or ARN of the service.
         service: String,
     },
-    /// Pause or continue the deployment that is under way.
+    /// Pause or continue a deployment that is in progress.
     #[command(subcommand)]
     Deployment(deployment::Command),
-    /// List the services.
+    /// List services.
+    #[command(after_help = "\
+Examples:
+  ctl service list
+  ctl service list --cluster prod")]
     List,
-    /// Describe services with their deployments and newest events.
+    /// Show services with their deployments and recent events.
+    #[command(after_help = "\
+Examples:
+  ctl service describe web
+  ctl service describe web db -o json")]
     Describe {
         /// Names or ARNs of services.
         #[arg(required = true)]
         services: Vec<String>,
     },
-    /// Hold the requests to a service at the load balancers; they go on by themselves when the time is over.
+    /// Hold a service's requests at the load balancers.
+    ///
+    /// The requests are forwarded when the pause expires, or when you run `ctl service resume`. Tasks keep running. To
+    /// pause a rollout instead, use `ctl service deployment pause`.
+    #[command(after_help = "Examples:\n  ctl service pause web --for 30s")]
     Pause {
         /// Name or ARN of the service.
         service: String,
-        /// 1s to 10m.
+        /// How long to hold requests, from 1s to 10m.
         #[arg(long = "for", value_name = "DURATION", default_value = "60s")]
         pause: String,
     },
-    /// Let the requests to a paused service go on now.
+    /// End a service's pause and forward the held requests.
     Resume {
         /// Name or ARN of the service.
         service: String,
     },
     /// Delete a service.
+    ///
+    /// The service's desired count must be 0, unless you pass --force.
+    #[command(after_help = "Examples:\n  ctl service delete web --force")]
     Delete {
         /// Name or ARN of the service.
         service: String,
-        /// Also when its desired count is above 0.
+        /// Delete the service even if its desired count is above 0.
         #[arg(long)]
         force: bool,
     },
-    /// List the events of a service, newest first.
+    /// List a service's events, newest first.
+    #[command(after_help = "Examples:\n  ctl service events web")]
     Events {
         /// Name or ARN of the service.
         service: String,

@@ -22,22 +22,34 @@ use settings::{Settings, create_request, modify_request};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a target group.
+    #[command(after_help = "\
+Examples:
+  ctl target-group create web --health-check-path /health --health-check-interval 5
+  ctl target-group create db --tcp")]
     Create {
         /// Name of the new target group.
         name: String,
-        /// What targets speak: HTTP1, HTTP2 or GRPC.
+        /// Protocol version for targets: HTTP1, HTTP2 or GRPC [default: HTTP1].
         #[arg(long, value_name = "VERSION")]
         protocol_version: Option<String>,
-        /// Connections are passed on to it as they are, by listeners of TCP.
+        /// Create a group for TCP listeners, which forward connections unchanged.
         #[arg(long, conflicts_with = "protocol_version")]
         tcp: bool,
-        /// Targets are spoken to over TLS, and so are their health checks. Their certificates are not looked at.
+        /// Use TLS for requests and health checks to targets.
+        ///
+        /// The targets' certificates are not verified.
         #[arg(long, conflicts_with = "tcp")]
         https: bool,
         #[command(flatten)]
         settings: Settings,
     },
-    /// Change how the targets of a group are probed, chosen and drained.
+    /// Change a target group's health check, balancing or draining settings.
+    ///
+    /// Settings that you omit keep their current values. The defaults shown apply to new target groups.
+    #[command(after_help = "\
+Examples:
+  ctl target-group modify web --algorithm least_outstanding_requests
+  ctl target-group modify web --requests-per-target 100 --wait 10s")]
     Modify {
         /// Name or ARN of the target group.
         #[arg(value_name = "TARGET_GROUP")]
@@ -45,19 +57,20 @@ pub(crate) enum Command {
         #[command(flatten)]
         settings: Settings,
     },
-    /// List the target groups.
+    /// List target groups.
     #[command(visible_alias = "describe")]
     List {
-        /// Only these; all of them when none is named.
+        /// Names or ARNs of target groups [default: all].
         names: Vec<String>,
     },
-    /// Show each target of a group and its health.
+    /// Show the health of each target in a group.
+    #[command(after_help = "Examples:\n  ctl target-group health web")]
     Health {
         /// Name or ARN of the target group.
         #[arg(value_name = "TARGET_GROUP")]
         target_group: String,
     },
-    /// Delete a target group that nothing uses any more.
+    /// Delete a target group that is not in use.
     Delete {
         /// Name or ARN of the target group.
         #[arg(value_name = "TARGET_GROUP")]

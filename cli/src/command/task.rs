@@ -21,43 +21,64 @@ const STOPPED: &str = "STOPPED";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run tasks once, outside of any service.
+    /// Run standalone tasks.
+    ///
+    /// A standalone task belongs to no service, and is not replaced when it stops.
+    #[command(after_help = "\
+Examples:
+  ctl task run migration --wait
+  ctl task run worker --count 3 --env QUEUE=mail
+  ctl task run backup:7 --wait -- backup --all")]
     Run(Box<run::Run>),
     /// Stop a task.
+    ///
+    /// If the task belongs to a service, the service starts a replacement.
+    #[command(after_help = "Examples:\n  ctl task stop f6d11e82 --reason 'stuck on a lock'")]
     Stop {
-        /// Id or ARN of the task.
+        /// ID, ID prefix or ARN of the task.
         task: String,
-        /// Kept as the task's stopped reason.
+        /// Text to record as the task's stop reason.
         #[arg(long)]
         reason: Option<String>,
     },
-    /// List the tasks.
+    /// List tasks.
+    #[command(after_help = "\
+Examples:
+  ctl task list --service web
+  ctl task list --desired-status STOPPED")]
     List(List),
-    /// Describe tasks with their containers.
+    /// Show tasks and their containers.
+    #[command(after_help = "Examples:\n  ctl task describe f6d11e82")]
     Describe {
-        /// Ids or ARNs of tasks.
+        /// IDs, ID prefixes or ARNs of tasks.
         #[arg(required = true)]
         tasks: Vec<String>,
     },
-    /// Print the log of a container.
+    /// Print the log of one of a task's containers.
+    ///
+    /// To merge the logs of all containers in a task or service, use `ctl logs`.
+    #[command(after_help = "\
+Examples:
+  ctl task logs f6d11e82 --tail 100
+  ctl task logs f6d11e82 --container web --follow")]
     Logs(logs::Logs),
 }
 
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct List {
-    /// Only tasks of this service.
+    /// List only the tasks of this service.
     #[arg(long)]
     service: Option<String>,
-    /// Only tasks of this family.
+    /// List only the tasks of this task definition family.
     #[arg(long)]
     family: Option<String>,
-    /// Only tasks on this container instance.
+    /// List only the tasks on this container instance (ID, ID prefix or ARN).
     #[arg(long)]
     instance: Option<String>,
-    /// Only tasks whose `startedBy` is this.
+    /// List only the tasks with this `startedBy` value.
     #[arg(long)]
     started_by: Option<String>,
-    /// RUNNING (the default) or STOPPED.
+    /// List tasks with this desired status: RUNNING or STOPPED [default: RUNNING].
     #[arg(long)]
     desired_status: Option<String>,
 }

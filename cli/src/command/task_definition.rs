@@ -16,45 +16,67 @@ use crate::{input, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Register a new revision.
+    /// Register a new task definition revision from a file.
+    #[command(after_help = "\
+Examples:
+  ctl task-definition register web.json
+  ctl task-definition register web.yaml --image nginx:1.27")]
     Register {
-        /// JSON or YAML in the shape of the AWS CLI's --cli-input-json, or what `describe` prints; `-` reads standard input.
+        /// JSON or YAML file with the task definition (`-` for standard input).
+        ///
+        /// The format is that of `aws ecs register-task-definition --cli-input-json`. The output of
+        /// `ctl task-definition describe -o json` also works.
         #[arg(value_name = "FILE", required_unless_present = "file")]
         path: Option<String>,
-        /// The same file.
+        /// Task definition file, as an alternative to the positional argument.
         #[arg(long, conflicts_with = "path")]
         file: Option<String>,
-        /// Gives a container its image, which the file may leave open; can be repeated.
+        /// Set a container's image, which the file can then omit (repeatable).
+        ///
+        /// If the task definition has several containers, use CONTAINER=IMAGE.
         #[arg(long = "image", value_name = "[CONTAINER=]IMAGE")]
         images: Vec<String>,
     },
-    /// List the revisions of every family, or of one.
+    /// List task definition revisions.
+    #[command(after_help = "Examples:\n  ctl task-definition list --family web")]
     List {
-        /// Only this family.
+        /// List only the revisions of this family.
         #[arg(long)]
         family: Option<String>,
-        /// ACTIVE or INACTIVE.
+        /// Filter by status: ACTIVE, INACTIVE or DELETE_IN_PROGRESS [default: ACTIVE].
         #[arg(long)]
         status: Option<String>,
     },
-    /// List the families.
+    /// List task definition families.
     Families {
-        /// Only families whose names begin so.
+        /// List only the families whose names start with this prefix.
         #[arg(long)]
         prefix: Option<String>,
-        /// ACTIVE, INACTIVE or ALL.
+        /// Filter by status: ACTIVE, INACTIVE or ALL [default: ALL].
+        ///
+        /// A family is ACTIVE if it has at least one active revision.
         #[arg(long)]
         status: Option<String>,
     },
-    /// Describe a revision; a family alone stands for its newest active one.
+    /// Show a task definition revision.
+    #[command(after_help = "\
+Examples:
+  ctl task-definition describe web
+  ctl task-definition describe web:7 -o json")]
     Describe {
-        /// Family with or without a revision (then its newest active one), or ARN.
+        /// Family with an optional revision, or an ARN.
+        ///
+        /// Without a revision, shows the family's newest active revision.
         #[arg(value_name = "FAMILY[:REVISION]")]
         task_definition: String,
     },
-    /// Make a revision INACTIVE: what runs goes on running, nothing new is started from it.
+    /// Mark a task definition revision as INACTIVE.
+    ///
+    /// Tasks and services that already use the revision keep running. You cannot use it for new services or standalone
+    /// tasks.
+    #[command(after_help = "Examples:\n  ctl task-definition deregister web:7")]
     Deregister {
-        /// Family with a revision, or ARN.
+        /// Family and revision, or an ARN.
         #[arg(value_name = "FAMILY:REVISION")]
         task_definition: String,
     },

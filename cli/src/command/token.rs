@@ -14,20 +14,30 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a token; it is printed once, alone, to be piped or kept in a file.
+    /// Create a join token.
+    ///
+    /// The token is printed only once, with no other output, so you can pipe it or save it to a file.
+    #[command(after_help = "\
+Examples:
+  ctl token create --role agent > token
+  ctl token create --role server --valid 10m > token")]
     Create {
-        /// What whoever has it may join as: server, agent, load-balancer or operator.
+        /// Role to join as: server, agent, load-balancer or operator.
+        ///
+        /// A server or operator token gives full access. To give a user limited access, use `ctl operator add`.
         #[arg(long)]
         role: String,
-        /// How long it can be used, at most a day.
+        /// How long the token is valid, up to 24h.
         #[arg(long, default_value = "1h", value_name = "DURATION")]
         valid: String,
     },
-    /// List the tokens that can still be used.
+    /// List unexpired join tokens.
     List,
-    /// Delete a token; certificates that it has given stay valid.
+    /// Delete a join token.
+    ///
+    /// Certificates that were already issued with the token stay valid.
     Delete {
-        /// Id of the token, as `ctl token list` shows it.
+        /// ID of the token, as shown by `ctl token list`.
         #[arg(value_name = "TOKEN_ID")]
         id: String,
     },

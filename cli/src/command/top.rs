@@ -22,15 +22,20 @@ const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// CPU, memory, network and disk of each container, the busiest first.
+    /// Show each container's CPU, memory, network and disk usage, busiest first.
+    #[command(after_help = "\
+Examples:
+  ctl top tasks
+  ctl top tasks web --once")]
     Tasks {
-        /// Only those of this service or task.
+        /// Show only the containers of this service or task (full ID or ARN).
         #[arg(value_name = "TASK|SERVICE")]
         name: Option<String>,
         #[command(flatten)]
         looking: Looking,
     },
-    /// CPU, memory, network and disk of each host.
+    /// Show each host's CPU, memory, network and disk usage.
+    #[command(after_help = "Examples:\n  ctl top instances --interval 5s")]
     Instances {
         #[command(flatten)]
         looking: Looking,
@@ -39,10 +44,12 @@ pub(crate) enum Command {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Looking {
-    /// How long each look is, at least 1s.
+    /// Time between samples, at least 1s.
     #[arg(long, value_name = "DURATION", default_value = "2s")]
     interval: String,
-    /// Show one look, and end; so does -o json, and an output that is no terminal.
+    /// Print one sample and exit.
+    ///
+    /// This is the default with `-o json`, or if the output is not a terminal.
     #[arg(long)]
     once: bool,
 }

@@ -34,19 +34,25 @@ const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Servers come first, the leader last of them, then load balancers, then agents. Each keeps the program in its data directory; the installed
-file stays as it is, and takes over again when a package replaces it. Take a backup first.")]
+Take a backup first. Roles are upgraded in this order: followers, the leader, load balancers, agents.
+
+Each role stores the new binary in its data directory. The installed `ctl` is not changed, and takes
+over again when a package replaces it.
+
+Examples:
+  ctl upgrade --binary ./ctl --dry-run
+  ctl upgrade --binary ./ctl")]
 pub(crate) struct Upgrade {
-    /// The new `ctl`, built for the hosts.
+    /// New `ctl` binary, built for the hosts' CPU architecture.
     #[arg(long, value_name = "FILE")]
     binary: PathBuf,
-    /// How long a role may take until it is well, at most 30m.
+    /// Timeout for each role to become healthy, up to 30m.
     #[arg(long, default_value = "2m", value_name = "DURATION")]
     patience: String,
-    /// How long it must then stay well before the next one is touched, at most 25m.
+    /// How long each role must stay healthy before the next is upgraded, up to 25m.
     #[arg(long, default_value = "5s", value_name = "DURATION")]
     settle: String,
-    /// Say in which order it would go, and change nothing.
+    /// Print the upgrade order without changing anything.
     #[arg(long)]
     dry_run: bool,
 }

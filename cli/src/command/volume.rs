@@ -13,15 +13,18 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// List the volumes that outlive their tasks, and the host of each.
+    /// List shared volumes, with their hosts and the tasks that use them.
     List,
-    /// Write all files of a volume to a tar archive.
+    /// Back up a volume to a tar archive.
     Backup(backup::Backup),
-    /// Give a volume the files of an archive, in place of those it has.
+    /// Replace a volume's files with the contents of a tar archive.
     Restore(restore::Restore),
-    /// Remove a volume with all its files, for good.
+    /// Permanently delete a volume and all its files.
+    ///
+    /// The volume must not be in use by any task.
+    #[command(after_help = "Examples:\n  ctl volume remove shop-data")]
     Remove {
-        /// Name of the volume; no task may have it.
+        /// Name of the volume.
         #[arg(value_name = "VOLUME")]
         name: String,
     },

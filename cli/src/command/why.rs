@@ -16,26 +16,33 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Why {
-    /// A service's name, a host's name, an id or its beginning, or an ARN; task/, service/ or instance/ may stand before it.
+    /// Task, service or container instance to explain.
+    ///
+    /// Use a service name, a host name, an ID, an ID prefix of at least 4 characters, or an ARN. If the name is
+    /// ambiguous, prefix it with task/, service/ or instance/.
     #[arg(value_name = "TASK|SERVICE|INSTANCE")]
     name: String,
-    /// How many of its newest actions to show, at most 1000; their causes are added.
+    /// Number of recent actions to show, up to 1000.
+    ///
+    /// The actions that caused them are shown in addition.
     #[arg(long, default_value_t = 30, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(PAGE)))]
     tail: u32,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Events {
-    /// Only the actions of this one.
+    /// Show only the actions of this task, service or container instance.
     #[arg(value_name = "TASK|SERVICE|INSTANCE")]
     name: Option<String>,
-    /// Go on printing actions as they happen.
+    /// Stream new actions as they happen.
     #[arg(short, long)]
     follow: bool,
-    /// All actions since then: a duration such as 10m, or a time such as 2026-01-31T08:00:00Z.
+    /// Show all actions since this time.
+    ///
+    /// Use a duration such as 10m, or a timestamp such as 2026-01-31T08:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = super::logs::since, conflicts_with = "tail")]
     since: Option<SystemTime>,
-    /// How many of the newest actions to show, at most 1000.
+    /// Number of recent actions to show, up to 1000.
     #[arg(long, default_value_t = 50, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(PAGE)))]
     tail: u32,
 }

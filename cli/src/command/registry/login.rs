@@ -20,11 +20,16 @@ const SYSTEM_CERTIFICATES: &str = "/etc/docker/certs.d";
 const USER_CERTIFICATES: &str = ".config/containers/certs.d";
 
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "With `--output json` it logs nothing in, and prints the password and the certificate to trust."
-)]
+#[command(after_help = "\
+With `--output json`, the command prints the password and the CA certificate instead of logging in.
+
+Examples:
+  registry=$(ctl registry login)
+  ctl registry login --with podman")]
 pub(crate) struct Login {
-    /// Log in only this program, which takes `login` as Docker does [default: those that are installed].
+    /// Log in only this tool [default: the installed container tools].
+    ///
+    /// The tool must have a `login` command that is compatible with Docker's.
     #[arg(long, value_name = "PROGRAM")]
     with: Option<String>,
 }

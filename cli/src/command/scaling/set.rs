@@ -23,19 +23,23 @@ pub(crate) struct Set {
     service: String,
     #[command(flatten)]
     capacity: Capacity,
-    /// Keep a metric at a value: cpu=60 or memory=70 in percent, requests=1000 for each task and minute. Can be repeated.
+    /// Keep a metric at a target value, such as cpu=60 (repeatable).
+    ///
+    /// The metric is `cpu` or `memory`, in percent, or `requests`, per task per minute.
     #[arg(long, value_name = "METRIC=VALUE", value_parser = tracked)]
     track: Vec<Tracked>,
-    /// Add tasks at a threshold such as 'cpu>70 for 2m'. The metric is cpu, memory, requests, errors, latency, or NAMESPACE/NAME.
+    /// Add tasks when a metric crosses a threshold, such as 'cpu>70 for 2m'.
+    ///
+    /// The metric is cpu, memory, requests, errors, latency or NAMESPACE/NAME.
     #[arg(long = "out", value_name = "THRESHOLD")]
     scale_out: Option<Threshold>,
-    /// Remove tasks at a threshold such as 'cpu<30 for 5m'.
+    /// Remove tasks when a metric crosses a threshold, such as 'cpu<30 for 5m'.
     #[arg(long = "in", value_name = "THRESHOLD")]
     scale_in: Option<Threshold>,
-    /// How many tasks --out adds and --in removes at a time.
+    /// Number of tasks that --out adds and --in removes at a time.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=5000), value_name = "TASKS")]
     step: i32,
-    /// How long the policies of this command wait after a change.
+    /// Time that these policies wait after a change before they scale again.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration, value_name = "DURATION")]
     cooldown: Duration,
     #[command(flatten)]

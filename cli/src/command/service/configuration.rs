@@ -11,71 +11,107 @@ use crate::config;
 use crate::connection::Connection;
 use crate::error::Error;
 
-/// How deployments of the service proceed.
+/// Deployment settings of a service.
 #[derive(Debug, Default, Clone, clap::Args)]
 #[command(next_help_heading = "Deployments")]
 pub(crate) struct Rollout {
-    /// Least healthy tasks during a deployment, in percent of the desired count.
+    /// Minimum healthy tasks during a deployment, as a percentage of desired count.
+    ///
+    /// The default is 100, or 0 for a daemon service or a service that writes to a shared volume.
     #[arg(long, value_name = "PERCENT")]
     minimum_healthy_percent: Option<i32>,
-    /// Most running and pending tasks during a deployment, in percent of the desired count.
+    /// Maximum tasks during a deployment, as a percentage of desired count.
+    ///
+    /// Both running and pending tasks count. The default is 200, or 100 for a daemon service or a service that writes
+    /// to a shared volume.
     #[arg(long, value_name = "PERCENT")]
     pub(super) maximum_percent: Option<i32>,
-    /// How long a new task's failing health checks are ignored.
+    /// Seconds to ignore a new task's failing health checks [default: 0].
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     pub(super) health_check_grace_period: Option<i32>,
-    /// Whether a deployment fails when too many of its tasks do.
+    /// Action to take when too many of a deployment's tasks fail [default: off].
     #[arg(long, value_enum, value_name = "WHAT")]
     circuit_breaker: Option<CircuitBreaker>,
-    /// How many tasks have to fail, such as 5 or 20% [default: half of the desired count, but 3 to 200].
+    /// Failed tasks that trip the circuit breaker, such as 5 or 20%.
+    ///
+    /// A percentage refers to the desired count. The default is half of the desired count, but at least 3 and at
+    /// most 200.
     #[arg(long, value_name = "COUNT", requires = "circuit_breaker", value_parser = threshold)]
     failure_threshold: Option<ThresholdConfiguration>,
-    /// Complete a rolling deployment when so many of its tasks are healthy; the rest follow.
+    /// Complete a rolling deployment once this percentage of its tasks is healthy.
+    ///
+    /// The remaining tasks are replaced afterwards. The value must be at least --minimum-healthy-percent. 100 turns
+    /// early success off.
     #[arg(long, value_name = "PERCENT")]
     early_success: Option<i32>,
-    /// How requests get to the new revision [default: rolling].
+    /// Strategy for moving traffic to the new revision [default: rolling].
+    ///
+    /// `rolling` replaces tasks gradually. The other strategies run the old and new tasks side by side: `blue-green`
+    /// moves all traffic at once, `canary` moves a small share first, and `linear` moves it in equal steps.
     #[arg(long, value_enum, ignore_case = true)]
     strategy: Option<Strategy>,
-    /// Deploy as a canary that gets this share for so long, such as 5%:10m.
+    /// Deploy as a canary with this traffic share and duration, such as 5%:10m.
+    ///
+    /// Implies `--strategy canary`, which defaults to 5%:10m. The new revision then receives all traffic.
     #[arg(long, value_name = "PERCENT[:TIME]", value_parser = step, conflicts_with = "linear")]
     canary: Option<Step>,
-    /// Shift requests in steps of this share and time, such as 10%:6m.
+    /// Shift traffic in steps of this size and duration, such as 10%:6m.
+    ///
+    /// Implies `--strategy linear`, which defaults to 10%:6m.
     #[arg(long, value_name = "PERCENT[:TIME]", value_parser = step)]
     linear: Option<Step>,
-    /// How long the new revision is watched once it has all requests.
+    /// How long to watch the new revision after it receives all traffic.
+    ///
+    /// Use seconds, or a duration such as 5m. The default is 5m if the service has deployment alarms. Otherwise it is
+    /// 1m if the service rolls back on traffic analysis (--when-worse), and 0 if not.
     #[arg(long, value_name = "TIME", value_parser = config::seconds)]
     bake_time: Option<i32>,
-    /// The second target group, which every strategy but rolling needs.
+    /// Second target group for blue/green, canary and linear deployments.
+    ///
+    /// These strategies require it if the service is behind a load balancer.
     #[arg(long, value_name = "TARGET_GROUP")]
     alternate_target_group: Option<String>,
-    /// A listener or a rule that leads to the new revision before the others do.
+    /// Listener or rule that routes to the new revision before production traffic.
     #[arg(long, value_name = "LOAD_BALANCER:PORT[:PRIORITY]")]
     test_listener: Option<String>,
-    /// At a stage such as post-scale-up, call this URL, or without one wait for `ctl service deployment continue`; `none` removes all.
+    /// Hold deployments at a lifecycle stage, such as post-scale-up (repeatable).
+    ///
+    /// With a URL, the deployment waits for that webhook to approve it. Without one, it waits for
+    /// `ctl service deployment continue`. These hooks replace the service's current hooks, and `none` removes them all.
+    ///
+    /// The stages are reconcile-service, pre-scale-up, post-scale-up, test-traffic-shift, post-test-traffic-shift,
+    /// pre-production-traffic-shift, production-traffic-shift and post-production-traffic-shift.
     #[arg(long = "hook", value_name = "STAGE[=URL]")]
     hooks: Vec<String>,
-    /// Roll back when this alarm goes off during a deployment; `none` removes all.
+    /// Roll back if this alarm fires during a deployment (repeatable).
+    ///
+    /// These alarms replace the service's current deployment alarms, and `none` removes them all.
     #[arg(long = "alarm", value_name = "NAME")]
     alarms: Vec<String>,
-    /// What follows when the new revision answers worse than the old one [default: rollback for canary and linear, else report].
+    /// Action to take when the new revision has more errors or is slower.
+    ///
+    /// `report` records the verdict in the service's events and continues the deployment. The default is `rollback` for
+    /// canary and linear deployments, and `report` otherwise.
     #[arg(long, value_enum, value_name = "WHAT")]
     when_worse: Option<WhenWorse>,
-    /// Worse is when so many more of a hundred requests fail [default: 1].
+    /// Error rate increase that counts as worse, in percentage points [default: 1].
+    ///
+    /// An error is a request with a 5xx response or no response.
     #[arg(long, value_name = "PERCENT", value_parser = percent::<f64>)]
     error_threshold: Option<f64>,
-    /// Worse is when the p95 is so long, in percent of the old revision's [default: 180].
+    /// Latency that counts as worse, as a percentage of the old p95 [default: 180].
     #[arg(long, value_name = "PERCENT", value_parser = percent::<i32>)]
     latency_threshold: Option<i32>,
 }
 
-/// What becomes of a deployment whose tasks fail.
+/// Action to take when a deployment's tasks fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum CircuitBreaker {
-    /// It is tried for ever.
+    /// Keep starting new tasks indefinitely.
     Off,
-    /// It fails, and the tasks of the old revision stay.
+    /// Fail the deployment, and keep the old revision's tasks.
     Fail,
-    /// It fails, and the service goes back to the revision that completed last.
+    /// Fail the deployment, and roll back to the last completed revision.
     Rollback,
 }
 

@@ -16,20 +16,24 @@ pub(crate) struct Create {
     /// Name of the new service.
     #[arg(required_unless_present = "file")]
     name: Option<String>,
-    /// JSON in the shape of the AWS CLI's --cli-input-json; `-` reads standard input. Flags override it.
+    /// Read the service from a JSON or YAML file (`-` for standard input).
+    ///
+    /// The format is that of `aws ecs create-service --cli-input-json`. Flags override the file.
     #[arg(long)]
     file: Option<String>,
-    /// Family with or without a revision, or ARN.
+    /// Task definition to run, as a family with an optional revision, or an ARN.
+    ///
+    /// Without a revision, the service uses the family's newest active revision.
     #[arg(
         long,
         required_unless_present = "file",
         value_name = "FAMILY[:REVISION]"
     )]
     task_definition: Option<String>,
-    /// How many tasks to keep running [default: 1].
+    /// Number of tasks to keep running [default: 1].
     #[arg(long, value_name = "COUNT")]
     desired_count: Option<i32>,
-    /// Sends a target group's traffic to a container's port.
+    /// Route a target group's traffic to a container port (repeatable).
     #[arg(long = "load-balancer", value_name = "TARGET_GROUP:CONTAINER:PORT")]
     load_balancers: Vec<String>,
     #[command(flatten)]

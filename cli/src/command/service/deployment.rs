@@ -19,12 +19,16 @@ const AT_ONCE: usize = 20;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Keep the deployment where it is; it can still be rolled back.
+    /// Pause a deployment at its current step.
+    ///
+    /// You can still roll back a paused deployment. Bake timers and traffic analysis keep running.
+    #[command(after_help = "Examples:\n  ctl service deployment pause web")]
     Pause {
         /// Name or ARN of the service.
         service: String,
     },
-    /// Let a deployment go on that is paused or waits at a hook, and follow it.
+    /// Continue a deployment that is paused or waiting at a hook, and follow it.
+    #[command(after_help = "Examples:\n  ctl service deployment continue web")]
     Continue {
         /// Name or ARN of the service.
         service: String,

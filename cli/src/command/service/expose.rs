@@ -18,25 +18,27 @@ use front::Front;
 pub(crate) struct Expose {
     /// Name or ARN of the service.
     service: String,
-    /// Name that leads to the load balancers, such as shop.example.
+    /// Hostname to serve, such as shop.example.
+    ///
+    /// Its DNS records must point to your load balancers.
     #[arg(long, value_name = "NAME")]
     host: String,
-    /// Port that gets the requests, if the service has several.
+    /// Container port that receives the requests; required if there are several.
     #[arg(long, value_name = "PORT")]
     container_port: Option<i32>,
-    /// Name of a new target group [default: CLUSTER-SERVICE-PORT].
+    /// Name for the target group, if one is created [default: CLUSTER-SERVICE-PORT].
     #[arg(long, value_name = "NAME")]
     target_group: Option<String>,
-    /// Path that a new target group asks for [default: a connection is enough].
+    /// Health check path for a new target group [default: a TCP check].
     #[arg(long, value_name = "PATH")]
     health_check_path: Option<String>,
-    /// Load balancer that gets new listeners; it is created if need be.
+    /// Load balancer for new listeners; created if it does not exist.
     #[arg(long, value_name = "NAME", default_value = "public")]
     load_balancer: String,
     /// Port of the HTTPS listener.
     #[arg(long, value_name = "PORT", default_value_t = 443)]
     https_port: u16,
-    /// Port of the HTTP listener, which redirects.
+    /// Port of the HTTP listener, which redirects to HTTPS.
     #[arg(long, value_name = "PORT", default_value_t = 80)]
     http_port: u16,
     #[command(flatten)]

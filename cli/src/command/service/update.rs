@@ -30,16 +30,23 @@ pub(crate) struct Update {
 pub(crate) struct Change {
     /// Name or ARN of the service.
     service: String,
-    /// Family with or without a revision, or ARN.
+    /// Task definition to deploy, as a family with an optional revision, or an ARN.
+    ///
+    /// Without a revision, the service uses the family's newest active revision.
     #[arg(long, value_name = "FAMILY[:REVISION]")]
     task_definition: Option<String>,
-    /// Registers a new revision, copied from the current one, with this image.
+    /// Deploy a new task definition revision with this image (repeatable).
+    ///
+    /// The new revision is a copy of the service's current one, or of --task-definition. If it has several containers,
+    /// use CONTAINER=IMAGE.
     #[arg(long = "image", value_name = "[CONTAINER=]IMAGE")]
     images: Vec<String>,
-    /// How many tasks to keep running.
+    /// Number of tasks to keep running.
     #[arg(long, value_name = "COUNT")]
     desired_count: Option<i32>,
-    /// Replace the tasks although nothing else changed.
+    /// Replace all tasks, even if nothing else has changed.
+    ///
+    /// Use this flag to pick up a changed secret, or an image tag that has moved.
     #[arg(long)]
     force_new_deployment: bool,
     #[command(flatten)]

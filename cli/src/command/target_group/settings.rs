@@ -8,75 +8,107 @@ use roadstead_client::proto::elb::{
 use crate::config;
 use crate::error::Error;
 
-/// What is not given keeps ELB's default, or stays as it is.
+/// Target group settings; omitted ones keep ELB's default or their current value.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Settings {
-    /// Path that targets are asked for; of GRPC, the method.
+    /// Path, or gRPC method, that health checks request.
+    ///
+    /// The default is `/`, or `/AWS.ALB/healthcheck` for a GRPC group.
     #[arg(long, value_name = "PATH")]
     health_check_path: Option<String>,
-    /// Time between two probes of a target.
+    /// Seconds between health checks, from 5 to 300 [default: 30].
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     health_check_interval: Option<i32>,
-    /// How long a probe waits for its answer.
+    /// Seconds to wait for a health check response, from 2 to 120.
+    ///
+    /// The default is 5, or 10 for a TCP group.
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     health_check_timeout: Option<i32>,
-    /// Successes in a row that make an unhealthy target healthy.
+    /// Consecutive successes that make a target healthy, from 2 to 10 [default: 5].
+    ///
+    /// This applies to unhealthy targets. A new target is healthy after one success.
     #[arg(long, value_name = "COUNT")]
     healthy_threshold: Option<i32>,
-    /// Failures in a row that make a healthy target unhealthy.
+    /// Consecutive failures that make a target unhealthy, from 2 to 10 [default: 2].
     #[arg(long, value_name = "COUNT")]
     unhealthy_threshold: Option<i32>,
-    /// Status codes of a healthy answer: 200, 200,202 or 200-299.
+    /// HTTP status codes that pass a health check [default: 200].
+    ///
+    /// Use one code, a list such as 200,202 or a range such as 200-299. Codes must be from 200 to 499.
     #[arg(long, value_name = "CODES")]
     matcher: Option<String>,
-    /// Status codes of gRPC that a healthy answer has, where that is what is asked: 12, 0,12 or 0-99.
+    /// Status codes that pass a gRPC health check [default: 12].
+    ///
+    /// Use one code, a list such as 0,12 or a range such as 0-99. Code 12 means that the method is not implemented.
     #[arg(long, value_name = "CODES", conflicts_with = "matcher")]
     grpc_matcher: Option<String>,
-    /// In what targets are asked: HTTP, HTTPS, or TCP, where a connection is enough [default: as requests are sent].
+    /// Health check protocol: HTTP, HTTPS or TCP [default: same as requests].
+    ///
+    /// A TCP check only opens a connection.
     #[arg(long, value_name = "PROTOCOL")]
     health_check_protocol: Option<String>,
-    /// How long requests in flight may take when a target is removed.
+    /// Seconds that a draining target has to finish its requests [default: 300].
+    ///
+    /// The maximum is 3600.
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     deregistration_delay: Option<i32>,
-    /// How requests are spread: round_robin, least_outstanding_requests or weighted_random.
+    /// Balancing algorithm [default: round_robin].
+    ///
+    /// Use round_robin, least_outstanding_requests or weighted_random.
     #[arg(long, value_name = "NAME")]
     algorithm: Option<String>,
-    /// For how long the share of a new target grows; 0 gives it all at once.
+    /// Seconds over which a new target ramps up to its full share [default: 0].
+    ///
+    /// Use 30 to 900, or 0 to turn slow start off. Slow start requires the round_robin algorithm.
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     slow_start: Option<i32>,
-    /// For how long a client stays with the target that it got first, such as 1h; or `off`.
+    /// Keep each client on the same target for this long, such as 1h [default: off].
+    ///
+    /// The maximum is 7d. Use `off` to turn stickiness off.
     #[arg(long, value_name = "DURATION")]
     stickiness: Option<String>,
-    /// It stays as long as it has this cookie of the application.
+    /// Keep a client on its target only while it sends this application cookie.
     #[arg(long, value_name = "NAME", requires = "stickiness")]
     stickiness_cookie: Option<String>,
-    /// Requests that each target gets at once from each load balancer process; 0 is any number.
+    /// Maximum concurrent requests to each target [default: 0, unlimited].
+    ///
+    /// Each load balancer process enforces the limit independently.
     #[arg(long, value_name = "COUNT")]
     requests_per_target: Option<u32>,
-    /// How long a request waits when no target is ready or all are full, such as 10s; 0s: not at all.
+    /// How long a request waits for a ready target with capacity [default: 0s].
+    ///
+    /// Use a duration such as 10s, up to 300s. With 0s, requests do not wait.
     #[arg(long, value_name = "DURATION")]
     wait: Option<String>,
-    /// Requests that wait at once in each load balancer process; further ones are answered with 503.
+    /// Maximum queued requests per load balancer process [default: 1000].
+    ///
+    /// Further requests get status 503.
     #[arg(long, value_name = "COUNT")]
     max_waiting: Option<u32>,
-    /// Whether requests go to every zone; with `false`, to a load balancer's own as long as a target is healthy there.
+    /// Route requests to targets in all availability zones [default: true].
+    ///
+    /// With `false`, a load balancer uses only the targets in its own zone, unless that zone has no healthy target.
     #[arg(long, value_name = "BOOL")]
     cross_zone: Option<bool>,
-    /// With which header of the PROXY protocol connections of TCP begin at targets: v1, v2 or off.
+    /// PROXY protocol header to send to the targets of a TCP group [default: off].
     #[arg(long, value_name = "VERSION")]
     proxy_protocol: Option<ProxyProtocol>,
-    /// Listeners of another region that are its targets, with commas; '' for none.
+    /// Use another region's listeners as targets (comma-separated).
+    ///
+    /// Pass '' to remove all remote targets.
     #[arg(long, value_name = "ADDRESS:PORT")]
     remote: Option<String>,
-    /// Host that health checks ask for [default: the target's address].
+    /// Host header for health checks [default: the target's address].
     #[arg(long, value_name = "NAME")]
     health_check_host: Option<String>,
-    /// Name of the group that takes its requests while none of its targets is healthy; '' for none.
+    /// Name of the group to fail over to when this group has no healthy target.
+    ///
+    /// Pass '' to turn failover off.
     #[arg(long, value_name = "TARGET_GROUP")]
     failover: Option<String>,
 }
 
-/// Versions of the PROXY protocol.
+/// PROXY protocol versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum ProxyProtocol {
     V1,

@@ -15,15 +15,15 @@ const LOST: &str = "the connection to the control plane was lost";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Logs {
-    /// Id or ARN of the task.
+    /// ID, ID prefix or ARN of the task.
     task: String,
-    /// Go on with what is written from now on.
+    /// Stream new lines until the container stops.
     #[arg(short, long)]
     follow: bool,
-    /// Begin with the last so many lines.
+    /// Show the last N lines of the log [default: all].
     #[arg(long, value_name = "LINES")]
     tail: Option<i32>,
-    /// Which container; may be left out when the task has only one.
+    /// Container whose log to print; required if the task has several.
     #[arg(long)]
     container: Option<String>,
 }

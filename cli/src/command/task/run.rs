@@ -16,43 +16,55 @@ use size::Size;
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Run {
-    /// Family with or without a revision, or ARN.
+    /// Task definition to run, as a family with an optional revision, or an ARN.
+    ///
+    /// Without a revision, the task uses the family's newest active revision.
     #[arg(
         value_name = "FAMILY[:REVISION]",
         required_unless_present_any = ["file", "task_definition"],
         conflicts_with = "task_definition"
     )]
     named: Option<String>,
-    /// JSON or YAML in the shape of the AWS CLI's --cli-input-json; `-` reads standard input. Flags override it.
+    /// Read the request from a JSON or YAML file (`-` for standard input).
+    ///
+    /// The format is that of `aws ecs run-task --cli-input-json`. Flags override the file.
     #[arg(long)]
     file: Option<String>,
-    /// The same, as the AWS CLI has it.
+    /// Task definition to run, as an alternative to the positional argument.
     #[arg(long, value_name = "FAMILY[:REVISION]")]
     task_definition: Option<String>,
-    /// What the container runs in place of its own command, split into words as a shell does.
+    /// Override the container's command.
+    ///
+    /// The value is split into arguments using shell quoting rules.
     #[arg(long, value_name = "COMMAND", allow_hyphen_values = true)]
     command: Option<String>,
-    /// The same, word by word behind `--`.
+    /// Command and arguments after `--`, as an alternative to --command.
     #[arg(last = true, value_name = "WORD", conflicts_with = "command")]
     words: Vec<String>,
-    /// Gives the container a variable; one without a value passes on the one of this command. Can be repeated.
+    /// Set an environment variable in the container (repeatable).
+    ///
+    /// Without a value, the variable is copied from your environment.
     #[arg(long = "env", short, value_name = "NAME[=VALUE]")]
     environment: Vec<String>,
     #[command(flatten)]
     size: Size,
-    /// Which container --command, --env, --cpu and --memory are for; may be left out when only one is essential.
+    /// Container that the command, --env, --cpu, --memory and --wait apply to.
+    ///
+    /// Optional if the task has only one essential container.
     #[arg(long)]
     container: Option<String>,
-    /// Show the log of the container until it ends, and end with its exit code.
+    /// Stream the container's log until it stops, then exit with its exit code.
+    ///
+    /// Ctrl-C stops waiting, but the task keeps running.
     #[arg(long)]
     wait: bool,
-    /// How many: 1 to 10.
+    /// Number of tasks to run, from 1 to 10 [default: 1].
     #[arg(long, conflicts_with = "wait")]
     count: Option<i32>,
-    /// Name of the group that the tasks belong to [default: family:FAMILY].
+    /// Name of the task group [default: family:FAMILY].
     #[arg(long)]
     group: Option<String>,
-    /// Says who starts the tasks; `ctl task list --started-by` finds them by it.
+    /// Set the tasks' `startedBy` value, for use with `ctl task list --started-by`.
     #[arg(long)]
     started_by: Option<String>,
     #[command(flatten)]

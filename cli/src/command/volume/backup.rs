@@ -21,20 +21,24 @@ use crate::stream::{self, archive};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Files that change while they are read make an archive that no database may be able to use. Stop its service first, or let the \
-database write the backup: ctl exec db -- pg_dump shop >shop.sql
+Stop the volume's service first: if files change during the backup, a database may be unable to use
+the archive. To back up a running database, use its own tools, such as
+`ctl exec db -- pg_dump shop > shop.sql`.
 
-The archive has names, content, owners, permissions and times. Extended attributes are left out, and hard links become copies.
+The archive preserves file names, contents, owners, permissions and timestamps. It omits extended
+attributes, and hard links become copies.
 
-Example:
-    ctl volume backup shop-data shop-data.tar.gz")]
+Examples:
+  ctl volume backup shop-data shop-data.tar.gz")]
 pub(crate) struct Backup {
     /// Name of the volume.
     #[arg(value_name = "VOLUME")]
     name: String,
-    /// Where to; compressed when the name ends with .gz or .tgz. `-` is standard output.
+    /// Archive to write (`-` for standard output).
+    ///
+    /// The archive is compressed with gzip if its name ends in .gz or .tgz.
     file: PathBuf,
-    /// Also while tasks have the volume.
+    /// Back up the volume even if tasks are using it.
     #[arg(long)]
     in_use: bool,
 }

@@ -18,20 +18,24 @@ use crate::stream::{self, CHUNK, archive};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-No task may have the volume meanwhile. It keeps the files that it has until all of the archive are there; until then, the host \
-needs room for both. Names in the archive are those below the volume, as `tar -C DIRECTORY -c .` writes them.
+No task may use the volume during a restore. The existing files are replaced only after the whole
+archive has arrived, so the host needs space for both. Paths in the archive must be relative to the
+volume's root, as `tar -C DIRECTORY -c .` writes them.
 
-Example:
-    ctl service update shop-db --desired-count 0
-    ctl volume restore shop-data shop-data.tar.gz
-    ctl service update shop-db --desired-count 1")]
+Examples:
+  ctl service update shop-db --desired-count 0
+  ctl volume restore shop-data shop-data.tar.gz
+  ctl service update shop-db --desired-count 1")]
 pub(crate) struct Restore {
-    /// Name of the volume; there may be none yet.
+    /// Name of the volume; created if it does not exist.
     #[arg(value_name = "VOLUME")]
     name: String,
-    /// A tar archive of the volume's content, compressed with gzip or not. `-` is standard input.
+    /// Tar archive to read, optionally gzip-compressed (`-` for standard input).
     file: String,
-    /// Host of the volume from now on, by its container instance. Needed for a new volume where there are several.
+    /// Container instance to store the volume on (ID, ID prefix or ARN).
+    ///
+    /// Use this flag to move a volume to another host. It is required for a new volume if the cluster has several
+    /// instances.
     #[arg(long)]
     instance: Option<String>,
 }

@@ -4,13 +4,15 @@ use roadstead_client::proto::ecs::{
     ContainerDefinition, RunTaskRequest, RunTaskResponse, TaskDefinition, TaskOverride,
 };
 
-/// What the flags ask for, in ECS's units and in MiB.
+/// CPU and memory overrides, in CPU units and MiB.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, clap::Args)]
 pub(super) struct Size {
-    /// Processor time for the container, in place of the definition's: `512`, or `0.5vCPU`.
+    /// Override the container's CPU, in units (`512`) or vCPUs (`0.5vCPU`).
+    ///
+    /// 1024 units are one vCPU.
     #[arg(long, value_name = "UNITS", value_parser = units)]
     pub(super) cpu: Option<i32>,
-    /// Memory for the container, in place of the definition's: `512` in MiB, or `2GB`.
+    /// Override the container's memory, in MiB (`512`) or with a unit (`2GB`).
     #[arg(long, value_name = "MIB", value_parser = mebibytes)]
     pub(super) memory: Option<i32>,
 }
