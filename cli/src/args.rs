@@ -25,16 +25,16 @@ const VERSION: &str = concat!(
 
 const EXIT_CODES: &str = "\
 Exit codes:
-    0  done
-    1  refused or failed
-    2  the command line is wrong
-    3  the control plane cannot be reached
+    0  success
+    1  the request was rejected or failed
+    2  invalid command line
+    3  the control plane is unreachable
     4  the rollout failed
-    5  the rollout failed, and is rolled back
-   64  a configuration value is wrong
+    5  the rollout failed and was rolled back
+   64  invalid configuration value
   130  interrupted";
 
-/// Runs containers on your own hosts the way Amazon ECS does.
+/// Run containers on your own hosts, with the concepts and API of Amazon ECS.
 #[derive(Debug, Parser)]
 #[command(name = "ctl", version = VERSION, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
@@ -48,7 +48,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Default, Clone, clap::Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Globals {
-    /// Form of the answer: a table, or the JSON that the AWS CLI prints.
+    /// Output format.
     #[arg(
         short,
         long,
@@ -58,13 +58,19 @@ pub(crate) struct Globals {
         value_name = "FORMAT"
     )]
     pub(crate) output: Format,
-    /// Server of the control plane, as unix:/path or https://host:port; may be given several times [env: ROADSTEAD_ENDPOINT].
+    /// Control plane server to connect to [env: ROADSTEAD_ENDPOINT].
+    ///
+    /// Use unix:/path or https://host:port. Can be repeated. Defaults to the context's servers, or to `ctl dev`.
     #[arg(long = "endpoint", global = true, value_name = "ENDPOINT")]
     pub(crate) endpoints: Vec<String>,
-    /// Cluster to act in [env: ROADSTEAD_CLUSTER].
+    /// Cluster to use [env: ROADSTEAD_CLUSTER].
+    ///
+    /// Defaults to the context's cluster, or to the cluster named `default`.
     #[arg(long, global = true, value_name = "CLUSTER")]
     pub(crate) cluster: Option<String>,
-    /// Region to act in: a control plane that `ctl join` or `ctl context set` was given this name for.
+    /// Region (control plane) to use.
+    ///
+    /// Add a region by passing this flag to `ctl join` or `ctl context set`. `ctl context list` shows the known regions.
     #[arg(long, global = true, value_name = "REGION")]
     pub(crate) region: Option<String>,
 }
@@ -73,45 +79,90 @@ pub(crate) struct Globals {
 pub(crate) enum Command {
     #[command(flatten)]
     Client(command::Command),
-    /// Show or change which control plane and cluster the commands go to.
+    /// Show or set the default control plane and cluster.
     #[command(subcommand)]
     Context(context::Command),
-    /// Get a certificate with which this user's commands may go to a control plane on other hosts.
+    /// Connect to a remote control plane with a join token.
+    ///
+    /// Exchanges the token for a client certificate, and saves the certificate and the servers' addresses in your context.
+    #[command(after_help = "\
+Examples:
+  ctl join --server https://10.0.0.11:7443 --name alice --token-file token
+  ctl join --region eu-west-1 --server https://10.1.0.11:7443 --token-file eu.token")]
     Join(command::join::Args),
-    /// Get such a certificate for 12 hours, by a login at the identity provider.
+    /// Log in to a control plane with OpenID Connect.
+    ///
+    /// Prints a URL and a code to confirm in your browser, then saves a client certificate that is valid for 12 hours.
     Login(command::join::Login),
-    /// Print the newest format of stored data that this program reads; `ctl upgrade` asks.
+    /// Print the newest data format that this binary supports.
+    ///
+    /// `ctl upgrade` uses this command to check a new binary.
     #[command(hide = true)]
     Format,
-    /// Print the completions of a shell.
+    /// Generate a shell completion script.
+    #[command(after_help = "\
+Examples:
+  source <(ctl completions bash)
+  ctl completions fish > ~/.config/fish/completions/ctl.fish")]
     Completions {
-        /// Shell that is to complete what is typed.
+        /// Shell to generate the script for.
         shell: Shell,
     },
-    /// Write the manual pages of all commands; packages bring them.
+    /// Generate man pages for all commands.
     #[command(hide = true)]
     ManPages {
-        /// Directory that they are written to.
+        /// Directory to write the man pages to.
         directory: PathBuf,
     },
-    /// Show a rollout under load on this host: a service of four tasks goes from v1 to v2.
+    /// Demonstrate a rollout under load on this host.
+    ///
+    /// Updates a sample service of four tasks from v1 to v2. Requires the Roadstead package; in a source checkout, run `make demo`.
+    #[command(after_help = "\
+Examples:
+  ctl demo
+  ctl demo down")]
     Demo(demo::Args),
 
-    /// Run everything on this host: one server, one agent, one load balancer.
+    /// Run a single-host cluster for development.
+    ///
+    /// Runs a server, an agent and a load balancer in one process.
+    ///
+    /// Ctrl-C stops the process but leaves containers running. `ctl dev down` removes everything.
+    #[command(after_help = "\
+Examples:
+  ctl dev
+  ctl dev down")]
     Dev(dev::Args),
-    /// Run a server of the control plane.
+    /// Run a control plane server.
+    #[command(after_help = "\
+Examples:
+  ctl controlplane init --address 10.0.0.11
+  ctl controlplane --config /etc/roadstead/controlplane.toml")]
     Controlplane(controlplane::Args),
-    /// Run the agent of this host.
+    /// Run the agent, which runs containers on this host.
+    ///
+    /// Containers keep running when the agent stops.
+    #[command(after_help = "\
+Examples:
+  ctl agent join --server https://10.0.0.11:7443 --token-file token
+  ctl agent --address 10.0.0.21")]
     Agent(Box<agent::Args>),
-    /// Run a load balancer.
+    /// Run a load balancer node on this host.
+    ///
+    /// To manage the load balancers that nodes serve, use `ctl load-balancer`.
+    #[command(after_help = "\
+Examples:
+  ctl lb join --server https://10.0.0.11:7443 --token-file token
+  ctl lb --config /etc/roadstead/lb.toml
+  ctl lb --check --config /etc/roadstead/lb.toml")]
     Lb(Box<lb::Args>),
-    /// Scan an image of the registry; import, list and remove the images of this host's agent.
+    /// Manage this host's images, and scan images in the registry.
     #[command(subcommand)]
     Image(Image),
-    /// Write the log of one container; started by containerd's shim.
+    /// Write one container's log (started by the containerd shim).
     #[command(hide = true)]
     ContainerLogger {
-        /// Directory that the log is written to.
+        /// Directory to write the log to.
         directory: PathBuf,
     },
 }
@@ -121,6 +172,7 @@ pub(crate) enum Image {
     #[command(flatten)]
     OfHost(image::Command),
     /// List the known vulnerabilities of an image in the cluster's registry.
+    #[command(after_help = "Examples:\n  ctl image scan my-app:1 --fail-on critical")]
     Scan(command::scan::Scan),
 }
 
@@ -172,10 +224,7 @@ mod tests {
     #[test]
     fn help_tells_the_exit_codes() {
         let help = Cli::command().render_help().to_string();
-        assert!(
-            help.contains("64  a configuration value is wrong"),
-            "{help}"
-        );
+        assert!(help.contains("64  invalid configuration value"), "{help}");
     }
 
     #[test]

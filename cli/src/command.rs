@@ -80,136 +80,207 @@ use crate::{logging, runtime};
 /// The commands that ask the control plane.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Have task definitions, services and what leads to them be as a file says.
+    /// Make the cluster match a project file or Compose file.
+    ///
+    /// Shows each field that will change, applies only those changes, and waits for the deployments to finish.
+    #[command(after_help = "\
+Examples:
+  ctl apply shop.yaml
+  ctl apply compose.yaml --dry-run
+  ctl apply shop.yaml --prune --yes
+  ctl apply shop.yaml --regions eu-west-1,us-east-1 --bake 5m")]
     Apply(apply::Apply),
-    /// Say what an update, a drain or the loss of a host would do, and change nothing.
+    /// Preview a service update, a drain or the loss of a host.
+    ///
+    /// Runs the scheduler on a copy of the cluster's state, and changes nothing.
     #[command(subcommand)]
     Plan(plan::Command),
-    /// Print a link that logs a browser in to the console.
+    /// Print a login link for the web console.
+    ///
+    /// The link works once, and expires after 10 minutes.
+    #[command(after_help = "\
+Examples:
+  ctl console
+  ctl console --user alice")]
     Console(console::Console),
-    /// Create, list, describe and delete clusters.
+    /// Manage clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
-    /// Log in to the cluster's registry, and set its storage, caches and advisories.
+    /// Log in to the cluster's image registry, and configure it.
     #[command(subcommand)]
     Registry(registry::Command),
-    /// Create, list and delete the repositories of the registry, and see who uses their images.
+    /// Manage the registry's repositories and images.
     #[command(subcommand)]
     Repository(repository::Command),
     /// Typed as `ctl image scan`.
     #[command(skip)]
     Scan(scan::Scan),
-    /// Register, list, describe and deregister task definitions.
+    /// Manage task definitions.
     #[command(subcommand)]
     TaskDefinition(task_definition::Command),
-    /// Create, update, roll back and describe services.
+    /// Manage services and their deployments.
     #[command(subcommand)]
     Service(service::Command),
-    /// Run, stop and describe tasks, and read their logs.
+    /// Run, stop and inspect tasks.
     #[command(subcommand)]
     Task(task::Command),
-    /// Have services grow and shrink with their load, or at certain times.
+    /// Scale services automatically, by load or on a schedule.
     #[command(subcommand)]
     Scaling(scaling::Command),
-    /// Watch a metric, and call a URL or roll a deployment back when it passes a threshold.
+    /// Manage metric alarms.
+    ///
+    /// When a metric crosses a threshold, an alarm can call a webhook or roll back a deployment.
     #[command(subcommand)]
     Alarm(alarm::Command),
-    /// Run tasks at certain times.
+    /// Run tasks on a schedule.
     #[command(subcommand)]
     Schedule(schedule::Command),
-    /// Print what all containers of a service, a log group or a family have written, by time.
+    /// Show the logs of a service, log group, task family or task.
+    ///
+    /// Merges the logs of all matching containers in time order.
+    #[command(after_help = "\
+Examples:
+  ctl logs web --follow
+  ctl logs web --since 10m --filter error
+  ctl logs /ecs/web --tail 100")]
     Logs(logs::Logs),
-    /// Tell how a task, a service or a container instance came to be as it is.
+    /// Explain the state of a task, service or container instance.
+    ///
+    /// Shows the current state, followed by the actions that led to it.
+    #[command(after_help = "\
+Examples:
+  ctl why web
+  ctl why f6d11e82
+  ctl why instance/web-1")]
     Why(why::Why),
-    /// Print what was decided and done in the cluster, and by whom.
+    /// Show recent changes and scheduling decisions in the cluster.
+    ///
+    /// Reads the action log, which records each change and its author.
+    #[command(after_help = "\
+Examples:
+  ctl events --follow
+  ctl events web --since 2h")]
     Events(why::Events),
-    /// Run a command in a container, or a shell.
+    /// Run a command in a running container.
     Exec(exec::Exec),
-    /// Copy files between this host and a container.
+    /// Copy files to or from a container.
     Cp(cp::Cp),
-    /// Reach ports of a container from this host, also those that are not published.
+    /// Forward local ports to a container.
     PortForward(port_forward::PortForward),
-    /// Show what tasks and hosts use of CPU, memory, network and disk.
+    /// Show the live resource usage of tasks and hosts.
     #[command(subcommand)]
     Top(top::Command),
-    /// Show the history of what services and hosts use, and of their requests.
+    /// Show past resource usage and request metrics.
     #[command(subcommand)]
     Metrics(metrics::Command),
-    /// Show what each service costs a month, and what could be saved.
+    /// Show each service's monthly cost and possible savings.
+    ///
+    /// Divides the price of the cluster's hosts among its services. Set the prices first with `ctl cost set-price`.
+    #[command(after_help = "\
+Examples:
+  ctl cost set-price 40
+  ctl cost --since 14d
+  ctl cost apply web")]
     Cost(cost::Cost),
-    /// List log groups, and say how long their logs are kept.
+    /// List log groups and set their retention.
     #[command(subcommand)]
     LogGroup(log_group::Command),
-    /// List, back up, restore and remove the volumes that outlive their tasks.
+    /// Manage volumes that outlive their tasks.
     #[command(subcommand)]
     Volume(volume::Command),
-    /// Keep passwords and keys for containers, encrypted: set, list, describe and delete secrets.
+    /// Manage encrypted secrets for containers.
     #[command(subcommand)]
     Secret(secret::Command),
-    /// Keep settings for containers, encrypted too: set, list and delete parameters.
+    /// Manage encrypted configuration parameters for containers.
     #[command(subcommand)]
     Parameter(parameter::Command),
-    /// Keep the files with variables that task definitions have in S3.
+    /// Manage the environment files that task definitions refer to.
+    ///
+    /// Task definitions name these files by S3 ARN, as in ECS, but the control plane stores them.
     #[command(subcommand)]
     EnvironmentFile(environment_file::Command),
-    /// Create, list and delete the access keys of AWS's tools.
+    /// Manage access keys for the AWS CLI, Terraform and SDKs.
     #[command(subcommand)]
     AccessKey(access_key::Command),
-    /// Use the AWS CLI, Terraform and the SDKs with this control plane.
+    /// Configure the AWS CLI, Terraform and SDKs for this control plane.
     #[command(subcommand)]
     Aws(aws::Command),
-    /// List, drain and deregister container instances.
+    /// Manage container instances (hosts that run tasks).
     #[command(subcommand)]
     Instance(instance::Command),
-    /// Show how hosts reach each other's tasks, and choose routes, VXLAN or WireGuard.
+    /// Inspect and configure the task network.
+    ///
+    /// Hosts carry traffic between tasks over direct routes, VXLAN or WireGuard.
     #[command(subcommand)]
     Network(network::Command),
-    /// Create, update, list and delete managed daemons: one task on each host, first to start and last to stop.
+    /// Manage daemons, which run one task on each host.
+    ///
+    /// A managed daemon starts before a host's other tasks, and stops after them.
     #[command(subcommand)]
     Daemon(daemon::Command),
-    /// Create, list and delete load balancers.
+    /// Manage load balancers.
     #[command(subcommand)]
     LoadBalancer(load_balancer::Command),
-    /// Request, import, list and delete the certificates of listeners.
+    /// Manage TLS certificates for listeners.
     #[command(subcommand)]
     Certificate(certificate::Command),
-    /// Keep the zones for which load balancers answer as name servers.
+    /// Manage the DNS zones that load balancers serve.
     #[command(subcommand)]
     Dns(dns::Command),
-    /// Create, modify, list and delete listeners.
+    /// Manage load balancer listeners.
     #[command(subcommand)]
     Listener(listener::Command),
-    /// Create, modify, list and delete the rules of listeners.
+    /// Manage the routing rules of listeners.
     #[command(subcommand)]
     Rule(rule::Command),
-    /// Create, modify, list and delete target groups, and see the health of their targets.
+    /// Manage target groups, and check the health of their targets.
     #[command(subcommand)]
     TargetGroup(target_group::Command),
-    /// Create, list and delete the tokens with which hosts and people join.
+    /// Manage join tokens for hosts and users.
     #[command(subcommand)]
     Token(token::Command),
-    /// Give people roles, take them away, and name the provider at which they log in.
+    /// Manage users, their roles and OpenID Connect login.
     #[command(subcommand)]
     Operator(operator::Command),
-    /// Print who has changed what, when, from where, and what came of it.
+    /// Show the audit log.
+    ///
+    /// Each event lists the time, user, source address, action, resources and outcome.
+    #[command(after_help = "\
+Examples:
+  ctl audit --since 1h --who alice
+  ctl audit --action UpdateService --resource web")]
     Audit(audit::Audit),
-    /// Revoke a host, readmit expired certificates, and rotate the certificate authority.
+    /// Manage the control plane's certificate authority.
     #[command(subcommand)]
     Authority(authority::Command),
-    /// Write an encrypted backup of the running control plane; verify one, or schedule them.
+    /// Create, verify or schedule encrypted control plane backups.
     Backup(backup::Backup),
-    /// Make a server, or `ctl dev`, out of a backup.
+    /// Restore a server or `ctl dev` from a backup.
     Restore(backup::restore::Restore),
-    /// Give every server, load balancer and agent a new program, one after the other; go back if one is not well with it.
+    /// Upgrade all servers, load balancers and agents to a new binary.
+    ///
+    /// Upgrades one role at a time, and rolls back if a role is unhealthy with the new binary.
     Upgrade(upgrade::Upgrade),
-    /// Check clocks, disks, ports, MTU, certificates, firewall and kernel of all hosts, and say what to do.
+    /// Check all hosts for problems, and suggest fixes.
+    ///
+    /// Checks roles, versions, clocks, disks, ports, MTU, certificates, firewalls, kernels and backups.
+    ///
+    /// Exits with code 1 if it finds a problem, and with 0 if it finds only warnings.
+    #[command(after_help = "\
+Examples:
+  ctl doctor
+  ctl doctor -o json")]
     Doctor,
-    /// Kill a task, an agent, the leader and a host's network, and prove that the cluster survives it.
+    /// Inject real faults, and check that the cluster recovers.
     Drill(drill::Drill),
-    /// Take servers out of the control plane, or recover from the loss of its majority.
+    /// Remove a control plane server, or recover from quorum loss.
     #[command(subcommand)]
     Server(server::Command),
-    /// Show how the control plane itself is doing.
+    /// Show the health of the control plane.
+    #[command(after_help = "\
+Examples:
+  ctl status
+  ctl status --region eu-west-1")]
     Status,
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, Clone, Copy, Subcommand)]
 enum Command {
-    /// Stop the demo and remove all that it has left on this host.
+    /// Stop the demo and remove its containers and data.
     Down,
 }
 

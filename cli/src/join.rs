@@ -21,10 +21,12 @@ const RECORD: &str = "joined.toml";
 /// By whom, and with what.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Invitation {
-    /// A server of the control plane, as https://host:port.
+    /// Control plane server to join, as https://host:port.
     #[arg(long, value_name = "ENDPOINT")]
     server: String,
-    /// File with the token of `ctl token create`; `-` is standard input. A command line can be read by everyone.
+    /// File that contains the join token, or `-` for standard input.
+    ///
+    /// Create a token with `ctl token create`. It cannot be passed as an argument, because other users can read command lines.
     #[arg(long, value_name = "FILE", default_value = "-")]
     token_file: PathBuf,
 }

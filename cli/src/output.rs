@@ -42,10 +42,10 @@ use crate::error::Error;
 /// The form of an answer.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// Tables for people.
+    /// Human-readable tables.
     #[default]
     Table,
-    /// The JSON that the AWS CLI prints.
+    /// JSON, in the same format as the AWS CLI.
     Json,
 }
 

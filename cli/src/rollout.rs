@@ -25,10 +25,12 @@ use crate::rollout::watch::Display;
 /// How long a command stays with the rollout that it starts.
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct Follow {
-    /// Do not follow the rollout.
+    /// Do not wait for the rollout to finish.
     #[arg(long)]
     no_wait: bool,
-    /// End with exit code 4 when no task of the rollout has become healthy, and no old one has gone, for so long.
+    /// Exit with code 4 if the rollout makes no progress for this long.
+    ///
+    /// Progress means that a new task becomes healthy or an old task stops.
     #[arg(long, value_name = "DURATION", default_value = "10m")]
     progress_timeout: String,
 }
@@ -47,10 +49,10 @@ impl Follow {
 /// How long `service create` stays: not at all, unless it is asked to.
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct Wait {
-    /// Follow the first rollout to its end.
+    /// Wait for the first rollout to finish.
     #[arg(long)]
     wait: bool,
-    /// End with exit code 4 when no task of the rollout has become healthy for so long.
+    /// Exit with code 4 if no new task becomes healthy for this long.
     #[arg(
         long,
         value_name = "DURATION",

@@ -24,10 +24,12 @@ const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// How long each look at the rates is, at least 2s: load balancers report once a second.
+    /// Time between refreshes, at least 2s.
     #[arg(long, value_name = "DURATION", default_value = "2s")]
     interval: String,
-    /// Show one look, and end; so does -o json, and an output that is no terminal.
+    /// Print once and exit.
+    ///
+    /// This is the default with `-o json`, or when the output is not a terminal.
     #[arg(long)]
     once: bool,
 }

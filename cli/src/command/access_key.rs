@@ -12,17 +12,24 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create an access key, and print its secret: it is told only now.
+    /// Create an access key and print its secret.
+    ///
+    /// The secret is shown only once.
+    #[command(after_help = "Examples:\n  ctl access-key create alice")]
     Create {
-        /// Name of the user that it belongs to.
+        /// User to create the key for.
+        ///
+        /// If an IAM user with this name exists, that user's policies apply. Otherwise the key has full access.
         #[arg(default_value = "operator")]
         user: String,
     },
-    /// List the access keys.
+    /// List access keys.
     List,
-    /// Delete an access key: what is signed with it is refused at once.
+    /// Delete an access key.
+    ///
+    /// Requests signed with the key are rejected immediately.
     Delete {
-        /// Its id, which begins with AKIA.
+        /// Access key ID, which starts with AKIA.
         #[arg(value_name = "ACCESS_KEY_ID")]
         id: String,
     },

@@ -14,29 +14,35 @@ use crate::error::Error;
 #[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Where requests go; several share them by weight.
+    /// Forward requests to this target group.
+    ///
+    /// Repeat the flag to split traffic between groups by weight.
     #[arg(
         long = "target-group",
         value_name = "TARGET_GROUP[=WEIGHT]",
         group = "action"
     )]
     target_groups: Vec<String>,
-    /// For how long a client stays with the target group that it got first.
+    /// Keep each client on its first target group for this long, such as 1h.
     #[arg(long, value_name = "DURATION", requires = "target_groups")]
     stickiness: Option<String>,
-    /// Where clients are sent instead; `#{host}`, `#{path}`, `#{query}`, `#{port}` and `#{protocol}` are those of the request.
+    /// Redirect requests to this URL.
+    ///
+    /// Insert parts of the request with `#{host}`, `#{path}`, `#{query}`, `#{port}` and `#{protocol}`.
+    ///
+    /// If you omit the path or query, it is copied from the request.
     #[arg(long, value_name = "URL", group = "action")]
     redirect: Option<String>,
-    /// The redirect is 301, which clients remember, and not 302.
+    /// Redirect with status 301 (permanent) instead of 302.
     #[arg(long, requires = "redirect")]
     permanent: bool,
-    /// Answers with this status code at once.
+    /// Respond directly with this HTTP status code.
     #[arg(long, value_name = "CODE", group = "action")]
     fixed_response: Option<String>,
-    /// The body of the fixed response.
+    /// Body of the fixed response.
     #[arg(long, value_name = "TEXT", requires = "fixed_response")]
     body: Option<String>,
-    /// The type of that body.
+    /// Content type of the fixed response, such as text/plain.
     #[arg(long, value_name = "TYPE", requires = "fixed_response")]
     content_type: Option<String>,
 }

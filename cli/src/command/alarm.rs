@@ -15,29 +15,39 @@ const STATES: [&str; 3] = ["OK", "ALARM", "INSUFFICIENT_DATA"];
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create or replace an alarm.
+    #[command(after_help = "\
+Examples:
+  ctl alarm set web-errors --service web --when 'errors>10 for 2m' --roll-back
+  ctl alarm set web-cpu --service web --when 'cpu>90 for 5m' --call https://chat.example/hooks/abc")]
     Set(Box<Set>),
-    /// List the alarms with their states.
+    /// List alarms and their states.
+    #[command(after_help = "Examples:\n  ctl alarm list --state ALARM")]
     List {
-        /// Only those in this state.
+        /// Show only alarms in this state.
         #[arg(long, value_parser = STATES)]
         state: Option<String>,
     },
-    /// Show an alarm with its history.
+    /// Show an alarm's details and history.
     Describe(Name),
-    /// Put an alarm into a state until its next evaluation, to try its actions.
+    /// Set an alarm's state temporarily, to test its actions.
+    ///
+    /// The state lasts until the alarm's next evaluation.
+    #[command(after_help = "Examples:\n  ctl alarm set-state web-errors ALARM")]
     SetState {
         #[command(flatten)]
         alarm: Name,
-        /// The state.
+        /// State to set.
         #[arg(value_parser = STATES)]
         state: String,
-        /// Kept in the history, and sent to URLs.
+        /// Reason to record in the alarm's history and send to webhooks.
         #[arg(long, default_value = "set by hand")]
         reason: String,
     },
-    /// Keep an alarm from acting; it is still evaluated.
+    /// Disable an alarm's actions.
+    ///
+    /// The alarm is still evaluated.
     Disable(Name),
-    /// Let an alarm act again.
+    /// Enable an alarm's actions.
     Enable(Name),
     /// Delete an alarm.
     Delete(Name),
@@ -53,19 +63,28 @@ pub(crate) struct Name {
 pub(crate) struct Set {
     /// Name of the alarm.
     name: String,
-    /// Such as 'errors>10 for 2m'. The metric is cpu, memory, requests, errors, latency, or NAMESPACE/NAME.
+    /// Threshold at which the alarm fires, such as 'errors>10 for 2m'.
+    ///
+    /// Write a metric, an operator (`>`, `>=`, `<` or `<=`), a number and an optional `for DURATION`.
+    ///
+    /// The metric is cpu or memory (percent of the reservation), requests (per target), errors (5xx responses), latency (seconds) or
+    /// NAMESPACE/NAME.
     #[arg(long, value_name = "THRESHOLD")]
     when: Threshold,
-    /// The service whose metric it watches.
+    /// Service to watch.
+    ///
+    /// Required unless the metric is written as NAMESPACE/NAME.
     #[arg(long)]
     service: Option<String>,
-    /// Post JSON there when the alarm enters ALARM or OK. Can be repeated.
+    /// Post JSON to this URL when the alarm enters ALARM or OK.
+    ///
+    /// Can be repeated.
     #[arg(long, value_name = "URL")]
     call: Vec<String>,
-    /// Roll back a deployment of the service during which the alarm enters ALARM.
+    /// Roll back the service's deployment in progress when the alarm enters ALARM.
     #[arg(long, requires = "service")]
     roll_back: bool,
-    /// What a period without data counts as.
+    /// How to treat a period that has no data.
     #[arg(long, default_value = "missing", value_parser = ["missing", "ignore", "breaching", "notBreaching"])]
     treat_missing_data: String,
     #[command(flatten)]

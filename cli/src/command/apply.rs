@@ -35,10 +35,10 @@ use view::View;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Apply {
-    /// Project file or Compose file, in YAML or JSON; `-` reads standard input.
+    /// Project or Compose file (YAML or JSON), or `-` for standard input.
     #[arg(required_unless_present = "named")]
     file: Option<String>,
-    /// The same file, for who is used to give it so.
+    /// File to apply, as an alternative to the FILE argument.
     #[arg(
         short = 'f',
         long = "file",
@@ -46,18 +46,23 @@ pub(crate) struct Apply {
         conflicts_with = "file"
     )]
     named: Option<String>,
-    /// Only show what would change.
+    /// Show the changes without applying them.
     #[arg(long)]
     dry_run: bool,
-    /// Also delete what the file no longer has: services of this project, the listeners that led to them, and rules.
+    /// Also delete the services, listeners and rules that the file omits.
+    ///
+    /// Requires a project `name` in the file. Task definitions, target groups, load balancers and services created in other ways are never
+    /// deleted.
     #[arg(long)]
     prune: bool,
-    /// Delete without a question.
+    /// Do not ask for confirmation before deleting.
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     follow: Follow,
-    /// Apply it in these regions, one after the other, and stop at the first that gets worse.
+    /// Apply the file to these comma-separated regions, one at a time.
+    ///
+    /// Stops at the first region in which a deployment fails, the new revision performs worse, or an alarm fires.
     #[arg(
         long,
         value_name = "REGION",
@@ -65,7 +70,7 @@ pub(crate) struct Apply {
         conflicts_with = "no_wait"
     )]
     regions: Vec<String>,
-    /// How long the alarms of each region are watched after its rollouts [default: 0s].
+    /// Time to watch each region's alarms after its rollouts [default: 0s].
     #[arg(long, value_name = "DURATION", requires = "regions")]
     bake: Option<String>,
 }

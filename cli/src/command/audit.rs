@@ -11,22 +11,26 @@ use crate::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Audit {
-    /// Only since then: a duration such as 10m, or a time such as 2026-01-31T08:00:00Z.
+    /// Show only events since this time.
+    ///
+    /// Use a duration, such as 10m, or a timestamp, such as 2026-01-31T08:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = super::logs::since)]
     since: Option<SystemTime>,
-    /// Only before then, written in the same way.
+    /// Show only events before this time, in the same format as --since.
     #[arg(long, value_name = "TIME", value_parser = super::logs::since)]
     until: Option<SystemTime>,
-    /// Only of those whose name has this text.
+    /// Show only events whose user name contains this text.
     #[arg(long, value_name = "TEXT")]
     who: Option<String>,
-    /// Only actions whose name has this text, such as UpdateService.
+    /// Show only events whose action contains this text, such as UpdateService.
     #[arg(long, value_name = "TEXT")]
     action: Option<String>,
-    /// Only about what has this text in its name.
+    /// Show only events with a resource name that contains this text.
     #[arg(long, value_name = "TEXT")]
     resource: Option<String>,
-    /// How many of the newest events to show, at most 10000 [default: 50, or all with --since].
+    /// Number of recent events to show, up to 10000 [default: 50].
+    ///
+    /// With --since, the default is 10000.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST)))]
     tail: Option<u32>,
 }

@@ -14,27 +14,39 @@ use crate::{config, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show the authority that signs, and who is revoked.
+    /// Show the current certificate authority and the revoked certificates.
     Describe,
-    /// End the certificate and the connections of a host's role at once; an agent's tasks are replaced elsewhere.
+    /// Revoke the certificate of an agent, load balancer or server.
+    ///
+    /// Closes its connections immediately. Revoking an agent also deregisters its container instance, so services replace its tasks.
+    #[command(
+        after_help = "Examples:\n  ctl authority revoke agent 0af1c2d3e4f5061728394a5b6c7d8e9f"
+    )]
     Revoke {
-        /// Its role.
+        /// Role of the certificate's holder.
         #[arg(value_parser = ["agent", "load-balancer", "server"])]
         role: String,
-        /// The whole id of its container instance or load balancer, or a server's number.
+        /// Full ID of the container instance or load balancer, or the server's number.
         id: String,
     },
-    /// Let hosts and people renew certificates that have expired, as after a year without power.
+    /// Temporarily allow hosts and users to renew expired certificates.
+    ///
+    /// Use this after a long shutdown. Revoked certificates stay revoked.
+    #[command(after_help = "Examples:\n  ctl authority readmit --for 2h")]
     Readmit {
-        /// For how long, at most 7d; 0 ends it.
+        /// How long to allow renewals, up to 7d, or 0 to stop allowing them.
         #[arg(long = "for", default_value = "1h", value_name = "DURATION")]
         time: String,
     },
-    /// Make a new authority sign; hosts move to it by themselves, and the old one stays trusted.
+    /// Create a new certificate authority.
+    ///
+    /// Connected hosts switch to it automatically. The old authority stays trusted until it expires or you run `ctl authority retire`.
     Rotate,
-    /// End the trust in the old authority; who has not moved to the new one must join again.
+    /// Stop trusting the old certificate authority.
+    ///
+    /// Hosts and users that have not switched to the new authority must join again.
     Retire {
-        /// Also while hosts have not moved.
+        /// Retire the authority even if some hosts have not switched.
         #[arg(long)]
         force: bool,
     },

@@ -19,9 +19,13 @@ const REGION: &str = "us-east-1";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Print the variables with which AWS's tools reach this control plane: `eval "$(ctl aws env)"`.
+    /// Print the environment variables that point AWS tools at this control plane.
     ///
-    /// It has an access key of its own for this user on this host, which is made when there is none.
+    /// Creates an access key on first use, and saves it next to your context file.
+    #[command(after_help = "\
+Examples:
+  eval \"$(ctl aws env)\"
+  aws ecs list-clusters")]
     Env,
 }
 

@@ -29,16 +29,21 @@ const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true,
     after_help = "\
-A backup has the state, the key to its secrets, and the certificate authority: who opens it can do everything. Its passphrase comes from
-ROADSTEAD_BACKUP_PASSPHRASE unless a flag names a file or a key.
+A backup contains the cluster's state, the key that encrypts its secrets, and the certificate
+authority. Anyone who can decrypt a backup has full access to the cluster.
 
-Example:
-    ctl backup --passphrase-file /root/passphrase --registry monday.backup"
+Set ROADSTEAD_BACKUP_PASSPHRASE, or pass --passphrase-file, --key-file or --recipient.
+
+Examples:
+  ctl backup monday.backup --passphrase-file /root/passphrase
+  ctl backup monday.backup --key-file backup.key --registry --volumes"
 )]
 pub(crate) struct Backup {
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
-    /// Where to. It gets this name when it is whole.
+    /// Backup file to write.
+    ///
+    /// The file appears under this name only when the backup is complete.
     #[arg(required = true)]
     file: Option<PathBuf>,
     #[command(flatten)]
@@ -49,31 +54,41 @@ pub(crate) struct Backup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Read a whole backup as a restore would, and say what it holds; no control plane is needed.
+    /// Check a backup's integrity and list its contents.
+    ///
+    /// Reads the whole file, and needs no control plane.
+    #[command(after_help = "Examples:\n  ctl backup verify monday.backup --key-file backup.key")]
     Verify {
-        /// The backup.
+        /// Backup file to verify.
         file: PathBuf,
         #[command(flatten)]
         key: KeyArgs,
     },
-    /// Have the leader write backups by itself, to a folder or to S3.
+    /// Schedule automatic backups to a directory or an S3 bucket.
     Schedule(schedule::Args),
-    /// Make a key in a new file, and print the recipient with which others encrypt for it.
+    /// Generate a key pair for encrypting backups.
+    ///
+    /// Writes the private key to a new file, and prints the public key for --recipient.
+    #[command(after_help = "Examples:\n  ctl backup key backup.key")]
     Key {
-        /// Where to; keep it away from the servers.
+        /// File to write the private key to.
+        ///
+        /// Store the file away from the servers.
         file: PathBuf,
     },
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Content {
-    /// Also what containers have written.
+    /// Include container logs.
     #[arg(long)]
     logs: bool,
-    /// Also the images of the registry, unless they are in a bucket.
+    /// Include the registry's images, except those stored in a bucket.
     #[arg(long)]
     registry: bool,
-    /// Also the volumes that outlive their tasks, as they are while tasks write to them. A database needs a dump of its own.
+    /// Include volumes that outlive their tasks.
+    ///
+    /// Files can change while they are read, so a database needs its own dump.
     #[arg(long)]
     volumes: bool,
 }
@@ -91,13 +106,17 @@ impl Content {
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct KeyArgs {
-    /// File whose first line is the passphrase; `-` is standard input [default: ROADSTEAD_BACKUP_PASSPHRASE].
+    /// Read the passphrase from the first line of this file (`-` for standard input).
+    ///
+    /// Without a passphrase or key flag, the passphrase is read from `ROADSTEAD_BACKUP_PASSPHRASE`.
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<String>,
-    /// File of `ctl backup key` or of age-keygen.
+    /// Use the private key in this file, from `ctl backup key` or age-keygen.
     #[arg(long, value_name = "FILE")]
     key_file: Option<String>,
-    /// The public part of such a key, age1…; it encrypts, and opens nothing.
+    /// Encrypt with this public key (age1…).
+    ///
+    /// A public key cannot decrypt a backup.
     #[arg(long, value_name = "KEY")]
     recipient: Option<String>,
 }

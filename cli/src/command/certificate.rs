@@ -18,31 +18,41 @@ use crate::{input, output};
 pub(crate) enum Command {
     #[command(flatten)]
     Order(order::Command),
-    /// Bring a certificate for HTTPS listeners, or a new one in the place of an old one.
+    /// Import a certificate for HTTPS listeners, or replace one.
+    ///
+    /// Imported certificates are not renewed automatically.
+    #[command(after_help = "\
+Examples:
+  ctl certificate import --certificate shop.pem --private-key shop.key
+  ctl certificate import --certificate new.pem --private-key new.key --replace shop.example")]
     Import {
-        /// PEM file with the certificate alone, or with its chain behind it.
+        /// PEM file with the certificate, optionally followed by its chain.
         #[arg(long, value_name = "FILE")]
         certificate: String,
-        /// PEM file with the private key; it is kept encrypted, and never shown again.
+        /// PEM file with the private key.
+        ///
+        /// The key is stored encrypted, and is never displayed.
         #[arg(long, value_name = "FILE")]
         private_key: String,
-        /// PEM file with the certificates between this one and its authority.
+        /// PEM file with the intermediate certificates.
         #[arg(long, value_name = "FILE")]
         chain: Option<String>,
-        /// The certificate that it replaces: listeners use the new one at once, open connections stay.
+        /// Certificate to replace, by ARN or domain name.
+        ///
+        /// New connections use the new certificate immediately, and existing connections stay open.
         #[arg(long, value_name = "CERTIFICATE")]
         replace: Option<String>,
     },
-    /// List the certificates.
+    /// List certificates and their expiry dates.
     List,
-    /// Show a certificate, and the listeners that use it.
+    /// Show a certificate and the listeners that use it.
     Describe {
-        /// ARN or domain name.
+        /// ARN or domain name of the certificate.
         certificate: String,
     },
     /// Delete a certificate that no listener uses.
     Delete {
-        /// ARN or domain name.
+        /// ARN or domain name of the certificate.
         certificate: String,
     },
 }

@@ -19,30 +19,41 @@ const AT_ONCE: usize = 100;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a cluster.
+    #[command(after_help = "Examples:\n  ctl cluster create staging")]
     Create {
         /// Name of the new cluster.
         name: String,
     },
-    /// Say where tasks go that name neither a capacity provider nor a launch type.
+    /// Set a cluster's default capacity provider strategy.
+    ///
+    /// The strategy applies to tasks that specify neither a capacity provider nor a launch type.
+    #[command(after_help = "\
+Examples:
+  ctl cluster update --capacity-provider own:1:2 --capacity-provider spot:3
+  ctl cluster update staging --any-host")]
     Update {
-        /// Name or ARN of the cluster [default: the one of the context].
+        /// Name or ARN of the cluster [default: the current cluster].
         name: Option<String>,
-        /// Uses the hosts whose attribute capacity-provider is NAME: BASE tasks first, the rest by WEIGHT. Can be repeated.
+        /// Place tasks on hosts whose capacity-provider attribute is NAME.
+        ///
+        /// Can be repeated. The provider gets the first BASE tasks, and the rest are divided by WEIGHT, which defaults to 1.
         #[arg(long = "capacity-provider", value_name = "NAME[:WEIGHT[:BASE]]", value_parser = placement::capacity_provider)]
         #[arg(required_unless_present = "any_host")]
         strategy: Vec<CapacityProviderStrategyItem>,
-        /// Take the default strategy away.
+        /// Remove the default strategy, so that tasks can run on any host.
         #[arg(long, conflicts_with = "strategy")]
         any_host: bool,
     },
-    /// List the clusters.
+    /// List clusters.
     List,
-    /// Describe clusters; without a name, the one of the context.
+    /// Show the details of clusters.
     Describe {
-        /// Names or ARNs of clusters.
+        /// Names or ARNs of the clusters [default: the current cluster].
         clusters: Vec<String>,
     },
-    /// Delete a cluster that has no services, tasks and container instances any more.
+    /// Delete an empty cluster.
+    ///
+    /// The cluster must have no services, tasks or container instances.
     Delete {
         /// Name or ARN of the cluster.
         name: String,

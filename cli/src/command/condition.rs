@@ -13,22 +13,34 @@ use crate::error::Error;
 #[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Host that the request must name; several are alternatives.
+    /// Match requests for this host.
+    ///
+    /// `*` and `?` are wildcards. Repeat the flag to match any of several hosts.
     #[arg(long = "host", value_name = "PATTERN")]
     hosts: Vec<String>,
-    /// Path that the request must have; several are alternatives.
+    /// Match requests for this path.
+    ///
+    /// `*` and `?` are wildcards. Repeat the flag to match any of several paths.
     #[arg(long = "path", value_name = "PATTERN")]
     paths: Vec<String>,
-    /// Header that the request must have; several of one name are alternatives.
+    /// Match requests with this header.
+    ///
+    /// `*` and `?` are wildcards. Repeat a name to match any of several values. Headers with different names must all match.
     #[arg(long = "header", value_name = "NAME=PATTERN")]
     headers: Vec<String>,
-    /// Method that the request must have; several are alternatives.
+    /// Match requests with this HTTP method.
+    ///
+    /// Repeat the flag to match any of several methods.
     #[arg(long = "method", value_name = "METHOD")]
     methods: Vec<String>,
-    /// Parameter that the query must have; several are alternatives.
+    /// Match requests with this query parameter.
+    ///
+    /// `*` and `?` are wildcards. Repeat the flag to match any of several parameters.
     #[arg(long = "query", value_name = "[KEY=]PATTERN")]
     queries: Vec<String>,
-    /// Range of addresses that the connection must come from; several are alternatives.
+    /// Match requests from this address range.
+    ///
+    /// Repeat the flag to match any of several ranges. `X-Forwarded-For` is ignored.
     #[arg(long = "source-ip", value_name = "CIDR")]
     sources: Vec<String>,
 }

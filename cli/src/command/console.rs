@@ -14,14 +14,18 @@ use crate::output::Format;
 pub(crate) struct Console {
     #[command(subcommand)]
     command: Option<Command>,
-    /// For this IAM user, who may do what their policies allow.
+    /// IAM user to log in or log out.
+    ///
+    /// The user's policies apply to the console session.
     #[arg(long, global = true, value_name = "NAME")]
     user: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// End everybody's sessions and unused links, or those of --user.
+    /// End all console sessions, and invalidate unused login links.
+    ///
+    /// With --user, only that user's sessions and links are affected.
     Logout,
 }
 

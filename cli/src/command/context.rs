@@ -14,11 +14,21 @@ use crate::output::{self, Format};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show where the commands go, after file, environment and flags.
+    /// Show the context file, endpoints and cluster in use.
+    ///
+    /// Flags override environment variables, which override the context file.
     Show,
-    /// Write --endpoint and --cluster into the context file; what is not given stays.
+    /// Save --endpoint and --cluster in the context file.
+    ///
+    /// Settings that you omit keep their values. The file is ~/.config/roadstead/context.toml, unless `ROADSTEAD_CONTEXT` is set.
+    ///
+    /// With --region, the settings are saved in that region's own context file.
+    #[command(after_help = "\
+Examples:
+  ctl context set --cluster staging
+  ctl context set --endpoint unix:/var/lib/roadstead/server/server.sock")]
     Set,
-    /// List the regions that --region can name.
+    /// List the regions that you can select with --region.
     List,
 }
 

@@ -17,7 +17,7 @@ use crate::rollout::Follow;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Cost {
-    /// How far back the use of tasks is looked at, at most 14d.
+    /// Period of past usage to analyze, up to 14d.
     #[arg(long, global = true, value_name = "DURATION", default_value = "7d")]
     since: String,
     #[command(subcommand)]
@@ -26,15 +26,23 @@ pub(crate) struct Cost {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Say what hosts cost a month.
+    /// Set the monthly price of hosts.
+    #[command(after_help = "\
+Examples:
+  ctl cost set-price 40
+  ctl cost set-price 95 big-1 big-2")]
     SetPrice {
-        /// Price of one host, such as 39.90, in the same currency for all.
+        /// Monthly price of one host, such as 39.90.
+        ///
+        /// Use the same currency for all hosts.
         price: String,
-        /// Names of hosts or ids of container instances; all of the cluster without any.
+        /// Host names or container instance IDs [default: all hosts in the cluster].
         #[arg(value_name = "HOST")]
         hosts: Vec<String>,
     },
-    /// Register a revision with the proposed size, and roll the service out to it.
+    /// Deploy a service with the task size that `ctl cost` proposes.
+    ///
+    /// Registers a copy of the current revision with the new size, and follows its rollout. Undo it with `ctl service rollback`.
     Apply {
         /// Name or ARN of the service.
         service: String,

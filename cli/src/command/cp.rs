@@ -16,18 +16,19 @@ use pack::Source;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-A directory is copied with all that it holds. As with cp, a copy goes into a directory that is there, and else gets the name \
-that is given. With /. at its end only what a directory holds is copied.
+Directories are copied recursively. If the destination is an existing directory, the source is
+copied into it. Otherwise the destination is the name of the copy. End the source with /. to copy
+only a directory's contents. A service name selects the service's newest running task.
 
 Examples:
-    ctl cp web:/var/log/app.log .
-    ctl cp ./site/. web:/usr/share/nginx/html")]
+  ctl cp web:/var/log/app.log .
+  ctl cp ./site/. web:/usr/share/nginx/html")]
 pub(crate) struct Cp {
-    /// What to copy: a path here, or TASK|SERVICE:PATH.
+    /// Source: a local path, TASK:PATH or SERVICE:PATH.
     source: String,
-    /// Where to: a path here, or TASK|SERVICE:PATH.
+    /// Destination: a local path, TASK:PATH or SERVICE:PATH.
     destination: String,
-    /// Which container; may be left out when the task has only one.
+    /// Container to use, if the task has more than one.
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
 }

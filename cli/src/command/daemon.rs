@@ -17,21 +17,27 @@ use crate::rollout::{self, Follow};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a daemon.
+    /// Create a managed daemon.
+    #[command(after_help = "Examples:\n  ctl daemon create guard --task-definition guard")]
     Create {
         /// Name of the new daemon.
         name: String,
-        /// Family with or without a revision, or ARN.
+        /// Task definition to run, as a family, family:revision or ARN.
         #[arg(long, value_name = "FAMILY[:REVISION]")]
         task_definition: String,
         #[command(flatten)]
         settings: Settings,
     },
-    /// Change a daemon, and follow the rollout when that starts one.
+    /// Update a daemon, and follow its rollout if one starts.
+    ///
+    /// Settings that you omit keep their current values.
+    #[command(
+        after_help = "Examples:\n  ctl daemon update guard --task-definition guard:2 --drain-percent 10 --bake-minutes 5"
+    )]
     Update {
         /// Name or ARN of the daemon.
         daemon: String,
-        /// Family with or without a revision, or ARN.
+        /// Task definition to run, as a family, family:revision or ARN.
         #[arg(long, value_name = "FAMILY[:REVISION]")]
         task_definition: Option<String>,
         #[command(flatten)]
@@ -39,14 +45,16 @@ pub(crate) enum Command {
         #[command(flatten)]
         follow: Follow,
     },
-    /// List the daemons.
+    /// List managed daemons.
     List,
-    /// Describe a daemon with its deployments and newest events.
+    /// Show a daemon's details, deployments and recent events.
     Describe {
         /// Name or ARN of the daemon.
         daemon: String,
     },
-    /// Delete a daemon and stop its tasks; the hosts that it has drained become active.
+    /// Delete a daemon and stop its tasks.
+    ///
+    /// Instances that were drained because the daemon failed become ACTIVE again.
     Delete {
         /// Name or ARN of the daemon.
         daemon: String,
@@ -55,19 +63,27 @@ pub(crate) enum Command {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Settings {
-    /// Run only on the hosts of this capacity provider. Can be repeated [default: all hosts].
+    /// Run only on this capacity provider's hosts [default: all hosts].
+    ///
+    /// Can be repeated.
     #[arg(long = "capacity-provider", value_name = "NAME")]
     capacity_providers: Vec<String>,
-    /// Whether a host takes no task before the daemon runs there, and drains when it fails [default: true].
+    /// Whether other tasks on a host depend on the daemon [default: true].
+    ///
+    /// A host accepts no new tasks until a critical daemon is running there, and drains if the daemon fails.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     critical: Option<bool>,
-    /// On how many of the hosts a rollout replaces it at once; always on one at least [default: 25].
+    /// Percentage of hosts to update in each rollout step [default: 25].
+    ///
+    /// Each step updates at least one host.
     #[arg(long, value_name = "PERCENT")]
     drain_percent: Option<f64>,
-    /// How long a rollout waits after each step [default: 0].
+    /// Minutes to wait after each rollout step [default: 0].
     #[arg(long, value_name = "MINUTES")]
     bake_minutes: Option<i32>,
-    /// Roll back when this alarm goes off during a rollout. Can be repeated; `none` removes all.
+    /// Roll back if this alarm fires during a rollout.
+    ///
+    /// Can be repeated. `none` removes all alarms from the daemon.
     #[arg(long = "alarm", value_name = "NAME")]
     alarms: Vec<String>,
 }

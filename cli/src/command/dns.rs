@@ -14,10 +14,15 @@ use crate::output;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a zone, or change its name servers.
+    #[command(
+        after_help = "Examples:\n  ctl dns set-zone shop.example --name-server ns1.shop.example --name-server ns2.shop.example"
+    )]
     SetZone {
-        /// The name that is delegated, such as shop.example.
+        /// Domain that you delegate to the load balancers, such as shop.example.
         zone: String,
-        /// Name of a load balancer that runs with --dns; may be given several times.
+        /// DNS name of a load balancer that runs with --dns.
+        ///
+        /// Can be repeated.
         #[arg(long = "name-server", value_name = "NAME", required = true)]
         name_servers: Vec<String>,
     },
@@ -26,44 +31,55 @@ pub(crate) enum Command {
         /// Name of the zone.
         zone: String,
     },
-    /// Add a record, or replace the one with this name and value.
+    /// Add a record, or replace the record with the same name and value.
+    #[command(after_help = "\
+Examples:
+  ctl dns set shop.example 192.0.2.1 --health-check https://shop.example/health
+  ctl dns set www.shop.example shop.example --type CNAME")]
     Set(Box<Record>),
     /// Delete a record.
     Delete {
-        /// The whole name.
+        /// Fully qualified name of the record.
         name: String,
-        /// The value, as `ctl dns list` shows it.
+        /// Value of the record, as shown by `ctl dns list`.
         value: String,
     },
-    /// List the records of all zones, with the health of their addresses.
+    /// List the records of all zones, and the health of their addresses.
     List,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Record {
-    /// The whole name, such as www.shop.example or *.shop.example.
+    /// Fully qualified name, such as www.shop.example or *.shop.example.
     name: String,
-    /// An IP address, or what --type says.
+    /// IP address, or the value of a CNAME or TXT record.
     value: String,
-    /// CNAME or TXT [default: A or AAAA].
+    /// Record type: CNAME or TXT [default: A or AAAA, from the address].
     #[arg(long = "type", value_name = "TYPE")]
     kind: Option<String>,
-    /// How long resolvers may keep it [default: 30].
+    /// Seconds for which resolvers can cache the record [default: 30].
     #[arg(long, value_name = "SECONDS")]
     ttl: Option<u32>,
-    /// Its share of the answers, 0 to 255 [default: 1].
+    /// Relative share of answers, from 0 to 255 [default: 1].
     #[arg(long)]
     weight: Option<u32>,
-    /// Give it only while no other address is healthy.
+    /// Return this address only when no other address is healthy.
     #[arg(long)]
     standby: bool,
-    /// Region that the address is in; the name servers of other regions prefer their own.
+    /// Region that the address is in.
+    ///
+    /// Name servers prefer addresses in their own region.
     #[arg(long = "in", value_name = "REGION")]
     home: Option<String>,
-    /// Network whose resolvers get it first; may be given several times.
+    /// Prefer this address for resolvers in this network.
+    ///
+    /// Can be repeated.
     #[arg(long, value_name = "CIDR")]
     near: Vec<String>,
-    /// What is asked at this address, such as https://www.shop.example/health or tcp://www.shop.example:22.
+    /// Check the health of the address with this URL.
+    ///
+    /// For example, `https://www.shop.example/health` or `tcp://www.shop.example:22`. Unhealthy addresses are left out of answers, unless
+    /// all are unhealthy.
     #[arg(long, value_name = "URL")]
     health_check: Option<String>,
 }

@@ -31,25 +31,36 @@ const SERVICES_AT_ONCE: usize = 10;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-The drill prints its plan and asks first. It leaves out a fault that this cluster is not built to survive, begins each only when everything
-is well, and stops at the first that is not survived. A host that is cut off costs the requests that are under way there.")]
+The drill prints its plan and asks for confirmation. It skips faults that the cluster is not set up
+to survive, and starts each fault only when the cluster is healthy. If the cluster does not recover,
+the drill stops and exits with code 1.
+
+Killing a task or disconnecting a host fails the requests that are in flight there.
+
+Examples:
+  ctl drill --dry-run
+  ctl drill task leader --service web --max-failed-requests 10")]
 pub(crate) struct Drill {
-    /// The faults, in this order [default: all four].
+    /// Faults to inject, in order [default: all four].
     #[arg(value_enum, value_name = "FAULT")]
     faults: Vec<Fault>,
-    /// The service whose task is killed [default: the first with two tasks or more].
+    /// Service whose task is killed.
+    ///
+    /// Defaults to the first service with at least two tasks.
     #[arg(long)]
     service: Option<String>,
-    /// A fault is survived when everything is well again within so long.
+    /// Maximum time for the cluster to recover from each fault.
     #[arg(long, default_value = "2m", value_name = "DURATION")]
     limit: String,
-    /// And when no more requests have failed at the load balancers than this [default: any number].
+    /// Maximum number of failed requests for each fault [default: unlimited].
+    ///
+    /// The load balancers count the failures.
     #[arg(long, value_name = "COUNT")]
     max_failed_requests: Option<u64>,
-    /// Print the plan, and change nothing.
+    /// Print the plan without injecting any faults.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
-    /// Do it without asking.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }

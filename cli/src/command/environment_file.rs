@@ -11,20 +11,27 @@ use crate::{input, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Keep a file, in the place of the one that there is. Containers that start from now on get it.
+    /// Upload or replace an environment file.
+    ///
+    /// Only containers that start afterwards get the new variables.
+    #[command(
+        after_help = "Examples:\n  ctl environment-file put arn:aws:s3:::config/prod.env prod.env"
+    )]
     Put {
-        /// Where task definitions have it: arn:aws:s3:::BUCKET/FILE.env or s3://BUCKET/FILE.env.
+        /// Name of the file in task definitions.
+        ///
+        /// Use `arn:aws:s3:::BUCKET/FILE.env` or `s3://BUCKET/FILE.env`.
         #[arg(value_name = "ARN")]
         arn: String,
-        /// File with lines VARIABLE=VALUE; - is standard input.
+        /// Local file of VARIABLE=VALUE lines, or `-` for standard input.
         #[arg(value_name = "FILE")]
         file: String,
     },
-    /// List the environment files.
+    /// List environment files.
     List,
     /// Delete an environment file.
     Delete {
-        /// Where task definitions have it.
+        /// ARN or s3:// URL of the environment file.
         #[arg(value_name = "ARN")]
         arn: String,
     },

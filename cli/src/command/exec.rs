@@ -18,35 +18,40 @@ use raw::Raw;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-The exit code is that of the command: 127 when the container has no such program, 126 when it cannot be run.
+Exits with the command's exit code, with 127 if the command is not found, or with 126 if it cannot
+be executed.
 
 Examples:
-    ctl exec -it web -- sh
-    ctl exec web -- cat /etc/hosts
-    ctl exec -i web -- psql < dump.sql")]
+  ctl exec -it web -- sh
+  ctl exec web -- cat /etc/hosts
+  ctl exec -i web -- psql < dump.sql")]
 pub(crate) struct Exec {
-    /// A task, or a service: then its newest running task.
+    /// Task ID or ARN, or a service name to use its newest running task.
     #[arg(value_name = "TASK|SERVICE")]
     target: String,
-    /// Give the command what comes in on standard input.
+    /// Attach standard input.
     #[arg(short, long)]
     interactive: bool,
-    /// Give the command a terminal.
+    /// Allocate a terminal.
     #[arg(short, long)]
     tty: bool,
-    /// Which container; may be left out when the task has only one.
+    /// Container to use, if the task has more than one.
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
-    /// Run it as this user, by name or number, and with :GROUP as that group [default: the user of the container].
+    /// User to run as, by name or ID [default: the container's user].
+    ///
+    /// Use USER:GROUP to set the group too.
     #[arg(short, long, value_name = "USER")]
     user: Option<String>,
-    /// Run it in this directory [default: that of the container].
+    /// Working directory [default: the container's working directory].
     #[arg(short, long, value_name = "DIRECTORY")]
     workdir: Option<String>,
-    /// Set a variable; may be given several times.
+    /// Set an environment variable.
+    ///
+    /// Can be repeated. Variables that come from secrets cannot be overridden.
     #[arg(short, long = "env", value_name = "NAME=VALUE", value_parser = variable)]
     environment: Vec<String>,
-    /// The program and its arguments.
+    /// Command to run, and its arguments.
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     command: Vec<String>,
 }

@@ -19,54 +19,74 @@ const AT_ONCE: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// List the container instances.
+    /// List container instances.
+    #[command(after_help = "\
+Examples:
+  ctl instance list
+  ctl instance list --filter 'attribute:disk == ssd'")]
     List {
-        /// ACTIVE or DRAINING.
+        /// Show only instances with this status: ACTIVE or DRAINING.
         #[arg(long)]
         status: Option<String>,
-        /// Only those that an expression chooses, such as 'attribute:disk == ssd'.
+        /// Show only instances that match this expression.
+        ///
+        /// The syntax is that of placement constraints, such as 'attribute:disk == ssd'.
         #[arg(long, value_name = "EXPRESSION")]
         filter: Option<String>,
     },
-    /// Describe container instances with their resources and attributes.
+    /// Show the details, resources and attributes of container instances.
+    #[command(after_help = "Examples:\n  ctl instance describe 3f2a")]
     Describe {
-        /// Ids or ARNs of container instances.
+        /// IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
-    /// Give a container instance attributes, for placement constraints to choose it by.
+    /// Set attributes on a container instance, for placement constraints.
+    #[command(after_help = "\
+Examples:
+  ctl instance set 3f2a disk=ssd
+  ctl instance set 3f2a capacity-provider=spot")]
     Set {
-        /// Id or ARN of the container instance.
+        /// ID, ID prefix or ARN of the container instance.
         instance: String,
-        /// The attribute capacity-provider puts it into the provider of that name.
+        /// Attributes to set.
+        ///
+        /// The capacity-provider attribute adds the instance to the capacity provider with that name.
         #[arg(required = true, value_name = "NAME[=VALUE]")]
         attributes: Vec<String>,
     },
-    /// Take attributes away that `set` has given.
+    /// Remove attributes that were set with `ctl instance set`.
     Unset {
-        /// Id or ARN of the container instance.
+        /// ID, ID prefix or ARN of the container instance.
         instance: String,
-        /// Names of attributes.
+        /// Names of the attributes to remove.
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Move the service tasks elsewhere, and place no new ones.
+    /// Move service tasks off container instances, and place no new tasks there.
+    ///
+    /// Standalone tasks keep running. Preview the effect with `ctl plan drain`.
+    #[command(after_help = "Examples:\n  ctl instance drain 3f2a")]
     Drain {
-        /// Ids or ARNs of container instances.
+        /// IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
-    /// Place tasks again after a drain.
+    /// Let drained container instances accept tasks again.
+    #[command(after_help = "Examples:\n  ctl instance activate 3f2a")]
     Activate {
-        /// Ids or ARNs of container instances.
+        /// IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
-    /// Forget a container instance.
+    /// Remove a container instance from the cluster.
+    #[command(after_help = "Examples:\n  ctl instance deregister 3f2a")]
     Deregister {
-        /// Id or ARN of the container instance.
+        /// ID, ID prefix or ARN of the container instance.
         instance: String,
-        /// Also when tasks run on it; services replace them elsewhere.
+        /// Deregister the instance even if it has running tasks.
+        ///
+        /// Services replace their tasks on other instances.
         #[arg(long)]
         force: bool,
     },

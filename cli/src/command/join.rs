@@ -21,20 +21,25 @@ const NEXT_RENEWAL: &str = "next-renewal";
 pub(crate) struct Args {
     #[command(flatten)]
     join: join::Invitation,
-    /// Names the certificate's holder in logs and for `ctl operator remove`; a token of `ctl operator add` has its own name.
+    /// Your user name, as used in logs and by `ctl operator remove`.
+    ///
+    /// Ignored if the token comes from `ctl operator add`, which sets the name.
     #[arg(long, default_value = "operator")]
     name: String,
 }
 
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "`ctl operator provider` prints both flags. After the first login, `ctl login` alone is enough."
-)]
+#[command(after_help = "\
+Your first login needs --server and --authority. `ctl operator provider` prints their values.
+
+Examples:
+  ctl login --server https://10.0.0.11:7443 --authority DIGEST
+  ctl login")]
 pub(crate) struct Login {
-    /// A server of the control plane, as https://host:port.
+    /// Control plane server to log in to, as https://host:port.
     #[arg(long, value_name = "ENDPOINT")]
     server: Option<String>,
-    /// The digest of its certificate authority; it is no secret.
+    /// Digest of the control plane's certificate authority (not a secret).
     #[arg(long, value_name = "DIGEST")]
     authority: Option<String>,
 }

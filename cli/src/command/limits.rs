@@ -9,19 +9,27 @@ use roadstead_client::proto::elb::ListenerAttribute;
 #[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Requests a second that each client address may make; 0 is any number.
+    /// Maximum requests per second from each client address (0 for unlimited).
     #[arg(long, value_name = "COUNT")]
     rate_limit: Option<u32>,
-    /// Requests that a client may make at once; 0 is those of a second.
+    /// Requests that a client address can send at once.
+    ///
+    /// 0 means the value of --rate-limit.
     #[arg(long, value_name = "COUNT")]
     burst: Option<u32>,
-    /// Addresses, or ranges such as 192.0.2.0/24, with commas, that alone may connect; `any` lifts it.
+    /// Accept connections only from these addresses or ranges.
+    ///
+    /// Use a comma-separated list, such as 192.0.2.0/24,198.51.100.7. `any` clears the list.
     #[arg(long, value_name = "RANGES", value_parser = NonEmptyStringValueParser::new())]
     allow: Option<String>,
-    /// Addresses, or ranges such as 192.0.2.0/24, with commas, that may not connect; `none` lifts it.
+    /// Reject connections from these addresses or ranges.
+    ///
+    /// Use a comma-separated list, such as 192.0.2.0/24,198.51.100.7. `none` clears the list.
     #[arg(long, value_name = "RANGES", value_parser = NonEmptyStringValueParser::new())]
     deny: Option<String>,
-    /// Whether each connection begins with a header of the PROXY protocol, which says whose it is; allow only your proxies then.
+    /// Whether to require a PROXY protocol header on each connection.
+    ///
+    /// Clients can forge the address in the header, so restrict the listener to your proxies with --allow.
     #[arg(long, value_name = "BOOL")]
     proxy_protocol: Option<bool>,
 }

@@ -29,7 +29,11 @@ use crate::{join, logging, output, runtime};
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// TOML file with the same keys as the flags; environment and flags override it.
+    /// TOML configuration file.
+    ///
+    /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
+    ///
+    /// Environment variables and flags override the file.
     #[arg(long, env = "ROADSTEAD_CONFIG")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -38,30 +42,39 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Get this agent's certificate, with a token for an agent.
+    /// Join this agent to a control plane.
+    ///
+    /// Exchanges a token from `ctl token create --role agent` for the agent's certificate.
+    #[command(
+        after_help = "Examples:\n  ctl agent join --server https://10.0.0.11:7443 --token-file token"
+    )]
     Join {
         #[command(flatten)]
         join: join::Invitation,
-        /// The agent's data directory.
+        /// Data directory of the agent.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
     },
-    /// Remove all that an agent has left on this host: containers, networks, its own containerd.
+    /// Remove an agent's containers, networks and data from this host.
+    ///
+    /// Also removes the agent's own containerd. Stop the agent first.
     Remove {
-        /// The agent's data directory.
+        /// Data directory of the agent.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
-        /// The agent's name; needed, and taken, only where its data directory is lost.
+        /// Name of the agent to remove, if its data directory is lost.
         #[arg(long, env = "ROADSTEAD_NAME")]
         name: Option<String>,
-        /// Also the volumes that outlive their tasks, with all files in them.
+        /// Also delete volumes that outlive their tasks, and all their files.
         #[arg(long)]
         with_volumes: bool,
     },
-    /// Answer containers that ask for names; started by the agent, which it outlives.
+    /// Run the DNS resolver for containers.
+    ///
+    /// The agent starts the resolver, which keeps running when the agent stops.
     #[command(hide = true)]
     Resolver {
-        /// Directory with the agent's view of the task network.
+        /// Directory that holds the agent's view of the task network.
         directory: PathBuf,
     },
 }

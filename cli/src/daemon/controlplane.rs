@@ -27,7 +27,11 @@ pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/server";
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// TOML file with the same keys as the flags; environment and flags override it.
+    /// TOML configuration file.
+    ///
+    /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
+    ///
+    /// Environment variables and flags override the file.
     #[arg(long, env = "ROADSTEAD_CONFIG")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -43,12 +47,20 @@ impl Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Make this host the first server of a new control plane, which others can join.
+    /// Set up this host as the first server of a new control plane.
+    ///
+    /// Afterwards, start the server with `ctl controlplane`.
+    #[command(after_help = "Examples:\n  ctl controlplane init --address 10.0.0.11")]
     Init {
         #[command(flatten)]
         server: member::NewServer,
     },
-    /// Make this host one more server of a control plane, with a token for a server.
+    /// Join this host to a control plane as an additional server.
+    ///
+    /// Requires a token from `ctl token create --role server`. Afterwards, start the server with `ctl controlplane`.
+    #[command(
+        after_help = "Examples:\n  ctl controlplane join --server https://10.0.0.11:7443 --token-file token --address 10.0.0.12"
+    )]
     Join {
         #[command(flatten)]
         join: join::Invitation,
@@ -61,19 +73,29 @@ enum Command {
 #[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Settings {
-    /// This server's number among the members [default: 1].
+    /// Number of this server among the members [default: 1].
+    ///
+    /// Omit this flag for a server that was set up with `init` or `join`.
     #[arg(long, env = "ROADSTEAD_ID")]
     id: Option<u64>,
-    /// Holds log and snapshots [default: /var/lib/roadstead/server].
+    /// Data directory [default: /var/lib/roadstead/server].
     #[arg(long, env = "ROADSTEAD_DATA_DIR")]
     data_dir: Option<PathBuf>,
-    /// Where this host's operator reaches it, as unix:/path [default: server.sock in the data directory].
+    /// Local API socket, as unix:/path [default: server.sock in the data directory].
+    ///
+    /// Anyone who can open the socket has full access.
     #[arg(long, env = "ROADSTEAD_LISTEN")]
     listen: Option<String>,
-    /// Where it listens for other hosts, once it is the first or has joined [default: 0.0.0.0, with its endpoint's port].
+    /// Address to listen on for other hosts [default: 0.0.0.0].
+    ///
+    /// Applies after `init` or `join`. The default port is the one in their --address.
     #[arg(long, env = "ROADSTEAD_BIND", value_name = "ADDRESS:PORT")]
     bind: Option<String>,
-    /// A server of the control plane with its number, this one included; read when the log is empty.
+    /// Initial member of the control plane.
+    ///
+    /// Repeat the flag for every server, including this one. Used only while the Raft log is empty.
+    ///
+    /// Omit this flag for a server that was set up with `init` or `join`.
     #[arg(
         long = "member",
         env = "ROADSTEAD_MEMBERS",
@@ -82,49 +104,67 @@ struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     members: Vec<String>,
-    /// Where AWS's tools reach it: by HTTP from this host, by HTTPS from others [default: nowhere].
+    /// Address to serve the console, AWS API and registry on [default: off].
+    ///
+    /// Clients on this host can use HTTP. Other hosts must use HTTPS.
     #[arg(long, env = "ROADSTEAD_AWS_BIND", value_name = "ADDRESS:PORT")]
     aws_bind: Option<String>,
-    /// Region in ARNs [default: us-east-1].
+    /// Region name to use in ARNs [default: us-east-1].
     #[arg(long, env = "ROADSTEAD_REGION")]
     region: Option<String>,
-    /// Account in ARNs, twelve digits [default: 000000000000].
+    /// Twelve-digit account ID to use in ARNs [default: 000000000000].
     #[arg(long, env = "ROADSTEAD_ACCOUNT")]
     account: Option<String>,
-    /// An agent silent for so long gets no new task, and its tasks come under suspicion [default: 2s].
+    /// How long an agent can be silent before it is suspected of failure [default: 2s].
+    ///
+    /// A suspected host gets no new tasks, and load balancers probe its targets.
     #[arg(long, env = "ROADSTEAD_AGENT_TIMEOUT", value_name = "DURATION")]
     agent_timeout: Option<String>,
-    /// A load balancer silent for so long is no longer waited for [default: 30s].
+    /// How long draining tasks wait for a silent load balancer [default: 30s].
     #[arg(long, env = "ROADSTEAD_LOAD_BALANCER_TIMEOUT", value_name = "DURATION")]
     load_balancer_timeout: Option<String>,
-    /// A follower that hears nothing for so long stands for election [default: 300ms].
+    /// How long a follower waits for the leader before an election [default: 300ms].
+    ///
+    /// Use the same value on every server.
     #[arg(long, env = "ROADSTEAD_ELECTION_TIMEOUT", value_name = "DURATION")]
     election_timeout: Option<String>,
-    /// What has ended (a task, a service, a container instance) can be described for so long [default: 1h].
+    /// How long stopped tasks can still be described [default: 1h].
+    ///
+    /// Also applies to deleted services and deregistered container instances.
     #[arg(long, env = "ROADSTEAD_RETENTION", value_name = "DURATION")]
     retention: Option<String>,
-    /// A snapshot is taken after so many log entries [default: 5000].
+    /// Number of Raft log entries between snapshots [default: 5000].
     #[arg(long, env = "ROADSTEAD_SNAPSHOT_AFTER", value_name = "ENTRIES")]
     snapshot_after: Option<u64>,
-    /// So many MiB of containers' logs are kept here, the newest; 0 for none [default: 1024].
+    /// Space for container logs in MiB, or 0 to store none [default: 1024].
+    ///
+    /// At the limit, the oldest logs are deleted.
     #[arg(long, env = "ROADSTEAD_LOG_STORAGE", value_name = "MEBIBYTES")]
     log_storage: Option<u32>,
-    /// The most of the disk that those logs take [default: 10%, unless --log-storage is given].
+    /// Maximum share of the disk for container logs [default: 10%].
+    ///
+    /// If you set only --log-storage, no percentage limit applies.
     #[arg(long, env = "ROADSTEAD_LOG_SHARE", value_name = "PERCENT")]
     log_share: Option<String>,
-    /// The most of the disk that metrics take [default: 10%].
+    /// Maximum share of the disk for metrics [default: 10%].
     #[arg(long, env = "ROADSTEAD_METRIC_SHARE", value_name = "PERCENT")]
     metric_share: Option<String>,
-    /// The most of the disk that the registry's images take [default: 70%].
+    /// Maximum share of the disk for registry images [default: 70%].
     #[arg(long, env = "ROADSTEAD_REGISTRY_SHARE", value_name = "PERCENT")]
     registry_share: Option<String>,
-    /// How long the certificates last that this server signs for hosts; 10s at least [default: 90d].
+    /// Lifetime of the host certificates that this server signs [default: 90d].
+    ///
+    /// Must be at least 10s.
     #[arg(long, env = "ROADSTEAD_CERTIFICATE_LIFETIME", value_name = "DURATION")]
     certificate_lifetime: Option<String>,
-    /// How long a new certificate authority lasts; three times that at least [default: 3650d].
+    /// Lifetime of a new certificate authority [default: 3650d].
+    ///
+    /// Must be at least three times --certificate-lifetime, and at most 100 years.
     #[arg(long, env = "ROADSTEAD_AUTHORITY_LIFETIME", value_name = "DURATION")]
     authority_lifetime: Option<String>,
-    /// Where this server sends its audit log: `syslog://HOST`, `syslog+tcp://HOST` or `https://HOST/PATH` [default: nowhere].
+    /// Send this server's audit events to this URL [default: off].
+    ///
+    /// Use `syslog://HOST` (UDP), `syslog+tcp://HOST` or `https://HOST/PATH`.
     #[arg(long, env = "ROADSTEAD_AUDIT_URL", value_name = "URL")]
     audit_url: Option<String>,
 }

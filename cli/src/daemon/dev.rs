@@ -44,9 +44,9 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Stop a running `ctl dev` and remove all that it has left on this host.
+    /// Stop `ctl dev` and remove its containers, networks and data.
     Down {
-        /// Data directory that it was started with.
+        /// Data directory that `ctl dev` was started with.
         #[arg(long, default_value = DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
     },
@@ -55,22 +55,30 @@ enum Command {
 /// The settings, as written.
 #[derive(Debug, clap::Args)]
 struct Settings {
-    /// Holds everything; removed by `ctl dev down`.
+    /// Data directory, which `ctl dev down` deletes.
     #[arg(long, default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
-    /// Socket of a containerd that runs already; without it the agent starts its own.
+    /// Socket of an existing containerd to use.
+    ///
+    /// By default, the agent starts its own containerd.
     #[arg(long, env = "ROADSTEAD_CONTAINERD", value_name = "SOCKET")]
     containerd: Option<PathBuf>,
-    /// Names this host's bridge, containerd namespace and cgroups, beside those of other agents.
+    /// Name for the agent's bridge, containerd namespace and cgroups.
+    ///
+    /// Each agent on a host needs a different name.
     #[arg(long, default_value = "dev")]
     name: String,
-    /// Where containers get their addresses, such as 10.213.0.0/16 [default: one to which this host has no route].
+    /// Subnet for containers in bridge network mode, such as 10.213.0.0/16.
+    ///
+    /// Defaults to a subnet to which this host has no route.
     #[arg(long, env = "ROADSTEAD_SUBNET")]
     subnet: Option<String>,
-    /// A config.json as `docker login` writes it, with the credentials of registries or the helpers that know them.
+    /// Docker config.json with registry credentials or credential helpers.
     #[arg(long, env = "ROADSTEAD_REGISTRY_AUTH", value_name = "FILE")]
     registry_auth: Option<PathBuf>,
-    /// A registry, as HOST or HOST:PORT, that may speak plain HTTP or have any certificate; those on loopback always may.
+    /// Allow plain HTTP or an unverified certificate for this registry.
+    ///
+    /// Can be repeated. Registries on loopback are always allowed.
     #[arg(
         long = "insecure-registry",
         env = "ROADSTEAD_INSECURE_REGISTRIES",

@@ -17,21 +17,32 @@ use crate::{logging, runtime};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Import the images of an archive; tasks then use them by name.
+    /// Import images from an archive into this host's agent.
+    ///
+    /// Tasks on this host can then use the images by name, without a registry.
+    #[command(after_help = "\
+Examples:
+  ctl image import web.tar
+  docker save web:7 | ctl image import -")]
     Import {
-        /// What `docker save` writes, or a tar with an OCI image layout; gzipped or not. `-` is standard input.
+        /// Archive to import, or `-` for standard input.
+        ///
+        /// Use the output of `docker save`, or a tar file with an OCI image layout. The archive can be gzipped.
         file: PathBuf,
         #[command(flatten)]
         host: Host,
     },
-    /// List the images that are on this host, and whether a task has them.
+    /// List this host's images, and whether tasks use them.
     List {
         #[command(flatten)]
         host: Host,
     },
-    /// Remove images that no task has; the agent does it by itself after a while, but for imported ones.
+    /// Remove unused images from this host.
+    ///
+    /// The agent eventually removes unused images automatically, unless they were imported.
+    #[command(after_help = "Examples:\n  ctl image remove web:7")]
     Remove {
-        /// Names as a task definition has them, such as `nginx` or `registry.example.com/web:7`.
+        /// Image names, such as `nginx` or `registry.example.com/web:7`.
         #[arg(required = true)]
         images: Vec<String>,
         #[command(flatten)]
@@ -42,13 +53,15 @@ pub(crate) enum Command {
 /// Which agent of this host is meant.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Host {
-    /// Data directory of the agent, or of `ctl dev` [default: where `ctl dev`, else this host's agent, has its own].
+    /// Data directory of the agent or of `ctl dev`.
+    ///
+    /// By default, the command tries /var/lib/roadstead-dev and then /var/lib/roadstead/agent.
     #[arg(long, env = "ROADSTEAD_DATA_DIR")]
     data_dir: Option<PathBuf>,
-    /// Name of the agent, where its data directory does not tell it.
+    /// Name of the agent [default: read from its data directory].
     #[arg(long, env = "ROADSTEAD_NAME")]
     name: Option<String>,
-    /// Socket of the agent's containerd, where its data directory does not tell it.
+    /// Socket of the agent's containerd [default: read from its data directory].
     #[arg(long, env = "ROADSTEAD_CONTAINERD", value_name = "SOCKET")]
     containerd: Option<PathBuf>,
 }

@@ -29,10 +29,16 @@ use settings::{DEFAULT_DATA_DIR, Settings, data_dir, resolve};
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// TOML file with the same keys as the flags; environment and flags override it.
+    /// TOML configuration file.
+    ///
+    /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
+    ///
+    /// Environment variables and flags override the file.
     #[arg(long, env = "ROADSTEAD_CONFIG")]
     config: Option<PathBuf>,
-    /// Check the settings, and the table file if there is one, and end: with 64 if anything is wrong.
+    /// Validate the settings and any table file, then exit.
+    ///
+    /// Exits with code 64 if they are invalid.
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -41,16 +47,26 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Get this load balancer's certificate, with a token for a load balancer.
+    /// Join this load balancer node to a control plane.
+    ///
+    /// Exchanges a token from `ctl token create --role load-balancer` for the node's certificate.
+    #[command(
+        after_help = "Examples:\n  ctl lb join --server https://10.0.0.11:7443 --token-file token"
+    )]
     Join {
         #[command(flatten)]
         join: join::Invitation,
-        /// The load balancer's data directory.
+        /// Data directory of the load balancer.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
     },
-    /// Show live what every load balancer of the control plane does: requests, failures and times, by listener, target group and
-    /// target.
+    /// Show live traffic on all load balancers.
+    ///
+    /// Shows requests, failures and response times by listener, target group and target.
+    #[command(after_help = "\
+Examples:
+  ctl lb top
+  ctl lb top --once")]
     Top(top::Args),
 }
 

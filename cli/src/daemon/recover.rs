@@ -16,16 +16,23 @@ use crate::{config, runtime};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Run it on the host of the survivor, with its server stopped. Of several survivors take the one whose log ends last: without --yes this
-command says where, and changes nothing.")]
+Run this command on the surviving host, with its server stopped. First confirm that the other
+servers are permanently lost: recovering during a network partition creates two control planes.
+
+The command shows the last log entry, and changes nothing until you confirm. If several servers
+survive, run it on each without confirming, and recover the one with the latest entry.
+
+Examples:
+  systemctl stop roadstead-controlplane
+  ctl server recover")]
 pub(crate) struct Args {
-    /// The server's data directory.
+    /// Data directory of the surviving server.
     #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
-    /// How long tasks that this server does not know are listed before they stop.
+    /// Grace period before tasks unknown to this server are stopped.
     #[arg(long, default_value = "5m", value_name = "DURATION")]
     grace: String,
-    /// Do it without asking.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }

@@ -21,16 +21,24 @@ const KEPT: [&str; 3] = ["ctl.pid", "lost+found", "before-restore-"];
 /// Where a backup is restored to.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Target {
-    /// Where other hosts reach the restored server, as HOST or HOST:PORT. Without it the backup is restored for `ctl dev`.
+    /// Address at which other hosts reach the restored server.
+    ///
+    /// To restore `ctl dev`, omit this flag and pass --data-dir.
     #[arg(long, value_name = "HOST[:PORT]")]
     address: Option<String>,
-    /// The data directory of the server, or that of `ctl dev` [default with --address: /var/lib/roadstead/server].
+    /// Data directory to restore into.
+    ///
+    /// With --address, the default is /var/lib/roadstead/server. Required when you restore `ctl dev`.
     #[arg(long)]
     data_dir: Option<PathBuf>,
-    /// How long tasks that the backup does not know are listed before they stop.
+    /// Grace period before tasks that are not in the backup are stopped.
+    ///
+    /// `ctl status` lists those tasks during this time. There is no grace period when you restore `ctl dev`.
     #[arg(long, default_value = "5m", value_name = "DURATION")]
     grace: String,
-    /// Also where there is a control plane already; its files are moved into a folder beside the new ones.
+    /// Replace an existing control plane in the data directory.
+    ///
+    /// Its files are moved to a before-restore-TIME subdirectory.
     #[arg(long)]
     replace: bool,
 }

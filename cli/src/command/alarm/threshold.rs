@@ -37,13 +37,17 @@ pub(crate) struct Threshold {
 /// How the metric of a threshold is read.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Reading {
-    /// Length of one datapoint of a threshold: a multiple of 10s.
+    /// Length of each evaluation period, as a multiple of 10s.
     #[arg(long, default_value = "1m", value_parser = humantime::parse_duration, value_name = "DURATION")]
     period: Duration,
-    /// What a datapoint is of its period [default: Average; Sum of requests and errors; p95 of latency].
+    /// Statistic to compute for each period.
+    ///
+    /// Defaults to Sum for requests and errors, p95 for latency, and Average for other metrics.
     #[arg(long, value_parser = ["Average", "Sum", "Minimum", "Maximum", "SampleCount", "p50", "p90", "p95", "p99"])]
     statistic: Option<String>,
-    /// Dimension of a metric that is given as NAMESPACE/NAME. Can be repeated.
+    /// Dimension of a NAMESPACE/NAME metric.
+    ///
+    /// Can be repeated.
     #[arg(long = "dimension", value_name = "NAME=VALUE")]
     dimensions: Vec<String>,
 }

@@ -15,32 +15,41 @@ use crate::error::Error;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Switch the former servers off first. The passphrase comes from ROADSTEAD_BACKUP_PASSPHRASE unless a flag names a file.
+Shut down the old servers permanently first. A restore undoes every change made after the backup.
+
+Set ROADSTEAD_BACKUP_PASSPHRASE, or pass --passphrase-file or --key-file.
 
 Examples:
-    ctl restore monday.backup --address 10.0.1.11
-    ctl restore monday.backup --data-dir /var/lib/roadstead-dev --replace")]
+  ctl restore monday.backup --address 10.0.1.11
+  ctl restore monday.backup --data-dir /var/lib/roadstead-dev --replace
+  ctl restore monday.backup --volumes --only default/data")]
 pub(crate) struct Restore {
-    /// The backup.
+    /// Backup file to restore.
     #[arg(required_unless_present = "finish")]
     file: Option<PathBuf>,
     #[command(flatten)]
     key: KeyArgs,
     #[command(flatten)]
     target: restore::Target,
-    /// On the restored control plane: go on now, and stop the tasks that `ctl status` lists as unknown.
+    /// End the grace period on a restored control plane now.
+    ///
+    /// Stops the tasks that `ctl status` lists as unknown.
     #[arg(long, conflicts_with_all = ["file", "address", "data_dir"])]
     finish: bool,
-    /// On the restored control plane: give the volumes the files that they have in the backup.
+    /// Restore the backup's volumes to a running control plane.
+    ///
+    /// Replaces the files in each volume. Stop the services that use the volumes first.
     #[arg(long, conflicts_with_all = ["finish", "address", "data_dir"])]
     volumes: bool,
-    /// With --volumes: the host of all of them from now on, by its container instance.
+    /// Container instance to restore the volumes to (with --volumes).
     #[arg(long, requires = "volumes")]
     instance: Option<String>,
-    /// With --volumes: only this one; may be repeated.
+    /// Restore only this volume (with --volumes).
+    ///
+    /// Can be repeated.
     #[arg(long, requires = "volumes", value_name = "CLUSTER/NAME")]
     only: Vec<String>,
-    /// With --volumes: replace their files without asking.
+    /// Do not ask for confirmation (with --volumes).
     #[arg(long, requires = "volumes")]
     yes: bool,
 }

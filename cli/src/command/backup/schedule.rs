@@ -10,32 +10,39 @@ use crate::{config, output};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-The first backup is written at once, and `ctl status` says how the last one went. With --recipient no server can open what it writes.
+The first backup is written immediately, and `ctl status` shows the result of the latest one.
+With --recipient, the servers cannot decrypt the backups that they write.
 
-Example:
-    ctl backup schedule --to https://s3.eu-west-1.amazonaws.com/our-backups --bucket-region eu-west-1 --bucket-secret backups \\
-        --recipient \"$(ctl backup key backup.key)\"")]
+Examples:
+  ctl backup schedule --to /var/lib/roadstead/server/backups --every 6h --key-file backup.key
+  ctl backup schedule --to https://s3.eu-west-1.amazonaws.com/our-backups \\
+    --bucket-region eu-west-1 --bucket-secret backups --recipient \"$(ctl backup key backup.key)\"
+  ctl backup schedule --off")]
 pub(crate) struct Args {
-    /// A folder on the servers, or a bucket as https://HOST/BUCKET.
+    /// Directory on the servers, or an S3 bucket as `https://HOST/BUCKET`.
+    ///
+    /// The current leader writes each backup, so a directory should be on a mount that all servers share.
     #[arg(long, value_name = "PLACE", required_unless_present = "off")]
     to: Option<String>,
-    /// The time between two backups.
+    /// Time between backups.
     #[arg(long, default_value = "24h", value_name = "DURATION")]
     every: String,
-    /// So many stay; older ones are removed [default: 14].
+    /// Number of recent backups to keep [default: 14].
     #[arg(long, value_name = "COUNT")]
     keep: Option<u32>,
-    /// The secret with the bucket's key, as JSON with accessKeyId and secretAccessKey.
+    /// Secret that holds the bucket's credentials.
+    ///
+    /// Its value must be JSON with the fields `accessKeyId` and `secretAccessKey`.
     #[arg(long, value_name = "SECRET")]
     bucket_secret: Option<String>,
-    /// The bucket's region [default: us-east-1].
+    /// Region of the bucket [default: us-east-1].
     #[arg(long, value_name = "REGION")]
     bucket_region: Option<String>,
     #[command(flatten)]
     key: KeyArgs,
     #[command(flatten)]
     content: Content,
-    /// End the schedule; the backups stay.
+    /// Turn off scheduled backups, and keep the existing ones.
     #[arg(long, conflicts_with = "to")]
     off: bool,
 }

@@ -22,35 +22,52 @@ const ATTEMPTS: u32 = 2;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Make the account with the authority from which certificates are requested.
+    /// Register an account with an ACME certificate authority (CA).
+    ///
+    /// You need an account before you can request certificates.
+    #[command(after_help = "\
+Examples:
+  ctl certificate register --directory https://acme-v02.api.letsencrypt.org/directory \\
+    --email ops@shop.example --agree-to-terms")]
     Register {
-        /// Its ACME directory; that of Let's Encrypt is https://acme-v02.api.letsencrypt.org/directory.
+        /// URL of the CA's ACME directory.
+        ///
+        /// For Let's Encrypt, use `https://acme-v02.api.letsencrypt.org/directory`.
         #[arg(long, value_name = "URL")]
         directory: String,
-        /// Where the authority may write to.
+        /// Contact email address for the account.
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
-        /// You agree to the authority's terms; without this you are told where they are.
+        /// Agree to the CA's terms of service.
+        ///
+        /// Without this flag, the command tells you where to read the terms.
         #[arg(long)]
         agree_to_terms: bool,
-        /// PEM file with the root of the directory's own certificate, if the servers do not trust it.
+        /// PEM file with the root certificate to trust for the ACME directory.
+        ///
+        /// Needed only if the servers do not already trust the directory's HTTPS certificate.
         #[arg(long, value_name = "FILE")]
         ca_bundle: Option<String>,
     },
-    /// Show the account with the authority.
+    /// Show the ACME account.
     Account,
-    /// Get a certificate from the authority, which is then renewed by itself.
+    /// Request a certificate from the ACME certificate authority.
+    ///
+    /// Waits up to 5 minutes for the certificate to be issued. It is then renewed automatically.
+    #[command(after_help = "Examples:\n  ctl certificate request shop.example www.shop.example")]
     Request {
-        /// Names that lead to the load balancers.
+        /// Domain names for the certificate.
+        ///
+        /// Each name must resolve to your load balancers.
         #[arg(required = true)]
         names: Vec<String>,
-        /// Do not wait until it is issued.
+        /// Do not wait for the certificate to be issued.
         #[arg(long)]
         no_wait: bool,
     },
-    /// Order a requested certificate again now, and wait for it.
+    /// Renew an ACME certificate now, and wait for it to be issued.
     Renew {
-        /// ARN or domain name.
+        /// ARN or domain name of the certificate.
         certificate: String,
     },
 }

@@ -16,13 +16,13 @@ const CUT_OFF: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Fault {
-    /// The containers of a task get SIGKILL.
+    /// Kill one task's containers with SIGKILL.
     Task,
-    /// An agent ends without a word, and is back after 2 s.
+    /// Crash an agent, which restarts after 2 seconds.
     Agent,
-    /// The leader does.
+    /// Crash the leader, which restarts after 2 seconds.
     Leader,
-    /// The host of an agent drops all packets for 10 s.
+    /// Drop all packets on an agent's host for 10 seconds.
     Network,
 }
 

@@ -28,16 +28,20 @@ pub(crate) struct Settings {
     /// Cluster that the container instance joins; on the command line --cluster.
     #[arg(skip)]
     pub(crate) cluster: Option<String>,
-    /// Tells apart the agents of one machine [default: roadstead].
+    /// Name that distinguishes agents on the same host [default: roadstead].
     #[arg(long, env = "ROADSTEAD_NAME")]
     pub(crate) name: Option<String>,
-    /// Keeps the identity, records and logs, and a containerd of its own [default: /var/lib/roadstead/agent].
+    /// Data directory [default: /var/lib/roadstead/agent].
+    ///
+    /// Holds the agent's identity, task records, logs and volumes, and the state of its own containerd.
     #[arg(long, env = "ROADSTEAD_DATA_DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Where others reach the ports of this host's tasks [default: 127.0.0.1].
+    /// IP address at which other hosts reach this host's tasks [default: 127.0.0.1].
     #[arg(long, env = "ROADSTEAD_ADDRESS")]
     pub(crate) address: Option<String>,
-    /// An address of this host on which host ports are open; load balancers need that of --address [default: all].
+    /// Open host ports only on this address [default: all addresses].
+    ///
+    /// Can be repeated. Include the value of --address, because load balancers connect to it.
     #[arg(
         long = "publish-address",
         env = "ROADSTEAD_PUBLISH_ADDRESSES",
@@ -46,19 +50,25 @@ pub(crate) struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) publish_addresses: Vec<String>,
-    /// Socket of a containerd that runs already; without it the agent starts its own.
+    /// Socket of an existing containerd to use.
+    ///
+    /// By default, the agent starts its own containerd.
     #[arg(long, env = "ROADSTEAD_CONTAINERD", value_name = "SOCKET")]
     pub(crate) containerd: Option<PathBuf>,
-    /// Where containers in network mode bridge get their addresses, such as 10.213.0.0/16 [default: one to which this host has no route].
+    /// Subnet for containers in bridge network mode, such as 10.213.0.0/16.
+    ///
+    /// Defaults to a subnet to which this host has no route.
     #[arg(long, env = "ROADSTEAD_SUBNET")]
     pub(crate) subnet: Option<String>,
-    /// Where dynamic host ports come from [default: 49153-65535].
+    /// Range for dynamic host ports [default: 49153-65535].
     #[arg(long, env = "ROADSTEAD_DYNAMIC_PORTS", value_name = "FIRST-LAST")]
     pub(crate) dynamic_ports: Option<String>,
-    /// A config.json as `docker login` writes it, with the credentials of registries or the helpers that know them.
+    /// Docker config.json with registry credentials or credential helpers.
     #[arg(long, env = "ROADSTEAD_REGISTRY_AUTH", value_name = "FILE")]
     pub(crate) registry_auth: Option<PathBuf>,
-    /// A registry, as HOST or HOST:PORT, that may speak plain HTTP or have any certificate; those on loopback always may.
+    /// Allow plain HTTP or an unverified certificate for this registry.
+    ///
+    /// Can be repeated. Registries on loopback are always allowed.
     #[arg(
         long = "insecure-registry",
         env = "ROADSTEAD_INSECURE_REGISTRIES",
@@ -67,13 +77,15 @@ pub(crate) struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) insecure_registries: Vec<String>,
-    /// CPU units to offer, 1024 for each core [default: what the machine has].
+    /// CPU units to offer to tasks, at 1024 per core [default: all cores].
     #[arg(long, env = "ROADSTEAD_CPU_UNITS")]
     pub(crate) cpu_units: Option<u32>,
-    /// Memory to offer, such as 4GiB [default: what the machine has].
+    /// Memory to offer to tasks, such as 4GiB [default: all memory].
     #[arg(long, env = "ROADSTEAD_MEMORY", value_name = "SIZE")]
     pub(crate) memory: Option<String>,
-    /// A host port that no task may have [default: 22, 2375, 2376, 51678, 51679].
+    /// Host port that tasks cannot use [default: 22, 2375, 2376, 51678, 51679].
+    ///
+    /// Can be repeated. Your list replaces the default.
     #[arg(
         long = "reserved-port",
         env = "ROADSTEAD_RESERVED_PORTS",
@@ -81,7 +93,9 @@ pub(crate) struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) reserved_ports: Vec<u16>,
-    /// An attribute of the container instance, for placement.
+    /// Attribute of the container instance, for placement constraints.
+    ///
+    /// Can be repeated.
     #[arg(
         long = "attribute",
         env = "ROADSTEAD_ATTRIBUTES",
@@ -90,36 +104,49 @@ pub(crate) struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) attributes: Vec<String>,
-    /// Between the stop signal and SIGKILL, for containers that do not say [default: 30s].
+    /// Time between a container's stop signal and SIGKILL [default: 30s].
+    ///
+    /// A container's own `stopTimeout` overrides this setting.
     #[arg(long, env = "ROADSTEAD_STOP_TIMEOUT", value_name = "DURATION")]
     pub(crate) stop_timeout: Option<String>,
-    /// How long the log of a stopped task can be read; at most the newest 200 are kept [default: 1h].
+    /// How long to keep the logs of stopped tasks [default: 1h].
+    ///
+    /// The agent keeps at most the newest 200 stopped tasks.
     #[arg(
         long,
         env = "ROADSTEAD_STOPPED_TASK_RETENTION",
         value_name = "DURATION"
     )]
     pub(crate) stopped_task_retention: Option<String>,
-    /// How long an image stays that no container has; imported ones stay [default: 1d].
+    /// How long to keep unused images [default: 1d].
+    ///
+    /// Imported images stay until you run `ctl image remove`.
     #[arg(long, env = "ROADSTEAD_IMAGE_RETENTION", value_name = "DURATION")]
     pub(crate) image_retention: Option<String>,
-    /// Unused images go early when all images have more of the disk, by their size in `ctl image list` [default: 25%].
+    /// Maximum share of the disk for images [default: 25%].
+    ///
+    /// Above this limit, unused images are deleted early. The limit counts the sizes that `ctl image list` shows.
     #[arg(long, env = "ROADSTEAD_IMAGE_SHARE", value_name = "PERCENT")]
     pub(crate) image_share: Option<String>,
-    /// The most of the disk that the logs of stopped tasks can take [default: 20%].
+    /// Maximum share of the disk for the logs of stopped tasks [default: 20%].
     #[arg(long, env = "ROADSTEAD_STOPPED_TASK_SHARE", value_name = "PERCENT")]
     pub(crate) stopped_task_share: Option<String>,
-    /// Drains this host when the file exists; its first line says why.
+    /// Drain this host when this file exists.
+    ///
+    /// The file's first line is recorded as the reason.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_FILE", value_name = "FILE")]
     pub(crate) end_notice_file: Option<PathBuf>,
-    /// Drains this host when the program at this path, which runs every 2s without arguments, prints a line and succeeds.
+    /// Drain this host when this program prints a line and exits with code 0.
+    ///
+    /// The agent runs the program every 2 seconds, without arguments or a shell.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_COMMAND", value_name = "PROGRAM")]
     pub(crate) end_notice_command: Option<PathBuf>,
-    /// Drains this host when EC2's metadata service at this address, 169.254.169.254:80 on EC2, has a spot interruption notice;
-    /// nobody is asked by default.
+    /// Drain this host when this EC2 metadata service reports a spot interruption.
+    ///
+    /// On EC2, use 169.254.169.254:80. Off by default.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_EC2", value_name = "ADDRESS:PORT")]
     pub(crate) end_notice_ec2: Option<String>,
-    /// An OCI runtime in place of runc.
+    /// OCI runtime to use instead of runc.
     #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
     pub(crate) oci_runtime: Option<PathBuf>,
 }

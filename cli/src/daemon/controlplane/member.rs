@@ -21,10 +21,10 @@ const LOG: &str = "log.redb";
 /// What a host says of the server that it becomes.
 #[derive(Debug, clap::Args)]
 pub(super) struct NewServer {
-    /// Where other hosts reach this one, as HOST or HOST:PORT [default port: 7443].
+    /// Address at which other hosts reach this server [default port: 7443].
     #[arg(long, value_name = "HOST[:PORT]")]
     address: String,
-    /// The server's data directory.
+    /// Data directory of the server.
     #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
 }

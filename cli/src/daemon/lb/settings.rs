@@ -19,39 +19,52 @@ pub(super) struct Settings {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) endpoints: Vec<String>,
-    /// Serves from this table alone, without a control plane; reread on SIGHUP.
+    /// Serve from this table file instead of a control plane.
+    ///
+    /// Send SIGHUP to reload the file.
     #[arg(long, env = "ROADSTEAD_TABLE", value_name = "FILE")]
     pub(super) table: Option<PathBuf>,
-    /// Holds the id and the last known good table [default: /var/lib/roadstead/lb].
+    /// Data directory [default: /var/lib/roadstead/lb].
+    ///
+    /// Holds the node's identity and its last known good routing table.
     #[arg(long, env = "ROADSTEAD_DATA_DIR")]
     pub(super) data_dir: Option<PathBuf>,
-    /// Address that every listener binds [default: 0.0.0.0].
+    /// Address that all listeners bind to [default: 0.0.0.0].
     #[arg(long, env = "ROADSTEAD_BIND", value_name = "ADDRESS")]
     pub(super) bind: Option<String>,
-    /// Threads that serve requests; 0 is one per core [default: 0].
+    /// Number of worker threads, or 0 for one per core [default: 0].
     #[arg(long, env = "ROADSTEAD_WORKERS")]
     pub(super) workers: Option<usize>,
-    /// Availability zone of this load balancer, for target groups that keep to it; agents have it as the attribute
-    /// ecs.availability-zone.
+    /// Availability zone of this load balancer.
+    ///
+    /// Target groups with `--cross-zone false` match it against each instance's ecs.availability-zone attribute.
     #[arg(long, env = "ROADSTEAD_ZONE")]
     pub(super) zone: Option<String>,
-    /// Where one line per request goes; none by default.
+    /// Write an access log to this file [default: off].
     #[arg(long, env = "ROADSTEAD_ACCESS_LOG", value_name = "FILE")]
     pub(super) access_log: Option<PathBuf>,
-    /// How a line of the access log is written: `json`, or `alb` for the fields of ALB's [default: json].
+    /// Access log format: `json` or `alb` [default: json].
     #[arg(long, env = "ROADSTEAD_ACCESS_LOG_FORMAT", value_name = "FORMAT")]
     pub(super) access_log_format: Option<String>,
-    /// Where Prometheus may read metrics, such as 127.0.0.1:9464; nowhere by default. Whoever reaches it may read them.
+    /// Serve Prometheus metrics on this address [default: off].
+    ///
+    /// For example, 127.0.0.1:9464. The endpoint has no authentication.
     #[arg(long, env = "ROADSTEAD_METRICS", value_name = "ADDRESS:PORT")]
     pub(super) metrics: Option<String>,
-    /// Where it answers as a name server for the zones of `ctl dns`, such as 192.0.2.1:53; nowhere by default.
+    /// Serve the zones from `ctl dns` on this address [default: off].
+    ///
+    /// Use a specific address of this host, such as 192.0.2.1:53.
     #[arg(long, env = "ROADSTEAD_DNS", value_name = "ADDRESS:PORT")]
     pub(super) dns: Option<String>,
-    /// Gives every request a traceparent and an X-Amzn-Trace-Id, and marks this share of new traces as sampled, 0 to 100
-    /// [default: 100 with --otlp-endpoint; otherwise no ids are made].
+    /// Enable tracing, and sample this percentage of new traces (0 to 100).
+    ///
+    /// Every request gets `traceparent` and `X-Amzn-Trace-Id` headers. Defaults to 100 with --otlp-endpoint. With neither flag, tracing is
+    /// off.
     #[arg(long, env = "ROADSTEAD_TRACE_PERCENT", value_name = "PERCENT")]
     pub(super) trace_percent: Option<f64>,
-    /// Collector that gets a span for each sampled request by OTLP/HTTP, such as http://127.0.0.1:4318; none by default.
+    /// Export spans of sampled requests to this OTLP/HTTP collector [default: off].
+    ///
+    /// For example, `http://127.0.0.1:4318`. The path defaults to /v1/traces.
     #[arg(
         long,
         env = "ROADSTEAD_OTLP_ENDPOINT",
@@ -59,49 +72,57 @@ pub(super) struct Settings {
         value_name = "URL"
     )]
     pub(super) otlp_endpoint: Option<String>,
-    /// Longest head of a request [default: 64KiB].
+    /// Maximum size of a request line and its headers [default: 64KiB].
     #[arg(long, env = "ROADSTEAD_MAX_HEADER", value_name = "SIZE")]
     pub(super) max_header: Option<String>,
-    /// Most client connections at once [default: 65536].
+    /// Maximum number of concurrent client connections [default: 65536].
     #[arg(long, env = "ROADSTEAD_MAX_CONNECTIONS")]
     pub(super) max_connections: Option<usize>,
-    /// Most connections at once of one client address, or of one IPv6 /64; further ones are closed [default: 16384].
+    /// Maximum concurrent connections from one client address [default: 16384].
+    ///
+    /// Further connections are closed immediately. An IPv6 /64 prefix counts as one address.
     #[arg(long, env = "ROADSTEAD_MAX_CONNECTIONS_PER_ADDRESS")]
     pub(super) max_connections_per_address: Option<usize>,
-    /// Most requests under way at once; further ones are answered with 503 [default: 65536].
+    /// Maximum number of concurrent requests [default: 65536].
+    ///
+    /// Further requests get status 503.
     #[arg(long, env = "ROADSTEAD_MAX_REQUESTS")]
     pub(super) max_requests: Option<usize>,
-    /// Requests after which a client's connection is ended, with notice [default: 10000].
+    /// Close a client connection gracefully after this many requests [default: 10000].
     #[arg(long, env = "ROADSTEAD_MAX_REQUESTS_PER_CONNECTION")]
     pub(super) max_requests_per_connection: Option<u64>,
-    /// Age at which a client's connection is ended, with notice [default: 1h].
+    /// Close a client connection gracefully at this age [default: 1h].
     #[arg(long, env = "ROADSTEAD_MAX_CONNECTION_AGE", value_name = "DURATION")]
     pub(super) max_connection_age: Option<String>,
-    /// Bytes a second that a client which lags for the target timeout must have sent or taken; 0 is any [default: 240].
+    /// Minimum client transfer rate in bytes per second [default: 240].
+    ///
+    /// A request is aborted if its client falls behind this rate by more than --target-timeout. 0 allows any rate.
     #[arg(long, env = "ROADSTEAD_MIN_CLIENT_RATE", value_name = "BYTES")]
     pub(super) min_client_rate: Option<u32>,
-    /// How long a client may be idle, or take to send a request's head [default: 60s].
+    /// Timeout for an idle client, and for receiving request headers [default: 60s].
     #[arg(long, env = "ROADSTEAD_CLIENT_TIMEOUT", value_name = "DURATION")]
     pub(super) client_timeout: Option<String>,
-    /// How long a target may take to accept a connection and, over TLS, to shake hands [default: 10s].
+    /// Timeout for connecting to a target, including TLS [default: 10s].
     #[arg(long, env = "ROADSTEAD_CONNECT_TIMEOUT", value_name = "DURATION")]
     pub(super) connect_timeout: Option<String>,
-    /// How long nothing may move while a request is with a target [default: 60s].
+    /// Idle timeout while a target handles a request [default: 60s].
     #[arg(long, env = "ROADSTEAD_TARGET_TIMEOUT", value_name = "DURATION")]
     pub(super) target_timeout: Option<String>,
-    /// How long nothing may move on a connection of a TCP listener [default: 350s].
+    /// Idle timeout for connections on TCP listeners [default: 350s].
     #[arg(long, env = "ROADSTEAD_TCP_TIMEOUT", value_name = "DURATION")]
     pub(super) tcp_timeout: Option<String>,
-    /// How long a connection to a target is kept unused [default: 4s].
+    /// How long to keep an idle connection to a target for reuse [default: 4s].
     #[arg(long, env = "ROADSTEAD_POOL_TIMEOUT", value_name = "DURATION")]
     pub(super) pool_timeout: Option<String>,
-    /// Most unused connections that each worker keeps per target [default: 512].
+    /// Maximum idle connections per worker and target [default: 512].
     #[arg(long, env = "ROADSTEAD_POOL_SIZE")]
     pub(super) pool_size: Option<usize>,
-    /// How long requests may go on after the order to stop [default: 30s].
+    /// Time for requests to finish when the process is stopped [default: 30s].
     #[arg(long, env = "ROADSTEAD_STOP_TIMEOUT", value_name = "DURATION")]
     pub(super) stop_timeout: Option<String>,
-    /// How long requests and tunnels may go on in a process that has handed over to its successor [default: 5m].
+    /// Time for the old process to finish requests after a handover [default: 5m].
+    ///
+    /// Also applies to tunnels and WebSocket connections.
     #[arg(long, env = "ROADSTEAD_HANDOVER_TIMEOUT", value_name = "DURATION")]
     pub(super) handover_timeout: Option<String>,
 }
