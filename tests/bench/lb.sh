@@ -7,6 +7,7 @@
 #
 # WORK is any of  h1-64 h1-512 h1-100k https handshakes http2 latency idle flood attacks rules;  h1-64 without it, and `all` is all.
 # ROUNDS (7) and SECONDS_EACH (4) set how often and how long; latency has five times as many rounds, of two seconds.
+# With BASELINE=FILE, the CPU workloads compare `ctl lb` with that other `ctl` binary instead of with nginx and HAProxy.
 set -euo pipefail
 export PATH="$PATH:/usr/sbin:/sbin"
 
@@ -134,6 +135,13 @@ start_proxies() {
 
 start backend nginx -c "$work/backend.conf"
 start_proxies
+if [ -n "${BASELINE-}" ]; then
+    port[baseline]=18086 secure[baseline]=18096
+    sed "s/= ${port[roadstead]}/= ${port[baseline]}/; s/= ${secure[roadstead]}/= ${secure[baseline]}/; s/= ${port[ruled]}/= 18087/" \
+        "$work/table.toml" >"$work/baseline.toml"
+    start baseline "$BASELINE" lb --table "$work/baseline.toml" --bind 127.0.0.1 --data-dir "$work/baseline" \
+        --max-requests-per-connection 1000000000
+fi
 
 failed() {
     cat "$work/out" >&2
@@ -247,6 +255,18 @@ cpu() {
     compared "$1" "$work/results"
 }
 
+# Two builds differ by less than two rounds do, so this runs many short rounds in random order.
+against_baseline() {
+    local name seconds=1
+    : >"$work/results"
+    for _ in $(seq $((5 * rounds))); do
+        for name in $(shuf --echo baseline roadstead); do
+            measured "$name" "$name" 100000 ask "$1" "$name"
+        done
+    done
+    python3 "$(dirname "$0")/ratios.py" "$1, CPU s per 100,000" "$work/results"
+}
+
 # Latency differs more from round to round than from proxy to proxy: many short rounds, each in an order of its own, and a second nginx that
 # tells what a difference between two of the same is.
 latency() {
@@ -357,7 +377,7 @@ for kind in "$@"; do
         idle) idle ;;
         flood) idle silent ;;
         attacks) attacks ;;
-        *) cpu "$kind" ;;
+        *) if [ -n "${BASELINE-}" ]; then against_baseline "$kind"; else cpu "$kind"; fi ;;
     esac
 done
 goals

@@ -1,4 +1,4 @@
-"""Prints a table of what was measured in rounds, with how far its ratios to two peers may be by chance.
+"""Prints a table of what was measured in rounds, with how far its ratios to the peers may be by chance.
 
     ratios.py TITLE RESULTS
 
@@ -10,7 +10,7 @@ import random
 import statistics
 import sys
 
-PEERS = ("nginx", "haproxy")
+PEER_TITLES = {"nginx": "nginx", "haproxy": "HAProxy", "baseline": "the baseline"}
 DRAWS = 2000
 
 title, results = sys.argv[1:]
@@ -19,7 +19,8 @@ with open(results, encoding="utf-8") as lines:
     for line in lines:
         name, value = line.split()
         measured.setdefault(name, []).append(float(value))
-rounds = len(measured[PEERS[0]])
+peers = [name for name in PEER_TITLES if name in measured]
+rounds = len(measured[peers[0]])
 
 
 def ratio(values, peer):
@@ -33,8 +34,9 @@ def ratio(values, peer):
     return f"{of(range(rounds)):.2f} ({least:.3f} to {most:.3f})"
 
 
-print(f"\n| {title}: {rounds} rounds | median (least to most) | times nginx (95 of 100) | times HAProxy (95 of 100) |\n|---|---|---|---|")
+columns = " | ".join(f"times {PEER_TITLES[peer]} (95 of 100)" for peer in peers)
+print(f"\n| {title}: {rounds} rounds | median (least to most) | {columns} |\n|---|---|{'---|' * len(peers)}")
 for name in sorted(measured):
     values = measured[name]
-    to_peers = " | ".join("1" if name == peer else ratio(values, measured[peer]) for peer in PEERS)
+    to_peers = " | ".join("1" if name == peer else ratio(values, measured[peer]) for peer in peers)
     print(f"| {name} | {statistics.median(values):.3g} ({min(values):.3g} to {max(values):.3g}) | {to_peers} |")
