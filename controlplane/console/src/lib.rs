@@ -1,4 +1,4 @@
-//! The console: pages for people, and the rules behind them. It opens no socket; the server's `aws/console.rs` does.
+//! The console: pages for people, and the rules behind them. It opens no socket; the server's `front/console.rs` does.
 //!
 //! `files` serves the application in `web/`. `overview` says of everything whether it is well and why not, and `search` finds text in a log.
 
