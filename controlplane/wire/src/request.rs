@@ -94,15 +94,19 @@ pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
         verbatim: false,
         problems: &problems,
     });
-    let mut problems = problems.into_inner();
+    let problems = problems.into_inner();
     match read {
-        Ok(request) if problems.is_empty() => return Ok(request),
-        Ok(_) => {}
-        Err(error) => problems.push(Problem {
-            path: String::new(),
-            what: error.to_string(),
-        }),
+        Ok(request) if problems.is_empty() => Ok(request),
+        read => Err(innermost(problems, read.err())),
     }
+}
+
+/// Returns the most specific problems. This is separate from [`read`], which is compiled once for each request type.
+fn innermost(mut problems: Vec<Problem>, error: Option<Error>) -> Vec<Problem> {
+    problems.extend(error.map(|error| Problem {
+        path: String::new(),
+        what: error.to_string(),
+    }));
     // Of a member and one within it, the inner one says more.
     let all = problems.clone();
     problems.retain(|outer| {
@@ -112,7 +116,7 @@ pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
         };
         !all.iter().any(within)
     });
-    Err(problems)
+    problems
 }
 
 /// Returns why a member of a message is not taken, if that is known.
