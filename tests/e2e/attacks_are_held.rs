@@ -119,8 +119,9 @@ async fn tls_has_no_weakness_above_low() -> anyhow::Result<()> {
     let _front = front::start(folder.path(), port, &table, &[]).await?;
     let findings = folder.path().join("findings.json");
     let scan = Command::new("testssl")
-        // The test's network has no name server, so every lookup would time out.
+        // The test's network has no name server, so every lookup would time out. testssl also probes openssl with the name `invalid.`.
         .args(["--nodns", "none"])
+        .env("RES_OPTIONS", "attempts:0")
         .args([
             "--quiet",
             "--color",
