@@ -136,8 +136,8 @@ Examples:
     /// Run a control plane server.
     #[command(after_help = "\
 Examples:
-  ctl controlplane init --address 10.0.0.11
-  ctl controlplane --config /etc/roadstead/controlplane.toml")]
+  ctl server init --address 10.0.0.11
+  ctl server run --config /etc/roadstead/controlplane.toml")]
     Controlplane(controlplane::Args),
     /// Run the agent, which runs containers on this host.
     ///
@@ -145,16 +145,16 @@ Examples:
     #[command(after_help = "\
 Examples:
   ctl agent join --server https://10.0.0.11:7443 --token-file token
-  ctl agent --address 10.0.0.21")]
+  ctl agent run --address 10.0.0.21")]
     Agent(Box<agent::Args>),
     /// Run a load balancer node on this host.
     ///
     /// To manage the load balancers that nodes serve, use `ctl load-balancer`.
     #[command(after_help = "\
 Examples:
-  ctl lb join --server https://10.0.0.11:7443 --token-file token
-  ctl lb --config /etc/roadstead/lb.toml
-  ctl lb --check --config /etc/roadstead/lb.toml")]
+  ctl load-balancer join --server https://10.0.0.11:7443 --token-file token
+  ctl load-balancer run --config /etc/roadstead/lb.toml
+  ctl load-balancer run --check --config /etc/roadstead/lb.toml")]
     Lb(Box<lb::Args>),
     /// Manage this host's images, and scan images in the registry.
     #[command(subcommand)]

@@ -1,4 +1,4 @@
-//! `ctl lb top`: what every load balancer does now, by listener, target group and target.
+//! `ctl load-balancer top`: what every load balancer does now, by listener, target group and target.
 //!
 //! `rates` makes rates of two looks at the counters, `page` makes text of rates, both of them pure. Here is the thin loop.
 

@@ -15,9 +15,10 @@ pub(crate) enum Command {
     ///
     /// Only containers that start afterwards get the new variables.
     #[command(
-        after_help = "Examples:\n  ctl environment-file put arn:aws:s3:::config/prod.env prod.env"
+        after_help = "Examples:\n  ctl environment-file set arn:aws:s3:::config/prod.env prod.env"
     )]
-    Put {
+    #[command(alias = "put")]
+    Set {
         /// Name of the file in task definitions.
         ///
         /// Use `arn:aws:s3:::BUCKET/FILE.env` or `s3://BUCKET/FILE.env`.
@@ -39,7 +40,7 @@ pub(crate) enum Command {
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
-        Command::Put { arn, file } => {
+        Command::Set { arn, file } => {
             let request = PutEnvironmentFileRequest {
                 arn: Some(arn_of(&arn)),
                 content: Some(input::read_text(&file)?),

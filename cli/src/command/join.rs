@@ -21,9 +21,9 @@ const NEXT_RENEWAL: &str = "next-renewal";
 pub(crate) struct Args {
     #[command(flatten)]
     join: join::Invitation,
-    /// Your user name, as used in logs and by `ctl operator remove`.
+    /// Your user name, as used in logs and by `ctl operator delete`.
     ///
-    /// Ignored if the token comes from `ctl operator add`, which sets the name.
+    /// Ignored if the token comes from `ctl operator create`, which sets the name.
     #[arg(long, default_value = "operator")]
     name: String,
 }

@@ -16,7 +16,7 @@ use crate::output;
 pub(crate) enum Command {
     /// Create a listener on a load balancer port.
     ///
-    /// Every `ctl lb` process listens on the port. The listener uses HTTP unless you pass --certificate or --tcp.
+    /// Every `ctl load-balancer run` process listens on the port. The listener uses HTTP unless you pass --certificate or --tcp.
     ///
     /// Give it a default action for requests that match no rule: --target-group, --redirect or --fixed-response.
     #[command(after_help = "\
@@ -43,9 +43,10 @@ Examples:
     /// Settings that you omit keep their current values.
     #[command(after_help = "\
 Examples:
-  ctl listener modify shop:80 --target-group web=9 --target-group next=1
-  ctl listener modify shop:443 --rate-limit 50 --burst 100")]
-    Modify {
+  ctl listener update shop:80 --target-group web=9 --target-group next=1
+  ctl listener update shop:443 --rate-limit 50 --burst 100")]
+    #[command(alias = "modify")]
+    Update {
         /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
         #[command(flatten)]
@@ -67,7 +68,7 @@ Examples:
     },
     /// Remove a certificate from a listener.
     ///
-    /// You cannot remove the default certificate. Replace it with `ctl listener modify --certificate`.
+    /// You cannot remove the default certificate. Replace it with `ctl listener update --certificate`.
     RemoveCertificate {
         /// Listener, as LOAD_BALANCER:PORT or an ARN.
         listener: String,
@@ -125,7 +126,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::elb::listeners(&response.listeners)
             })
         }
-        Command::Modify {
+        Command::Update {
             listener,
             protocol,
             limits,

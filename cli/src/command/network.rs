@@ -17,9 +17,10 @@ pub(crate) enum Command {
     /// Changing the mode or a port interrupts traffic between tasks on different hosts for a few seconds.
     #[command(after_help = "\
 Examples:
-  ctl network set --mode wireguard
-  ctl network set --range 10.96.0.0/14")]
-    Set(Set),
+  ctl network update --mode wireguard
+  ctl network update --range 10.96.0.0/14")]
+    #[command(alias = "set")]
+    Update(Set),
 }
 
 #[derive(Debug, clap::Args)]
@@ -54,7 +55,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         let mut network = NetworkClient::new(channel);
         match &command {
             Command::Describe => network.describe_network(DescribeNetworkRequest {}).await,
-            Command::Set(set) => {
+            Command::Update(set) => {
                 let settings = NetworkSettings {
                     mode: set.mode.clone(),
                     range: set.range.clone(),

@@ -18,9 +18,10 @@ pub(crate) enum Command {
     /// The user passes the token to `ctl join` on their own machine.
     #[command(after_help = "\
 Examples:
-  ctl operator add alice --role operator --cluster prod > token
-  ctl operator add bob --role viewer --valid 8h > token")]
-    Add {
+  ctl operator create alice --role operator --cluster prod > token
+  ctl operator create bob --role viewer --valid 8h > token")]
+    #[command(alias = "add")]
+    Create {
         #[command(flatten)]
         grant: Grant,
         /// How long the token is valid, up to 24h.
@@ -41,8 +42,9 @@ Examples:
     ///
     /// Ends the user's certificates, connections, console sessions and access keys. Tokens and access keys that the
     /// user created under other names stay valid.
-    #[command(after_help = "Examples:\n  ctl operator remove alice")]
-    Remove {
+    #[command(after_help = "Examples:\n  ctl operator delete alice")]
+    #[command(alias = "remove")]
+    Delete {
         /// Name of the user.
         ///
         /// For a user who joined with a token from `ctl token create`, use the name from `ctl join --name`.
@@ -94,7 +96,7 @@ pub(crate) struct Provider {
 /// The connection's cluster is that of the flag alone: the context's must not narrow a role unseen.
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
-        Command::Add { grant, valid } => {
+        Command::Create { grant, valid } => {
             put(
                 connection,
                 grant,
@@ -115,7 +117,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::people::operators(&listed.operators)
             })
         }
-        Command::Remove { name } => {
+        Command::Delete { name } => {
             let request = DeleteOperatorRequest {
                 name: Some(name.clone()),
             };

@@ -30,14 +30,16 @@ pub(crate) enum Command {
     /// Settings that you omit keep their current values.
     #[command(after_help = "\
 Examples:
-  ctl registry set --address registry.example.com:7480
-  ctl registry set --refuse-findings critical")]
-    Set(Box<Set>),
+  ctl registry update --address registry.example.com:7480
+  ctl registry update --refuse-findings critical")]
+    #[command(alias = "set")]
+    Update(Box<Set>),
     /// Add a pull-through cache for another registry.
     ///
     /// Hosts then pull that registry's images through the cache. Task definitions keep their image names.
-    #[command(after_help = "Examples:\n  ctl registry add-cache docker-hub docker.io")]
-    AddCache {
+    #[command(after_help = "Examples:\n  ctl registry create-cache docker-hub docker.io")]
+    #[command(alias = "add-cache")]
+    CreateCache {
         /// Prefix for the names of the cached repositories, such as docker-hub.
         prefix: String,
         /// Upstream registry, as `HOST[:PORT]`, or `http://HOST:PORT` without TLS.
@@ -49,7 +51,8 @@ Examples:
         secret: Option<String>,
     },
     /// Remove a pull-through cache, but keep its repositories.
-    RemoveCache {
+    #[command(alias = "remove-cache")]
+    DeleteCache {
         /// Prefix of the cache to remove.
         prefix: String,
     },
@@ -133,7 +136,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             return connection.show(&connection.call(call).await?, output::registry::registry);
         }
-        Command::Set(set) => ConfigureRegistryRequest {
+        Command::Update(set) => ConfigureRegistryRequest {
             address: set.address,
             add_addresses: set.add_addresses,
             remove_addresses: set.remove_addresses,
@@ -147,7 +150,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             }),
             ..unchanged
         },
-        Command::AddCache {
+        Command::CreateCache {
             prefix,
             upstream,
             secret,
@@ -159,7 +162,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             }),
             ..unchanged
         },
-        Command::RemoveCache { prefix } => ConfigureRegistryRequest {
+        Command::DeleteCache { prefix } => ConfigureRegistryRequest {
             remove_cache: Some(prefix),
             ..unchanged
         },

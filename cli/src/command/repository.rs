@@ -24,9 +24,10 @@ Examples:
     /// Settings that you omit keep their current values.
     #[command(after_help = "\
 Examples:
-  ctl repository set shop/web --immutable --except latest
-  ctl repository set shop/web --lifecycle-policy policy.json")]
-    Set(Settings),
+  ctl repository update shop/web --immutable --except latest
+  ctl repository update shop/web --lifecycle-policy policy.json")]
+    #[command(alias = "set")]
+    Update(Settings),
     /// List repositories.
     List,
     /// List a repository's images, newest first.
@@ -89,7 +90,7 @@ pub(crate) struct Settings {
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Create(settings) => put(settings, true, connection).await,
-        Command::Set(settings) => put(settings, false, connection).await,
+        Command::Update(settings) => put(settings, false, connection).await,
         Command::List => {
             let call = async |to| {
                 client(to)

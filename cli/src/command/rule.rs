@@ -38,9 +38,10 @@ Examples:
     /// New conditions replace all existing ones, so repeat any that you want to keep.
     #[command(after_help = "\
 Examples:
-  ctl rule modify shop:80:10 --path '/api/*' --path '/v2/*'
-  ctl rule modify shop:80:10 --target-group api=9 --target-group next=1")]
-    Modify {
+  ctl rule update shop:80:10 --path '/api/*' --path '/v2/*'
+  ctl rule update shop:80:10 --target-group api=9 --target-group next=1")]
+    #[command(alias = "modify")]
+    Update {
         /// Rule, as LOAD_BALANCER:PORT:PRIORITY or an ARN.
         rule: String,
         #[command(flatten)]
@@ -92,7 +93,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?;
             connection.show(&response, |response| output::elb::rules(&response.rules))
         }
-        Command::Modify {
+        Command::Update {
             rule,
             conditions,
             action,

@@ -11,8 +11,9 @@ pub(crate) enum Command {
     /// Permanently remove a server from the control plane.
     ///
     /// Use this command for a server that will not return. Its certificate is revoked, and its number is never reused.
-    #[command(after_help = "Examples:\n  ctl server remove 3")]
-    Remove {
+    #[command(after_help = "Examples:\n  ctl server delete 3")]
+    #[command(alias = "remove")]
+    Delete {
         /// Number of the server, as shown by `ctl status`.
         #[arg(value_name = "SERVER")]
         id: i64,
@@ -24,7 +25,7 @@ pub(crate) enum Command {
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
-    let Command::Remove { id } = command else {
+    let Command::Delete { id } = command else {
         unreachable!("a recovery needs no connection");
     };
     let request = RemoveMemberRequest { id: Some(id) };

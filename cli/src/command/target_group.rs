@@ -48,9 +48,10 @@ Examples:
     /// Settings that you omit keep their current values. The defaults shown apply to new target groups.
     #[command(after_help = "\
 Examples:
-  ctl target-group modify web --algorithm least_outstanding_requests
-  ctl target-group modify web --requests-per-target 100 --wait 10s")]
-    Modify {
+  ctl target-group update web --algorithm least_outstanding_requests
+  ctl target-group update web --requests-per-target 100 --wait 10s")]
+    #[command(alias = "modify")]
+    Update {
         /// Name or ARN of the target group.
         #[arg(value_name = "TARGET_GROUP")]
         target_group: String,
@@ -100,7 +101,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::elb::target_groups(&response.target_groups)
             })
         }
-        Command::Modify {
+        Command::Update {
             target_group,
             settings,
         } => {

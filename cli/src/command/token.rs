@@ -24,7 +24,7 @@ Examples:
     Create {
         /// Role to join as: server, agent, load-balancer or operator.
         ///
-        /// A server or operator token gives full access. To give a user limited access, use `ctl operator add`.
+        /// A server or operator token gives full access. To give a user limited access, use `ctl operator create`.
         #[arg(long)]
         role: String,
         /// How long the token is valid, up to 24h.

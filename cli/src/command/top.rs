@@ -1,4 +1,4 @@
-//! `ctl top`: what tasks and container instances use now. `ctl lb top` does the same for load balancers.
+//! `ctl top`: what tasks and container instances use now. `ctl load-balancer top` does the same for load balancers.
 //!
 //! `rates` makes rates of two looks at the counters, `page` makes text of rates, both of them pure. Here is the thin loop.
 

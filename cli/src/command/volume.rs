@@ -22,8 +22,9 @@ pub(crate) enum Command {
     /// Permanently delete a volume and all its files.
     ///
     /// The volume must not be in use by any task.
-    #[command(after_help = "Examples:\n  ctl volume remove shop-data")]
-    Remove {
+    #[command(after_help = "Examples:\n  ctl volume delete shop-data")]
+    #[command(alias = "remove")]
+    Delete {
         /// Name of the volume.
         #[arg(value_name = "VOLUME")]
         name: String,
@@ -45,7 +46,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Backup(backup) => backup::run(connection, backup).await,
         Command::Restore(restore) => restore::run(connection, restore).await,
-        Command::Remove { name } => {
+        Command::Delete { name } => {
             let request = RemoveVolumeRequest {
                 cluster: connection.cluster.clone(),
                 name: Some(name.clone()),

@@ -1,6 +1,6 @@
-//! `ctl agent`: the agent of this host, and its removal.
+//! `ctl agent run`: the agent of this host, and its removal.
 //!
-//! The settings in force are kept in the data directory as `agent.toml`, so that `ctl agent remove`
+//! The settings in force are kept in the data directory as `agent.toml`, so that `ctl agent delete`
 //! and `ctl image import` later act on the same containerd, under the same name.
 
 mod settings;
@@ -58,7 +58,8 @@ enum Command {
     /// Remove an agent's containers, networks and data from this host.
     ///
     /// Also removes the agent's own containerd. Stop the agent first.
-    Remove {
+    #[command(alias = "remove")]
+    Delete {
         /// Data directory of the agent.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
@@ -87,7 +88,7 @@ pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> R
     logging::start(logging::Level::INFO)?;
     match args.command {
         Some(Command::Join { join, data_dir }) => return join_as_agent(&join, &data_dir),
-        Some(Command::Remove {
+        Some(Command::Delete {
             data_dir,
             name,
             with_volumes,
@@ -133,7 +134,7 @@ fn join_as_agent(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> 
     let joined = join.join(Applicant::Agent(id.clone()))?;
     join::keep(&data_dir, &joined, None)?;
     output::write_line(&format!(
-        "joined as container instance {id}; start it with `ctl agent --address ADDRESS`, where others reach this host's tasks"
+        "joined as container instance {id}; start it with `ctl agent run --address ADDRESS`, where others reach this host's tasks"
     ))
 }
 

@@ -1,4 +1,4 @@
-//! `ctl controlplane`: one server of the control plane.
+//! `ctl server run`: one server of the control plane.
 
 mod member;
 
@@ -49,17 +49,17 @@ impl Args {
 enum Command {
     /// Set up this host as the first server of a new control plane.
     ///
-    /// Afterwards, start the server with `ctl controlplane`.
-    #[command(after_help = "Examples:\n  ctl controlplane init --address 10.0.0.11")]
+    /// Afterwards, start the server with `ctl server run`.
+    #[command(after_help = "Examples:\n  ctl server init --address 10.0.0.11")]
     Init {
         #[command(flatten)]
         server: member::NewServer,
     },
     /// Join this host to a control plane as an additional server.
     ///
-    /// Requires a token from `ctl token create --role server`. Afterwards, start the server with `ctl controlplane`.
+    /// Requires a token from `ctl token create --role server`. Afterwards, start the server with `ctl server run`.
     #[command(
-        after_help = "Examples:\n  ctl controlplane join --server https://10.0.0.11:7443 --token-file token --address 10.0.0.12"
+        after_help = "Examples:\n  ctl server join --server https://10.0.0.11:7443 --token-file token --address 10.0.0.12"
     )]
     Join {
         #[command(flatten)]
@@ -323,7 +323,7 @@ fn socket(listen: Option<&str>, data_dir: &Path) -> Result<PathBuf, ConfigError>
     socket.ok_or_else(|| ConfigError::Value {
         key: "listen",
         value: text.to_owned(),
-        cause: "it is a socket of this host, as unix:/path; `ctl controlplane init` lets other hosts in".into(),
+        cause: "it is a socket of this host, as unix:/path; `ctl server init` lets other hosts in".into(),
     })
 }
 

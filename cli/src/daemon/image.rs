@@ -40,8 +40,9 @@ Examples:
     /// Remove unused images from this host.
     ///
     /// The agent eventually removes unused images automatically, unless they were imported.
-    #[command(after_help = "Examples:\n  ctl image remove web:7")]
-    Remove {
+    #[command(after_help = "Examples:\n  ctl image delete web:7")]
+    #[command(alias = "remove")]
+    Delete {
         /// Image names, such as `nginx` or `registry.example.com/web:7`.
         #[arg(required = true)]
         images: Vec<String>,
@@ -143,7 +144,7 @@ pub(crate) fn run(command: Command, format: Format) -> Result<(), Error> {
                 Format::Json => output::write_line(&output::json(&Images { images })?),
             }
         }
-        Command::Remove { images, host } => {
+        Command::Delete { images, host } => {
             runtime::block_on(remove(&host.config()?, &images))?;
             named(images, format)
         }
@@ -208,7 +209,7 @@ fn meant(
         None => {
             let places: Vec<_> = places.iter().map(|one| one.display().to_string()).collect();
             return Err(Error::Unfit(format!(
-                "no agent was ever started in {}: start it first (`ctl dev` or `ctl agent`), or say which is meant with --data-dir, or with --name and --containerd",
+                "no agent was ever started in {}: start it first (`ctl dev` or `ctl agent run`), or say which is meant with --data-dir, or with --name and --containerd",
                 places.join(" or ")
             )));
         }

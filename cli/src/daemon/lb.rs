@@ -1,4 +1,4 @@
-//! `ctl lb`: a load balancer, told by the control plane or by a table file.
+//! `ctl load-balancer run`: a load balancer, told by the control plane or by a table file.
 
 mod settings;
 
@@ -51,7 +51,7 @@ enum Command {
     ///
     /// Exchanges a token from `ctl token create --role load-balancer` for the node's certificate.
     #[command(
-        after_help = "Examples:\n  ctl lb join --server https://10.0.0.11:7443 --token-file token"
+        after_help = "Examples:\n  ctl load-balancer join --server https://10.0.0.11:7443 --token-file token"
     )]
     Join {
         #[command(flatten)]
@@ -65,8 +65,8 @@ enum Command {
     /// Shows requests, failures and response times by listener, target group and target.
     #[command(after_help = "\
 Examples:
-  ctl lb top
-  ctl lb top --once")]
+  ctl load-balancer top
+  ctl load-balancer top --once")]
     Top(top::Args),
 }
 
@@ -123,7 +123,7 @@ fn join_as_load_balancer(join: &join::Invitation, data_dir: &Path) -> Result<(),
     let joined = join.join(Applicant::LoadBalancer(id.clone()))?;
     join::keep(&data_dir, &joined, None)?;
     output::write_line(&format!(
-        "joined as load balancer {id}; start it with `ctl lb`"
+        "joined as load balancer {id}; start it with `ctl load-balancer run`"
     ))
 }
 
@@ -180,7 +180,7 @@ fn source(settings: &Settings, credentials: Option<Credentials>) -> Result<Sourc
     }
     let endpoints = context::endpoints(&settings.endpoints)?;
     if endpoints.is_empty() {
-        let by = "`ctl lb join`, --endpoint, ROADSTEAD_ENDPOINT or the configuration file; or serve from a --table";
+        let by = "`ctl load-balancer join`, --endpoint, ROADSTEAD_ENDPOINT or the configuration file; or serve from a --table";
         return Err(ConfigError::Missing {
             key: "endpoints",
             by,

@@ -39,7 +39,7 @@ const BY_WORDS: [(&str, &str); 8] = [
     ),
     (
         "exists already with other settings",
-        "change it with `ctl target-group modify NAME`",
+        "change it with `ctl target-group update NAME`",
     ),
 ];
 

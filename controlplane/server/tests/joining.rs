@@ -337,7 +337,7 @@ async fn a_token_is_good_for_its_role_its_time_and_until_it_is_deleted() {
 
     let first = server.token("server", 600).await;
     let said = refused(&first, Applicant::Server(server.endpoint.clone())).await;
-    assert!(said.contains("ctl server remove"), "{said}");
+    assert!(said.contains("ctl server delete"), "{said}");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ const MESSAGES: [Message; 12] = [
         "ServiceConnectService",
         &[(
             "tls",
-            "not supported; `ctl network set --mode wireguard` encrypts between hosts",
+            "not supported; `ctl network update --mode wireguard` encrypts between hosts",
         )],
     ),
     (

@@ -120,7 +120,7 @@ pub(crate) struct Settings {
     pub(crate) stopped_task_retention: Option<String>,
     /// How long to keep unused images [default: 1d].
     ///
-    /// Imported images stay until you run `ctl image remove`.
+    /// Imported images stay until you run `ctl image delete`.
     #[arg(long, env = "ROADSTEAD_IMAGE_RETENTION", value_name = "DURATION")]
     pub(crate) image_retention: Option<String>,
     /// Maximum share of the disk for images [default: 25%].

@@ -92,7 +92,7 @@ pub(super) fn init(server: &NewServer) -> Result<(), Error> {
     };
     record.save(&data_dir)?;
     output::write_line(&format!(
-        "this host is the first server, at {endpoint}; start it with `ctl controlplane`, then let others join with tokens \
+        "this host is the first server, at {endpoint}; start it with `ctl server run`, then let others join with tokens \
          from `ctl token create`"
     ))
 }
@@ -115,7 +115,7 @@ pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<
     };
     join::keep(&data_dir, &joined, Some(member))?;
     output::write_line(&format!(
-        "joined as server {id}, at {endpoint}; start it with `ctl controlplane`: it becomes a member then"
+        "joined as server {id}, at {endpoint}; start it with `ctl server run`: it becomes a member then"
     ))
 }
 
@@ -124,7 +124,7 @@ fn refuse_second(data_dir: &Path) -> Result<(), Error> {
     let used = [LOG, "tls"].map(|name| data_dir.join(name)).into_iter();
     if Record::load(data_dir)?.member.is_some() || used.clone().any(|path| path.exists()) {
         return Err(Error::Unfit(format!(
-            "{} belongs to a server already; start that one with `ctl controlplane`, or remove the directory if that server \
+            "{} belongs to a server already; start that one with `ctl server run`, or remove the directory if that server \
              is gone for good",
             data_dir.display()
         )));
@@ -159,7 +159,7 @@ pub(super) fn check_log(data_dir: &Path) -> Result<(), Error> {
     };
     match (member.started, data_dir.join(LOG).exists()) {
         (true, false) => Err(Error::Unfit(format!(
-            "the log of server {} is gone from {}: take the server out with `ctl server remove {}` on another one, remove \
+            "the log of server {} is gone from {}: take the server out with `ctl server delete {}` on another one, remove \
              the directory, and join anew",
             member.id,
             data_dir.display(),
@@ -217,6 +217,6 @@ mod tests {
         check_log(&data).unwrap();
         std::fs::remove_file(data.join(LOG)).unwrap();
         let error = check_log(&data).unwrap_err();
-        assert!(error.to_string().contains("ctl server remove 1"), "{error}");
+        assert!(error.to_string().contains("ctl server delete 1"), "{error}");
     }
 }

@@ -74,7 +74,7 @@ pub(super) fn row(
     let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let errors = error_percent(traffic);
     let troubles = [
-        lacks_balancer.then(|| "No load balancer is connected; `ctl lb` starts one.".to_owned()),
+        lacks_balancer.then(|| "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()),
         errors.map(|percent| format!("{percent:.0} % of its requests failed in the last minute.")),
         trouble_of_deployments(service, now),
         of_task,

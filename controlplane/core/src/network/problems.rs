@@ -37,7 +37,7 @@ fn of_host(
         let host = state.network.hosts.get(&instance.id);
         if host.is_some_and(|host| host.facts.is_some()) {
             return Some(format!(
-                "Host {name} has no subnet, so security groups do not guard its tasks: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network set --range`, or deregister hosts that are gone."
+                "Host {name} has no subnet, so security groups do not guard its tasks: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
             ));
         }
         return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so security groups do not guard its tasks: upgrade its agent."));
@@ -83,7 +83,7 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
         None => format!("UDP {port} does not pass between hosts {first} and {second}"),
     };
     Some(format!(
-        "{what}. Open that port for {transport}, or choose another with `ctl network set`; until then {meanwhile}."
+        "{what}. Open that port for {transport}, or choose another with `ctl network update`; until then {meanwhile}."
     ))
 }
 

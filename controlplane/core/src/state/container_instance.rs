@@ -167,7 +167,7 @@ impl ClusterState {
         }
         if known.is_some_and(|known| known.status == InstanceStatus::Inactive) {
             return Err(Rejection::client(format!(
-                "Container instance {id} was deregistered. To bring the host back, run `ctl agent remove` there and start \
+                "Container instance {id} was deregistered. To bring the host back, run `ctl agent delete` there and start \
                  its agent again: it registers as a new instance."
             )));
         }

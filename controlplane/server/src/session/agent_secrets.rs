@@ -208,7 +208,7 @@ async fn environment_file(
     let found = object(arn).and_then(|object| Some((object, state.environment_files.get(object)?)));
     let Some((object, file)) = found else {
         return Err(Failure::Missing(format!(
-            "there is no environment file {arn}; bring it with `ctl environment-file put {arn} FILE`"
+            "there is no environment file {arn}; bring it with `ctl environment-file set {arn} FILE`"
         )));
     };
     let sealed_as = sealing::environment_file(object);

@@ -27,7 +27,7 @@ export function ClusterChoice({ overview }) {
       html`
       <div class="note degraded">
         <p>Cluster ${cluster} has no host, so its tasks would wait. Make a token, and start an agent with it on a host:</p>
-        <${Command} text=${sh`ctl token create --role agent\nctl agent --cluster ${cluster} --endpoint https://SERVER:7443 --token-file FILE`} />
+        <${Command} text=${sh`ctl token create --role agent\nctl agent run --cluster ${cluster} --endpoint https://SERVER:7443 --token-file FILE`} />
       </div>
     `
     }

@@ -82,7 +82,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
     let role = Role::named(request.role()).filter(|role| *role != Role::Operator);
     let role = role.ok_or_else(|| {
         Rejection::invalid(
-            "The role must be server, agent or load-balancer; `ctl operator remove` is for people.",
+            "The role must be server, agent or load-balancer; `ctl operator delete` is for people.",
         )
     })?;
     // A host that the state has forgotten may still have its certificate, so any id counts that one can have.
@@ -110,7 +110,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
             .any(|member| member.id.to_string() == id)
     {
         return Err(Rejection::client(format!(
-            "Server {id} is a member; `ctl server remove {id}` revokes it too."
+            "Server {id} is a member; `ctl server delete {id}` revokes it too."
         ))
         .into());
     }

@@ -260,7 +260,7 @@ fn check_name(state: &ClusterState, role: Role, name: &str) -> Result<(), Status
     let instance = ContainerInstanceId::new(name);
     if role == Role::Agent && state.container_instances.contains_key(&instance) {
         return Err(Status::already_exists(format!(
-            "container instance {name} has joined already; run `ctl agent remove` on that host to begin anew"
+            "container instance {name} has joined already; run `ctl agent delete` on that host to begin anew"
         )));
     }
     let node = NodeId::new(name);
@@ -282,7 +282,7 @@ async fn admit(node: &Node, endpoint: &str) -> Result<u64, Status> {
     let members = node.members();
     if members.iter().any(|member| member.endpoint == endpoint) {
         return Err(Status::already_exists(format!(
-            "a server at {endpoint} is a member already; if it is gone for good, take it out with `ctl server remove`"
+            "a server at {endpoint} is a member already; if it is gone for good, take it out with `ctl server delete`"
         )));
     }
     let admission = id::hex32();

@@ -100,7 +100,7 @@ pub(super) fn of(
     for role in roles {
         findings.1 = role.title();
         if let Some(trouble) = &role.trouble {
-            findings.add(Severity::Problem, "roles", trouble, "Read its journal. Take a host that is gone out: `ctl server remove`, `ctl instance deregister --force`.");
+            findings.add(Severity::Problem, "roles", trouble, "Read its journal. Take a host that is gone out: `ctl server delete`, `ctl instance deregister --force`.");
         }
         let Some(facts) = &role.facts else {
             if role.trouble.is_none() {
