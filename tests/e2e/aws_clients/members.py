@@ -34,7 +34,7 @@ def page():
     for line in PAGE.read_text().splitlines():
         if line.startswith("## "):
             service = line[3:]
-        elif line.startswith("| ") and "| operation |" not in line:
+        elif line.startswith("| ") and not line.lower().startswith("| operation |"):
             operation, refused = line.split(" | ")[:2]
             served[service][operation[2:]] = re.findall(r"`([\w.]+)`(?=[,:])", refused)
     return served

@@ -98,12 +98,19 @@ fn served() -> Vec<(Service, Vec<(&'static str, Shape)>)> {
 
 fn page() -> String {
     let model: Model = serde_json::from_str(include_str!("compatibility/model.json"))
-        .expect("tests/aws-model.py has written it");
+        .expect("tests/aws-model.py writes valid JSON");
     let mut page = format!(
-        "# What works of AWS's API
+        "# AWS API compatibility
 
-How to reach it is said [elsewhere](../guides/aws.md). This page is made from the types of requests and the model of botocore {}, which the AWS CLI and boto3 have:
-`UPDATE=1 cargo nextest run -p roadstead-server compatibility` writes it anew. An operation that is not in a table is refused by its name, and so is a member that is refused.
+This page lists the AWS operations that Roadstead supports, with one table for each service. To connect a client, see
+[The AWS CLI, Terraform and the SDKs](../guides/aws.md).
+
+- An operation that is not in a table fails with an error that names the operation.
+- A request that sets a **rejected field** fails with an error that names the field.
+- An **ignored field** is accepted but has no effect.
+
+The tables compare Roadstead's request types with the API model of botocore {}, which the AWS CLI and boto3 use. This page is generated.
+To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`.
 ",
         model.botocore
     );
@@ -112,7 +119,7 @@ How to reach it is said [elsewhere](../guides/aws.md). This page is made from th
         let known = &model.services[name];
         let _ = write!(
             page,
-            "\n## {name}\n\n| operation | refused | without effect |\n|---|---|---|\n"
+            "\n## {name}\n\n| Operation | Rejected fields | Ignored fields |\n|---|---|---|\n"
         );
         for (operation, shape) in &requests {
             let paths = known.get(*operation);
@@ -147,7 +154,7 @@ How to reach it is said [elsewhere](../guides/aws.md). This page is made from th
             absent.entry(why).or_default().push(operation);
         }
         for (why, operations) in absent {
-            let _ = write!(page, "\nNot served{why}: {}.\n", operations.join(", "));
+            let _ = write!(page, "\nNot supported{why}: {}.\n", operations.join(", "));
         }
     }
     page

@@ -1,19 +1,19 @@
 //! Why something of AWS's API is not here, or has no effect.
 
 /// Of operations for which no better reason is known.
-pub(super) const ELSEWHERE: &str = ", as Amazon ECS does without it";
+pub(super) const ELSEWHERE: &str = " (not needed for Amazon ECS)";
 
 /// Operations that are not served, by service and pattern; the first that fits counts.
 pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
     (
         "ecs",
         &["*ExpressGateway*"],
-        ", as it is a service of AWS's own",
+        " (Express Mode is specific to AWS)",
     ),
     (
         "ecs",
         &["*TaskSet*"],
-        ", as deployments are the control plane's own",
+        " (the control plane manages all deployments)",
     ),
     (
         "ecs",
@@ -23,15 +23,19 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
             "RegisterContainerInstance",
             "UpdateContainerAgent",
         ],
-        ", as agents have a session of their own",
+        " (agents use their own protocol)",
     ),
     ("ecs", &["*"], " yet"),
-    ("sts", &["*"], ", as it belongs to other identities"),
-    ("iam", &["*Group*"], ", as there are no groups"),
+    (
+        "sts",
+        &["*"],
+        " (these apply to identity types that Roadstead does not have)",
+    ),
+    ("iam", &["*Group*"], " (there are no IAM groups)"),
     (
         "iam",
         &["*InstanceProfile*"],
-        ", as hosts have certificates",
+        " (hosts authenticate with certificates)",
     ),
     (
         "iam",
@@ -43,32 +47,32 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
             "*SigningCertificate*",
             "*ServerCertificate*",
         ],
-        ", as people sign in by `ctl`",
+        " (users sign in with `ctl`)",
     ),
     (
         "logs",
         &["PutLogEvents", "CreateLogStream", "DeleteLogStream"],
-        ", as agents bring the logs",
+        " (only agents write logs)",
     ),
     ("secretsmanager", &["*"], " yet"),
     ("ssm", &["*"], " yet"),
     (
         "acm",
         &["ResendValidationEmail"],
-        ", as load balancers prove names by ACME",
+        " (load balancers validate domain names with ACME)",
     ),
     (
         "elasticloadbalancing",
         &["*TrustStore*"],
-        ", as a listener has its clients' authority itself",
+        " (the client CA certificate is set on the listener)",
     ),
     (
         "elasticloadbalancing",
         &["RegisterTargets", "DeregisterTargets"],
-        ", as the tasks of services are the targets",
+        " (service tasks are registered as targets automatically)",
     ),
     ("elasticloadbalancing", &["*"], " yet"),
-    ("ec2", &["*"], ", as there is one network"),
+    ("ec2", &["*"], " (there is only one network)"),
     (
         "ecr",
         &["*Scan*", "*Lifecycle*", "*Template*", "*CacheRule"],
@@ -81,29 +85,35 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
 
 /// Members that no request takes, wherever they stand.
 pub(super) const NO_MEMBER: [(&str, &str); 14] = [
-    ("DryRun", "a request is carried out or refused"),
-    ("NextToken", "lists come whole"),
+    ("DryRun", "dry runs are not supported"),
+    ("NextToken", "results are not paginated"),
     (
         "KmsKeyId",
-        "secrets are sealed with the control plane's key",
+        "secrets are encrypted with the control plane's key",
     ),
     (
         "kmsKeyId",
-        "secrets are sealed with the control plane's key",
+        "secrets are encrypted with the control plane's key",
     ),
     (
         "PermissionsBoundary",
-        "policies of a role or a user say all",
+        "only the policies of a role or user determine its permissions",
     ),
-    ("SourceIdentity", "the session's name says who it is"),
-    ("SerialNumber", "there are no devices for a second factor"),
-    ("TokenCode", "there are no devices for a second factor"),
-    ("AddReplicaRegions", "there is one region"),
-    ("SubnetMappings", "`Subnets` has them"),
-    ("TrustStoreArn", "`clientAuthority` has the authority"),
-    ("IpamPools", "addresses are those of the hosts"),
-    ("CustomerOwnedIpv4Pool", "addresses are those of the hosts"),
-    ("SourceSecurityGroupOwnerId", "there is one account"),
+    ("SourceIdentity", "the session name identifies the caller"),
+    ("SerialNumber", "MFA devices are not supported"),
+    ("TokenCode", "MFA devices are not supported"),
+    ("AddReplicaRegions", "a control plane has only one region"),
+    ("SubnetMappings", "use `Subnets` instead"),
+    ("TrustStoreArn", "use `clientAuthority` instead"),
+    ("IpamPools", "load balancers use their hosts' addresses"),
+    (
+        "CustomerOwnedIpv4Pool",
+        "load balancers use their hosts' addresses",
+    ),
+    (
+        "SourceSecurityGroupOwnerId",
+        "a control plane has only one account",
+    ),
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
@@ -118,13 +128,13 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 19] = [
         "servicediscovery",
         &["CreateService"],
         &["TTL", "RoutingPolicy", "HealthCheckCustomConfig"],
-        "an answer has all healthy tasks, for one second",
+        "DNS responses contain all healthy tasks and have a TTL of one second",
     ),
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
         &["platformVersion", "subnets", "assignPublicIp"],
-        "one network leads to all tasks",
+        "all tasks share one network",
     ),
     (
         "ecs",
@@ -136,96 +146,96 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 19] = [
             "UpdateDaemon",
         ],
         &["enableExecuteCommand"],
-        "every container can be reached",
+        "ECS Exec is always enabled",
     ),
     (
         "ecs",
         &["*CapacityProvider"],
         &["autoScalingGroupProvider"],
-        "hosts come and go by themselves",
+        "Roadstead does not launch or terminate hosts",
     ),
     (
         "ecs",
         &["CreateCluster", "UpdateCluster"],
         &["settings"],
-        "metrics are always kept",
+        "metrics are always collected",
     ),
     (
         "monitoring",
         &["GetMetricData"],
         &["MaxDatapoints"],
-        "points come whole",
+        "all datapoints are returned in one response",
     ),
     (
         "monitoring",
         &["PutMetricData"],
         &["StorageResolution"],
-        "every metric has steps of 10 s",
+        "all metrics have a resolution of 10 seconds",
     ),
     (
         "elasticloadbalancing",
         &["CreateLoadBalancer", "SetSubnets", "SetIpAddressType"],
         &["Subnets", "IpAddressType"],
-        "every host that balances load serves every listener",
+        "every load balancer host serves every listener",
     ),
     (
         "elasticloadbalancing",
         &["ModifyLoadBalancerAttributes"],
         &["Attributes"],
-        "but for `deletion_protection.enabled`",
+        "only `deletion_protection.enabled` has an effect",
     ),
     (
         "elasticloadbalancing",
         &["CreateTargetGroup"],
         &["Port", "VpcId", "TargetType", "IpAddressType"],
-        "tasks have their own ports",
+        "each target uses its task's address and port",
     ),
     (
         "elasticloadbalancing",
         &["CreateListener", "ModifyListener"],
         &["SslPolicy"],
-        "listeners speak TLS 1.2 and 1.3",
+        "listeners always use TLS 1.2 and 1.3",
     ),
     (
         "ec2",
         &["AuthorizeSecurityGroup*"],
         &["Ipv6Ranges", "PrefixListIds"],
-        "tasks have IPv4 alone, and there are no prefix lists",
+        "tasks use only IPv4, and there are no prefix lists",
     ),
     (
         "ecr",
         &["CreateRepository"],
         &["encryptionConfiguration"],
-        "encrypt the disks or the bucket",
+        "encrypt the disks or the bucket instead",
     ),
     (
         "ecr",
         &["BatchGetImage"],
         &["acceptedMediaTypes"],
-        "a manifest is given as it was pushed",
+        "manifests are returned in the format in which they were pushed",
     ),
     (
         "application-autoscaling",
         &["PutScalingPolicy"],
         &["MetricAggregationType"],
-        "the newest datapoint chooses the step",
+        "the newest datapoint determines the step",
     ),
     (
         "application-autoscaling",
         &["DescribeScalingActivities"],
         &["IncludeNotScaledActivities"],
-        "only changes are kept",
+        "only activities that changed the desired count are recorded",
     ),
     (
         "monitoring",
         &["PutMetricAlarm"],
         &["Unit", "EvaluateLowSampleCountPercentile"],
-        "every datapoint counts",
+        "every datapoint is evaluated",
     ),
     (
         "ssm",
         &["PutParameter"],
         &["Tier", "DataType"],
-        "all parameters are alike",
+        "all tiers and data types behave the same",
     ),
 ];
