@@ -29,7 +29,7 @@ pub(crate) enum ConfigError {
         #[source]
         cause: io::Error,
     },
-    #[error("{} is no valid configuration", .path.display())]
+    #[error("{} is not a valid configuration file", .path.display())]
     Syntax {
         path: PathBuf,
         #[source]
@@ -41,7 +41,7 @@ pub(crate) enum ConfigError {
         #[source]
         cause: toml::ser::Error,
     },
-    #[error("cannot lay the flags over the configuration file")]
+    #[error("cannot merge the flags with the configuration file")]
     Layers {
         #[source]
         cause: Box<dyn Error + Send + Sync>,
@@ -60,7 +60,7 @@ pub(crate) enum ConfigError {
         #[source]
         cause: Box<dyn Error + Send + Sync>,
     },
-    #[error("{key} is missing: give it by {by}")]
+    #[error("{key} is missing: set it with {by}")]
     Missing { key: &'static str, by: &'static str },
 }
 
@@ -196,7 +196,7 @@ pub(crate) fn whole_seconds(key: &'static str, text: &str) -> Result<i32, Config
     seconds.ok_or_else(|| ConfigError::Value {
         key,
         value: text.to_owned(),
-        cause: "whole seconds are needed, such as 10s, and no more than 2147483647s".into(),
+        cause: "expected whole seconds, such as 10s, up to 2147483647s".into(),
     })
 }
 
@@ -221,7 +221,7 @@ pub(crate) fn bytes(key: &'static str, text: &str) -> Result<u64, ConfigError> {
         .map_err(|e: ParseIntError| wrong(e.into()))?;
     number
         .checked_mul(unit)
-        .ok_or_else(|| wrong("too many bytes".into()))
+        .ok_or_else(|| wrong("the size is too large".into()))
 }
 
 #[cfg(test)]

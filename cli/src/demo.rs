@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
         Ok(())
     } else {
         // The script has said why.
-        Err(Error::Unfit(format!("the demo ended with {status}")))
+        Err(Error::Unfit(format!("the demo exited with {status}")))
     }
 }
 
@@ -57,8 +57,8 @@ fn folder(program: &Path) -> Option<PathBuf> {
 
 fn missing() -> Error {
     Error::Unfit(
-        "this ctl came without the demo's sample service and load client: install the package of Roadstead \
-         (`make package` makes it), or run `make demo` in a checkout"
+        "this ctl was installed without the demo's sample service and load client: install the Roadstead package (built by `make \
+         package`), or run `make demo` in a checkout"
             .to_owned(),
     )
 }

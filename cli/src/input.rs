@@ -31,17 +31,17 @@ pub(crate) enum InputError {
         #[source]
         cause: io::Error,
     },
-    #[error("cannot read what is typed")]
+    #[error("cannot read from the terminal")]
     Typed(#[source] io::Error),
-    #[error("{file} has more than 1 MiB, which no request needs")]
+    #[error("{file} is larger than the 1 MiB limit")]
     Large { file: String },
-    #[error("{file} is no text that can be read: {what}")]
+    #[error("{file} is not a readable text file: {what}")]
     Text { file: String, what: String },
-    #[error("{file} is no JSON: {what}")]
+    #[error("{file} is not valid JSON: {what}")]
     Json { file: String, what: String },
-    #[error("{file} is no YAML: {what}")]
+    #[error("{file} is not valid YAML: {what}")]
     Yaml { file: String, what: String },
-    #[error("{file} cannot be used as it is:{}", lines(.problems))]
+    #[error("{file} is not valid:{}", lines(.problems))]
     Request {
         file: String,
         problems: Vec<Problem>,
@@ -148,18 +148,15 @@ mod tests {
     fn a_refusal_names_the_file_and_what_is_wrong_with_it() {
         assert_eq!(
             refusal(br#"{"family": "web", "enableFaultInjection": true, "famly": "web"}"#),
-            "web.json cannot be used as it is:\n  enableFaultInjection: not supported yet\n  \
+            "web.json is not valid:\n  enableFaultInjection: not supported yet\n  \
              famly: there is no such member here"
         );
         assert_eq!(
             refusal(b"{family: web}\n"),
-            "web.json is no JSON: line 1, column 2: expected the name of a member in \"\", or }, found f"
+            "web.json is not valid JSON: line 1, column 2: expected the name of a member in \"\", or }, found f"
         );
-        assert!(refusal(b"\xe9").starts_with("web.json is no text that can be read: line 1"));
+        assert!(refusal(b"\xe9").starts_with("web.json is not a readable text file: line 1"));
         let large = vec![b' '; (1 << 20) + 1];
-        assert_eq!(
-            refusal(&large),
-            "web.json has more than 1 MiB, which no request needs"
-        );
+        assert_eq!(refusal(&large), "web.json is larger than the 1 MiB limit");
     }
 }

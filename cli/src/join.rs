@@ -126,7 +126,7 @@ pub(crate) async fn keep_servers(data_dir: PathBuf, mut named: watch::Receiver<V
         let kept = tokio::task::spawn_blocking(move || replace_servers(&data_dir, &servers)).await;
         if let Ok(Err(error)) = kept {
             let error = &error as &dyn std::error::Error;
-            warn!(error, "cannot keep the servers for the next start");
+            warn!(error, "cannot save the server list for the next start");
         }
     }
 }

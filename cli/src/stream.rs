@@ -73,7 +73,8 @@ impl Receiver {
             None => status.message().to_owned(),
         };
         let message = message.map_err(|status| Error::BrokeOff(lost(status)))?;
-        let ended = || Error::BrokeOff("the control plane or the agent has ended it".to_owned());
+        let ended =
+            || Error::BrokeOff("the control plane or the agent closed the connection".to_owned());
         message.and_then(|one| one.message).ok_or_else(ended)
     }
 }
@@ -129,12 +130,11 @@ async fn begin(
             receiver,
             directory: opened.directory,
         }),
-        Message::End(end) => {
-            Err(failure(end).unwrap_or_else(|| Error::BrokeOff("it ended at once".to_owned())))
-        }
-        Message::Join(_) | Message::Data(_) | Message::ErrorData(_) | Message::EndOfData(_) => {
-            Err(Error::BrokeOff("the agent answers out of turn".to_owned()))
-        }
+        Message::End(end) => Err(failure(end)
+            .unwrap_or_else(|| Error::BrokeOff("the stream closed immediately".to_owned()))),
+        Message::Join(_) | Message::Data(_) | Message::ErrorData(_) | Message::EndOfData(_) => Err(
+            Error::BrokeOff("the agent sent an unexpected message".to_owned()),
+        ),
     }
 }
 

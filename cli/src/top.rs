@@ -43,7 +43,7 @@ pub(crate) fn run(args: &Args, globals: &Globals, environment: &Environment) -> 
     let interval = config::duration("interval", &args.interval)?;
     if interval < SHORTEST_INTERVAL {
         return Err(Error::Unfit(format!(
-            "--interval {} is too short, for load balancers report once a second: give 2s or more",
+            "--interval {} is too short, because load balancers report once a second: use 2s or more",
             args.interval
         )));
     }

@@ -94,7 +94,7 @@ async fn as_tutorials_have_them() -> anyhow::Result<()> {
     for part in [
         "guestbook:1 → guestbook:2",
         "desiredCount: 2 → 3",
-        "9 others stay as they are",
+        "9 other resources are unchanged",
     ] {
         ensure!(said.contains(part), "no `{part}` in {said}");
     }
@@ -115,6 +115,6 @@ async fn as_tutorials_have_them() -> anyhow::Result<()> {
             "{service}: {before:?} {after:?}"
         );
     }
-    ensure!(ctl(&cluster, &apply)?.contains("nothing changes"));
+    ensure!(ctl(&cluster, &apply)?.contains("no changes"));
     cluster.finish().await
 }

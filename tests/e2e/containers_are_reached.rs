@@ -151,7 +151,7 @@ fn commands_end_as_they_do_there(cluster: &Cluster) -> anyhow::Result<()> {
     let unknown = cluster.ctl(&["exec", "nobody", "--", "id"])?;
     let said = String::from_utf8(unknown.stderr)?;
     assert!(
-        unknown.status.code() == Some(1) && said.contains("neither a task nor a service"),
+        unknown.status.code() == Some(1) && said.contains("no task or service named"),
         "{said}"
     );
     Ok(())

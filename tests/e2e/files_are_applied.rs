@@ -86,7 +86,7 @@ async fn files_are_applied() -> anyhow::Result<()> {
         &["create     service web", "web is at web:1"],
     )?;
     serves(port, "v1 ").await?;
-    applied(&cluster, &apply, &["nothing changes"])?;
+    applied(&cluster, &apply, &["no changes"])?;
 
     let without = project.replace(
         "  - {serviceName: old, desiredCount: 0, taskDefinition: web}\n",
@@ -114,7 +114,7 @@ async fn files_are_applied() -> anyhow::Result<()> {
         &["services.web.container_name", "blog-web is at blog-web:1"],
     )?;
     serves(port, "v1 ").await?;
-    applied(&cluster, &apply, &["nothing changes"])?;
+    applied(&cluster, &apply, &["no changes"])?;
 
     let run = "task run --task-definition web --wait --env AT_START=/exit?code=";
     for expected in [0, 3] {

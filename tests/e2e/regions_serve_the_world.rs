@@ -73,9 +73,7 @@ async fn a_service_is_exposed(world: &World) -> anyhow::Result<()> {
             "https://shop.test:",
         )
         .await?;
-    world
-        .sees("west apply shop.yaml", "nothing changes")
-        .await?;
+    world.sees("west apply shop.yaml", "no changes").await?;
     world.refuses("west certificate request '*.shop.test'", "wildcard")
 }
 
@@ -103,14 +101,14 @@ fn a_file_stops_where_it_does_harm(world: &World) -> anyhow::Result<()> {
          ctl apply group.yaml --regions west,east --bake 20s &
          for _ in $(seq 500); do west target-group list both && break; done
          west alarm set-state errors ALARM; wait $!",
-        "alarm errors has gone off",
+        "alarm errors fired",
     )?;
     world.refuses("east target-group list both", "not found")?;
     world.run("ctl apply group.yaml --regions west,east; east target-group list both")?;
     // The east has no host to run a task on.
     world.refuses(
         "ctl apply shop.yaml --regions east,west --progress-timeout 1s",
-        "not touched: west",
+        "not applied: west",
     )
 }
 

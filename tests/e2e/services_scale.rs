@@ -112,7 +112,7 @@ fn mistakes_change_nothing(cluster: &Cluster) -> anyhow::Result<()> {
         ("scaling set web --min 2 --max 3 --out cpu", "in quotes"),
         (
             "scaling set web --min 2 --max 3 --out disk>1",
-            "no metric disk",
+            "unknown metric disk",
         ),
         (
             "scaling set web --min 2 --max 3 --in 'cpu<9 for 90s'",
@@ -124,7 +124,7 @@ fn mistakes_change_nothing(cluster: &Cluster) -> anyhow::Result<()> {
             "alarm set hot --when shop/Queue>1 --call nowhere",
             "an ARN or a URL",
         ),
-        ("alarm delete hot", "no alarm hot"),
+        ("alarm delete hot", "alarm hot not found"),
         (
             "schedule set once web --when 'cron(0 3 * * *)'",
             "must be ?",

@@ -92,7 +92,7 @@ impl Args {
     /// Builds the action; something must be given.
     pub(super) async fn build_one(self, connection: &Connection) -> Result<Action, Error> {
         self.build(connection).await?.ok_or_else(|| {
-            Error::Unfit("give one of --target-group, --redirect and --fixed-response".to_owned())
+            Error::Unfit("specify one of --target-group, --redirect or --fixed-response".to_owned())
         })
     }
 }

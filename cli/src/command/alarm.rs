@@ -113,10 +113,22 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
         Command::Disable(Name { name }) => {
-            change(connection, "DisableAlarmActions", &name, "no longer acts").await
+            change(
+                connection,
+                "DisableAlarmActions",
+                &name,
+                "has its actions disabled",
+            )
+            .await
         }
         Command::Enable(Name { name }) => {
-            change(connection, "EnableAlarmActions", &name, "acts again").await
+            change(
+                connection,
+                "EnableAlarmActions",
+                &name,
+                "has its actions enabled",
+            )
+            .await
         }
         Command::Delete(Name { name }) => {
             change(connection, "DeleteAlarms", &name, "is deleted").await
@@ -171,7 +183,7 @@ async fn find(connection: &Connection, name: &str) -> Result<Value, Error> {
         .await?;
     if response["MetricAlarms"][0]["AlarmName"] != name {
         return Err(Error::Unfit(format!(
-            "there is no alarm {name}; see `ctl alarm list`"
+            "alarm {name} not found; see `ctl alarm list`"
         )));
     }
     Ok(response)

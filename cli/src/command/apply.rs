@@ -110,7 +110,7 @@ fn read(apply: &Apply) -> Result<Project, Error> {
     if apply.prune && !project.is_named {
         let name = project.name.as_deref().unwrap_or("PROJECT");
         return Err(Error::Unfit(format!(
-            "--prune deletes services by the name of their project, and {file} has none: begin it with `name: {name}`"
+            "--prune requires a project name, and {file} has none; add `name: {name}` at the top of the file"
         )));
     }
     Ok(project)
@@ -133,7 +133,7 @@ async fn survey(
     if !found.has_cluster && project.cluster.is_none() {
         return Err(Error::Refused {
             message: format!(
-                "there is no cluster {}",
+                "cluster {} not found; see `ctl cluster list`",
                 connection.cluster.as_deref().unwrap_or("default")
             ),
             exception: "ClusterNotFoundException".to_owned(),
@@ -162,7 +162,7 @@ async fn apply_in(
     if !apply.prune {
         for (name, _) in plan::prune::listeners(&project, &found) {
             eprintln!(
-                "listener {name} stays, though the file does not have it: `--prune` deletes it"
+                "listener {name} is not in the file and was kept; use `--prune` to delete it"
             );
         }
     }
@@ -179,7 +179,7 @@ async fn apply_in(
                 if needed.is_err() {
                     let awaited: Vec<&str> = awaited.iter().map(String::as_str).collect();
                     eprintln!(
-                        "service {} waits for {}, so neither it nor what comes after it was changed",
+                        "service {} depends on {}, so it and the remaining changes were not applied",
                         change.name,
                         awaited.join(", ")
                     );
@@ -210,7 +210,9 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
         if !secret::exists(connection, name).await? {
             let file = file.as_ref().map(|file| format!(" --file {file}"));
             let command = format!("ctl secret set {name}{}", file.unwrap_or_default());
-            missing.push(format!("there is no secret {name}: `{command}`"));
+            missing.push(format!(
+                "secret {name} not found; create it with `{command}`"
+            ));
         }
     }
     if missing.is_empty() {
@@ -242,13 +244,13 @@ fn check(changes: &[Change]) -> Result<(), Error> {
     let twice = changes
         .iter()
         .filter(|one| !seen.insert((one.kind, &one.name)));
-    let twice = twice.map(|one| format!("{} {} stands in the file twice", one.kind, one.name));
+    let twice = twice.map(|one| format!("{} {} is defined twice in the file", one.kind, one.name));
     let impossible: Vec<_> = impossible.chain(twice).collect();
     if impossible.is_empty() {
         return Ok(());
     }
     Err(Error::Unfit(format!(
-        "nothing was changed, because of\n  {}",
+        "nothing was changed, because of these problems:\n  {}",
         impossible.join("\n  ")
     )))
 }
@@ -272,7 +274,7 @@ fn confirm(changes: &[Change], yes: bool) -> Result<(), Error> {
     let names = names.join(", ");
     if !io::stdin().is_terminal() {
         return Err(Error::Unfit(format!(
-            "nothing was changed: --prune would delete {names}; say --yes too"
+            "nothing was changed: --prune would delete {names}; pass --yes to confirm"
         )));
     }
     eprint!("Delete {names}? [y/N] ");

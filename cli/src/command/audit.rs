@@ -60,10 +60,14 @@ pub(super) async fn run(connection: &Connection, audit: Audit) -> Result<(), Err
         })
         .await?;
     for server in &read.unreachable_servers {
-        eprintln!("warning: {server} does not answer; what only that server has is missing");
+        eprintln!(
+            "warning: {server} is not responding; entries stored only on that server are missing"
+        );
     }
     if read.events.len() == MOST as usize {
-        eprintln!("warning: these are the newest {MOST}; --until shows earlier ones");
+        eprintln!(
+            "warning: showing only the newest {MOST} entries; use --until to see earlier ones"
+        );
     }
     connection.show(&read, |read| output::people::audit(&read.events))
 }

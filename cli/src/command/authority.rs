@@ -100,9 +100,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let revoked = connection
                 .call(async |to| AuthorityClient::new(to).revoke(request.clone()).await)
                 .await?;
-            return connection.show(&revoked, |revoked| {
-                format!("{} is revoked", revoked.holder())
-            });
+            return connection.show(&revoked, |revoked| format!("revoked {}", revoked.holder()));
         }
     };
     connection.show(&described?, output::people::authority)
@@ -116,6 +114,6 @@ async fn check_all_have_moved(connection: &Connection) -> Result<(), Error> {
     }
     let names = Vec::from_iter(roles.iter().map(hosts::name)).join(", ");
     Err(Error::Unfit(format!(
-        "these are not known to have moved to the new authority: {names}. Try again, or lock them out with --force"
+        "these have not confirmed that they use the new certificate authority: {names}. Try again, or pass --force to lock them out"
     )))
 }

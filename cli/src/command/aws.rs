@@ -59,8 +59,8 @@ struct Variables {
 
 fn unserved(address: &str) -> Error {
     Error::Unfit(format!(
-        "this server takes no requests of AWS's tools or browsers from here: start it with `--aws-bind {address}:7480`, or set aws_bind in its \
-         configuration"
+        "this server does not accept AWS API or browser requests from here: start it with `--aws-bind {address}:7480`, or set aws_bind \
+         in its configuration"
     ))
 }
 
@@ -196,14 +196,14 @@ async fn key(connection: &Connection, control_plane: &str) -> Result<Kept, Error
     let (access_key_id, secret_access_key) = created
         .access_key
         .and_then(access_key::parts)
-        .ok_or_else(|| Error::Unfit("the server has answered without an access key".to_owned()))?;
+        .ok_or_else(|| Error::Unfit("the server's response contains no access key".to_owned()))?;
     let key = Kept {
         access_key_id,
         secret_access_key,
     };
     keep(&path, &key).map_err(|error| {
         Error::Unfit(format!(
-            "cannot keep access key {} in {}: {error}",
+            "cannot save access key {} in {}: {error}",
             key.access_key_id,
             path.display()
         ))

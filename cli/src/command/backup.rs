@@ -130,16 +130,19 @@ impl KeyArgs {
             ),
             (_, Some(file), _) => (
                 Key::identity(&input::read_text(file)?),
-                format!("{file} has no line AGE-SECRET-KEY-1…"),
+                format!(
+                    "{file} contains no key: expected a line that starts with AGE-SECRET-KEY-1"
+                ),
             ),
             (.., Some(text)) => (
                 Key::recipient(text),
-                "--recipient is no public key: one begins with age1".to_owned(),
+                "--recipient is not a valid public key: expected a key that starts with age1"
+                    .to_owned(),
             ),
             (None, None, None) => (
                 passphrase(std::env::var(PASSPHRASE).ok().as_deref()),
                 format!(
-                    "a backup is encrypted: set {PASSPHRASE}, or give --passphrase-file, --key-file or --recipient"
+                    "backups are encrypted and need a key: set {PASSPHRASE}, or pass --passphrase-file, --key-file or --recipient"
                 ),
             ),
         };
@@ -204,7 +207,7 @@ fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
     output::write_line(&match format {
         Format::Json => output::json(&contents)?,
         Format::Table => format!(
-            "{} is whole.\n\n{}",
+            "{} is intact.\n\n{}",
             file.display(),
             output::backup::contents(&contents)
         ),
@@ -222,7 +225,7 @@ fn make_key(path: &Path) -> Result<(), Error> {
         file.write_all(text.as_bytes())
             .and_then(|()| file.sync_all())
     });
-    written.with_context(|| format!("cannot make {}", path.display()))?;
+    written.with_context(|| format!("cannot create {}", path.display()))?;
     output::write_line(&recipient)
 }
 
@@ -247,7 +250,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let cannot = || format!("cannot write {}", path.display());
     if path.metadata().is_ok_and(|found| !found.is_file()) {
         return Err(Error::Unfit(format!(
-            "{}: it is there, and is no regular file",
+            "{}: it exists and is not a regular file",
             cannot()
         )));
     }
@@ -259,7 +262,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let request = backup.content.request();
     if request.volumes() {
         eprintln!(
-            "warning: a database may not open a copy of its volume that was made while it wrote"
+            "warning: a database may be unable to open a volume that was backed up while the database was writing"
         );
     }
     let mut parts = connection
@@ -280,7 +283,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .len();
     connection.show(&json!({"file": path, "bytes": bytes}), |_| {
         format!(
-            "{} has the backup, {}",
+            "wrote the backup to {} ({})",
             path.display(),
             output::registry::size(bytes)
         )

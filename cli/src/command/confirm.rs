@@ -19,5 +19,7 @@ pub(crate) fn ask(question: &str, yes: bool) -> Result<(), Error> {
     if yes || answer.trim().eq_ignore_ascii_case("yes") {
         return Ok(());
     }
-    Err(Error::Unfit("nothing was done; --yes does it".to_owned()))
+    Err(Error::Unfit(
+        "nothing was changed; pass --yes to confirm".to_owned(),
+    ))
 }

@@ -42,7 +42,7 @@ pub(super) async fn run(connection: &Connection, console: Console) -> Result<(),
                 })
                 .await?;
             connection.show(&response, |response| {
-                format!("sessions and links ended: {}", response.ended())
+                format!("sessions and login links revoked: {}", response.ended())
             })
         }
     }
@@ -62,10 +62,12 @@ async fn link(connection: &Connection, request: CreateConsoleLinkRequest) -> Res
     let shown = json!({"url": format!("{url}{path}"), "expiresAt": link.expires_at, "authority": endpoint.authority});
     connection.show(&shown, |_| format!("{url}{path}"))?;
     if connection.format == Format::Table {
-        eprintln!("The link logs in once, within 10 minutes.");
+        eprintln!("The link works once and expires in 10 minutes.");
         match (&connection.host, endpoint.port, url.rsplit_once(':')) {
             (None, Some(port), _) => {
-                eprintln!("On another computer, begin it with https://THIS_HOST:{port}.");
+                eprintln!(
+                    "On another computer, replace the start of the link with https://THIS_HOST:{port}."
+                );
             }
             (None, None, Some((_, port))) => eprintln!(
                 "On another computer, first run `ssh -L {port}:127.0.0.1:{port} THIS_HOST`."

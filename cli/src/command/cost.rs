@@ -103,7 +103,7 @@ async fn apply(
         .and_then(|group| group.proposal)
     else {
         return Err(Error::Unfit(format!(
-            "no size is proposed for service {name}: its size fits, or it has too few samples of the last {since}; see `ctl cost`"
+            "no size recommendation for service {name}: its size already fits, or there are too few samples in the last {since}; see `ctl cost`"
         )));
     };
     let current = task_definition::describe(connection, proposal.task_definition()).await?;

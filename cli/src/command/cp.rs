@@ -49,10 +49,12 @@ pub(super) async fn run(connection: &Connection, cp: Cp) -> Result<(), Error> {
             write(connection, &target, source, path).await
         }
         (None, None) => Err(Error::Unfit(
-            "neither path is in a container: write it as TASK:PATH or SERVICE:PATH".to_owned(),
+            "neither path is in a container: write one of them as TASK:PATH or SERVICE:PATH"
+                .to_owned(),
         )),
         (Some(_), Some(_)) => Err(Error::Unfit(
-            "both paths are in containers: copy to this host first, and from here".to_owned(),
+            "both paths are in containers: copy to this host first, then to the other container"
+                .to_owned(),
         )),
     }
 }

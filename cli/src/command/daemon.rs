@@ -246,11 +246,7 @@ async fn arn(connection: &Connection, given: &str) -> Result<String, Error> {
         .into_iter()
         .filter_map(|one| one.daemon_arn);
     let found = arns.find(|arn| arn == given || last_part(arn) == given);
-    found.ok_or_else(|| {
-        Error::Unfit(format!(
-            "there is no daemon {given}; `ctl daemon list` shows those of the cluster"
-        ))
-    })
+    found.ok_or_else(|| Error::Unfit(format!("daemon {given} not found; see `ctl daemon list`")))
 }
 
 /// Returns a daemon and its newest revision.

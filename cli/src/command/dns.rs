@@ -123,7 +123,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             connection.show(&connection.call(call).await?, |_| done)
         }
         Command::Delete { name, value } => {
-            let done = format!("{name} no longer has {value}");
+            let done = format!("removed {value} from {name}");
             let request = DeleteRecordRequest {
                 name: Some(name),
                 value: Some(value),

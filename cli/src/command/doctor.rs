@@ -65,7 +65,7 @@ fn page(report: &DiagnoseResponse) -> String {
         format!("\n\n{severity}: {about}: {found}\n  {advice}")
     });
     format!(
-        "{}\n\nRoles looked at: {}{}",
+        "{}\n\nRoles checked: {}{}",
         grid(["CHECK", "RESULT"], checks),
         report.roles.len(),
         String::from_iter(details)

@@ -80,7 +80,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
     );
     let lines = Vec::from_iter(steps.iter().map(|(fault, step)| match step {
         Ok(step) => format!("{}: {}", fault.name(), step.description),
-        Err(why) => format!("{}: left out, because {why}", fault.name()),
+        Err(why) => format!("{}: skipped, because {why}", fault.name()),
     }));
     if drill.dry_run {
         return connection.show(&json!({"plan": lines}), |_| lines.join("\n"));
@@ -93,7 +93,9 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
             .map(|(fault, _)| *fault),
     );
     if faults.is_empty() {
-        return Err(Error::Unfit("no fault is left to try".to_owned()));
+        return Err(Error::Unfit(
+            "none of the faults can be tested on this cluster".to_owned(),
+        ));
     }
     confirm::ask("Cause these faults", drill.yes)?;
     let mut receipts: Vec<DrillReceipt> = Vec::new();
@@ -117,7 +119,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
             .call(async |to| DrillsClient::new(to).record_drill(request.clone()).await)
             .await;
         receipts.push(
-            kept.inspect_err(|error| eprintln!("warning: the receipt is not kept: {error}"))
+            kept.inspect_err(|error| eprintln!("warning: cannot save the drill result: {error}"))
                 .unwrap_or(receipt),
         );
         if receipts.iter().any(|receipt| !receipt.survived()) {
@@ -129,7 +131,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
     })?;
     match receipts.iter().find(|receipt| !receipt.survived()) {
         Some(failed) => Err(Error::Unfit(format!(
-            "the fault `{}` was not survived: {}",
+            "the cluster did not survive the fault `{}`: {}",
             failed.fault(),
             failed.trouble()
         ))),
@@ -148,7 +150,7 @@ async fn look(
     );
     if let Some(trouble) = plan::trouble(&roles, &services) {
         return Err(Error::Unfit(format!(
-            "a drill begins only when everything is well; {trouble}"
+            "a drill requires a healthy cluster; {trouble}"
         )));
     }
     let service = services
@@ -156,7 +158,9 @@ async fn look(
         .find(|one| wanted.map_or(one.desired_count() >= 2, |name| one.service_name() == name));
     let Some(service) = service else {
         return wanted.map_or(Ok((roles, None)), |name| {
-            Err(Error::Unfit(format!("there is no service {name}")))
+            Err(Error::Unfit(format!(
+                "service {name} not found; see `ctl service list`"
+            )))
         });
     };
     let request = ListTasksRequest {
@@ -240,9 +244,11 @@ async fn carry_out(
     let too_many = counted
         .zip(most_failed)
         .filter(|((_, failed), most)| failed > most);
-    let too_late = (seconds > limit).then(|| format!("it took more than {} s", limit.as_secs()));
+    let too_late =
+        (seconds > limit).then(|| format!("recovery took more than {} s", limit.as_secs()));
     let trouble = well.err().or(too_late).or_else(|| {
-        too_many.map(|((_, failed), most)| format!("{failed} requests failed, and {most} may"))
+        too_many
+            .map(|((_, failed), most)| format!("{failed} requests failed, and the limit is {most}"))
     });
     Ok(DrillReceipt {
         fault: Some(fault.name().to_owned()),

@@ -53,7 +53,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             connection.show(&response, |response| {
                 let file = response.environment_file.as_ref();
                 let arn = file.and_then(|file| file.arn.clone());
-                format!("environment file {} is kept", arn.unwrap_or_default())
+                format!("saved environment file {}", arn.unwrap_or_default())
             })
         }
         Command::List => {

@@ -59,7 +59,7 @@ pub(crate) struct Exec {
 fn variable(text: &str) -> Result<String, String> {
     match text.split_once('=') {
         Some((name, _)) if !name.is_empty() => Ok(text.to_owned()),
-        _ => Err("give it as NAME=VALUE".to_owned()),
+        _ => Err("expected NAME=VALUE".to_owned()),
     }
 }
 
@@ -70,7 +70,7 @@ fn variable(text: &str) -> Result<String, String> {
 pub(super) async fn run(connection: &Connection, exec: Exec) -> Result<(), Error> {
     if exec.interactive && exec.tty && !io::stdin().is_terminal() {
         return Err(Error::Unfit(
-            "standard input is no terminal: leave out --tty (-t)".to_owned(),
+            "standard input is not a terminal: omit --tty (-t)".to_owned(),
         ));
     }
     let target = Target {

@@ -27,7 +27,7 @@ pub(super) async fn inspect(
     };
     match connection.call(call).await {
         Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => Err(Error::Unfit(
-            "a server runs an older version, which cannot look at hosts; upgrade the servers by their packages first".to_owned(),
+            "a server runs an older version that cannot inspect hosts; upgrade the servers with their packages first".to_owned(),
         )),
         answer => Ok(answer?.roles),
     }
@@ -57,10 +57,9 @@ pub(super) fn name(role: &RoleReport) -> String {
 
 /// Says why a role is not well.
 pub(super) fn trouble(role: &RoleReport) -> Option<String> {
-    let silent = role
-        .facts
-        .is_none()
-        .then_some("it takes no orders: it is starting, or of an older version");
+    let silent = role.facts.is_none().then_some(
+        "it does not accept commands: it is starting, or its binary is of an older version",
+    );
     role.trouble
         .as_deref()
         .or(silent)

@@ -79,7 +79,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
             .map_or_else(|| before.endpoints.clone(), |one| vec![one]),
     )?;
     let mut outcome = Err(Error::Unfit(
-        "say --server and --authority as `ctl operator provider` prints them".to_owned(),
+        "pass --server and --authority; `ctl operator provider` prints their values".to_owned(),
     ));
     for (server, digest) in servers.iter().zip(digest.iter().cycle()) {
         let login = log_in(server, *digest, |begun| {
@@ -139,6 +139,6 @@ pub(super) async fn renew(connection: &Connection, environment: &Environment, in
         }
         // The command's own error would only say that TLS has failed.
         Err(RenewalError::Refused(why)) => eprintln!("warning: {}", terminal::plain(&why)),
-        Err(error) => debug!(%error, "the certificate is not renewed now"),
+        Err(error) => debug!(%error, "the certificate was not renewed"),
     }
 }

@@ -144,7 +144,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let nothing = request.default_actions.is_empty() && request.attributes.is_empty();
             if nothing && protocol.is_empty() {
                 return Err(Error::Unfit(
-                    "give what is to change: an action, --certificate, --plain, --tcp, --client-authority, --rate-limit, --burst, --allow, --deny or --proxy-protocol"
+                    "nothing to update: specify an action, --certificate, --plain, --tcp, --client-authority, --rate-limit, --burst, \
+                     --allow, --deny or --proxy-protocol"
                         .to_owned(),
                 ));
             }
@@ -182,7 +183,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .elb(async |mut elb| elb.remove_listener_certificates(request.clone()).await)
                 .await?;
             connection.show(&response, |_| {
-                format!("listener {listener} does without certificate {certificate}")
+                format!("removed certificate {certificate} from listener {listener}")
             })
         }
         Command::Certificates { listener } => {

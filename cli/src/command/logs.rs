@@ -56,7 +56,7 @@ pub(super) fn since(text: &str) -> Result<SystemTime, String> {
         return Ok(SystemTime::now().checked_sub(ago).unwrap_or(UNIX_EPOCH));
     }
     humantime::parse_rfc3339_weak(text).map_err(|_| {
-        "give a duration such as 10m, or a time such as 2026-01-31T08:00:00Z".to_owned()
+        "expected a duration such as 10m, or a time such as 2026-01-31T08:00:00Z".to_owned()
     })
 }
 
@@ -95,12 +95,12 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
     let found = find(connection, &logs.name).await?;
     if found.log_streams.is_empty() {
         return Err(Error::Unfit(format!(
-            "nothing here has logs by the name {}: give a service, a log group, a family or a task of `ctl task list`",
+            "no logs found for {}: expected a service, a log group, a task definition family, or a task from `ctl task list`",
             logs.name
         )));
     }
     if let left_out @ 1.. = found.left_out.unwrap_or_default() {
-        eprintln!("{left_out} older logs are left out; `ctl logs TASK` prints one of them");
+        eprintln!("{left_out} older logs are not shown; use `ctl logs TASK` to print one of them");
     }
     let mut reading = Reading::new(connection, &logs);
     reading.open_new(found.log_streams);

@@ -31,7 +31,11 @@ pub(super) async fn target_group(connection: &Connection, name: &str) -> Result<
         .target_groups
         .into_iter()
         .find_map(|group| group.target_group_arn);
-    arn.ok_or_else(|| Error::Unfit(format!("there is no target group {name}")))
+    arn.ok_or_else(|| {
+        Error::Unfit(format!(
+            "target group {name} not found; see `ctl target-group list`"
+        ))
+    })
 }
 
 /// Returns the ARN of a load balancer.
@@ -50,7 +54,11 @@ pub(super) async fn load_balancer(connection: &Connection, name: &str) -> Result
         .load_balancers
         .into_iter()
         .find_map(|found| found.load_balancer_arn);
-    arn.ok_or_else(|| Error::Unfit(format!("there is no load balancer {name}")))
+    arn.ok_or_else(|| {
+        Error::Unfit(format!(
+            "load balancer {name} not found; see `ctl load-balancer list`"
+        ))
+    })
 }
 
 /// Returns the ARN of a certificate, which people call by one of its names.
@@ -66,9 +74,11 @@ pub(super) async fn certificate(connection: &Connection, name: &str) -> Result<S
     let found: Vec<_> = all.iter().filter(known).collect();
     match found.as_slice() {
         [one] => Ok(one.certificate_arn.clone().unwrap_or_default()),
-        [] => Err(Error::Unfit(format!("there is no certificate for {name}"))),
+        [] => Err(Error::Unfit(format!(
+            "no certificate found for {name}; see `ctl certificate list`"
+        ))),
         several => Err(Error::Unfit(format!(
-            "{} certificates are for {name}; give the ARN of one, from `ctl certificate list`",
+            "{} certificates match {name}; specify one by its ARN from `ctl certificate list`",
             several.len()
         ))),
     }
@@ -127,7 +137,7 @@ pub(super) async fn rule(connection: &Connection, name: &str) -> Result<String, 
     let arn = found.next().and_then(|rule| rule.rule_arn);
     arn.ok_or_else(|| {
         Error::Unfit(format!(
-            "listener {owner} has no rule of priority {priority}"
+            "listener {owner} has no rule with priority {priority}"
         ))
     })
 }

@@ -130,10 +130,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?;
             connection.show(&removed, |removed| {
                 let who = if removed.had_user() {
-                    format!("{name} is out")
+                    format!("revoked the access of {name}")
                 } else {
                     format!(
-                        "nobody named {name} has a role; whoever has joined under that name is out"
+                        "{name} has no role; revoked the access of anyone who joined under that name"
                     )
                 };
                 format!("{who}; access keys deleted: {}", removed.access_keys())

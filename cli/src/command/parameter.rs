@@ -64,7 +64,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let value = input::read_value(&name, file.as_deref())?;
             let value = String::from_utf8(value).map_err(|_| {
                 Error::Unfit(format!(
-                    "the value of parameter {name} is no UTF-8 text; `ctl secret set` takes any bytes"
+                    "the value of parameter {name} is not valid UTF-8; use `ctl secret set` for binary data"
                 ))
             })?;
             let request = PutParameterRequest {

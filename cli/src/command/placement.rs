@@ -186,7 +186,7 @@ pub(super) fn capacity_provider(text: &str) -> Result<CapacityProviderStrategyIt
             .next()
             .map(str::parse)
             .transpose()
-            .map_err(|_| "weight and base are whole numbers, as in spot:3 or own:1:2")
+            .map_err(|_| "weight and base must be whole numbers, as in spot:3 or own:1:2")
     };
     Ok(CapacityProviderStrategyItem {
         capacity_provider,

@@ -61,7 +61,7 @@ fn ports(text: &str) -> Result<Ports, String> {
     let read = |port: &str| port.parse::<u16>().ok();
     match (read(local), read(remote)) {
         (Some(local), Some(remote @ 1..)) => Ok(Ports { local, remote }),
-        _ => Err("give a port such as 80, or two such as 8080:80".to_owned()),
+        _ => Err("expected a port such as 80, or LOCAL:REMOTE such as 8080:80".to_owned()),
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) async fn run(connection: &Connection, forward: PortForward) -> Result
         })?;
         let task = forwarding.task.borrow();
         output::write_line(&format!(
-            "{} goes to port {remote} of task {task}",
+            "{} forwards to port {remote} of task {task}",
             listener.local_addr()?
         ))?;
         listeners.push((listener, remote));
@@ -138,7 +138,7 @@ impl Forwarding<'_> {
         match target::task(self.connection, self.name).await {
             Ok(other) if other != task => {
                 if *self.task.borrow() != other {
-                    eprintln!("task {task} does not answer; connections go to task {other} now");
+                    eprintln!("task {task} is not responding; now forwarding to task {other}");
                     self.task.replace(other.clone());
                 }
                 self.open_to(&other, port).await

@@ -105,7 +105,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             if request.conditions.is_empty() && request.actions.is_empty() {
                 return Err(Error::Unfit(
-                    "give what is to change: a condition or an action".to_owned(),
+                    "nothing to update: specify a condition or an action".to_owned(),
                 ));
             }
             let response = connection

@@ -49,7 +49,7 @@ pub(super) async fn run(
         }
         if began.elapsed() > DEADLINE {
             return Err(Error::Unfit(format!(
-                "the scan of {image} has not ended within 15 min; `ctl status` on the leader says what is wrong"
+                "the scan of {image} did not finish within 15 minutes; run `ctl status` on the leader to see why"
             )));
         }
         if request.retry.take().is_some() {

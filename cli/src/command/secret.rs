@@ -109,7 +109,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?;
             if response.secret_binary.is_some() && connection.format == output::Format::Table {
                 return Err(Error::Unfit(format!(
-                    "secret {secret} is no text; `--output json` prints it in base64"
+                    "secret {secret} is binary; use `--output json` to print it in base64"
                 )));
             }
             connection.show(&response, |response| {
@@ -169,7 +169,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?;
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
-                format!("secret {name} is back")
+                format!("restored secret {name}")
             })
         }
     }
@@ -248,7 +248,7 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
     };
     let Some(previous) = at(PREVIOUS) else {
         return Err(Error::Unfit(format!(
-            "secret {secret} has no version that was current before"
+            "secret {secret} has no previous version"
         )));
     };
     let request = UpdateSecretVersionStageRequest {
@@ -264,6 +264,6 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         .await?;
     connection.show(&response, |response| {
         let name = response.name.as_deref().unwrap_or_default();
-        format!("secret {name} has the value of before, version {previous}")
+        format!("rolled back secret {name} to version {previous}")
     })
 }

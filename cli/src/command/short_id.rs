@@ -67,7 +67,7 @@ fn only(kind: &str, given: String, arns: &[String]) -> Result<String, Error> {
         several => {
             let shown = several[..several.len().min(MOST_CANDIDATES)].join("\n  ");
             Err(Error::Unfit(format!(
-                "{kind} {given} may be any of {}; write more of its id:\n  {shown}",
+                "{kind} {given} is ambiguous ({} matches); use a longer ID prefix:\n  {shown}",
                 several.len()
             )))
         }
@@ -90,7 +90,7 @@ mod tests {
         let error = found("00aa").unwrap_err().to_string();
         assert_eq!(
             error,
-            "task 00aa may be any of 2; write more of its id:\n  00aa11\n  00aa22"
+            "task 00aa is ambiguous (2 matches); use a longer ID prefix:\n  00aa11\n  00aa22"
         );
     }
 }

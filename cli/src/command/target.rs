@@ -35,7 +35,7 @@ pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, 
                 return Ok(id);
             }
             return Err(Error::Unfit(format!(
-                "neither a task nor a service is called {name}: see `ctl task list` and `ctl service list`"
+                "no task or service named {name}; see `ctl task list` and `ctl service list`"
             )));
         }
         listed => listed?,
@@ -46,7 +46,7 @@ pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, 
     }
     best(&tasks).map(id).ok_or_else(|| {
         Error::Unfit(format!(
-            "no task of service {name} runs: see `ctl service events {name}`"
+            "service {name} has no running task; see `ctl service events {name}`"
         ))
     })
 }

@@ -63,7 +63,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let interval = config::duration("interval", &looking.interval)?;
     if interval < SHORTEST_INTERVAL {
         return Err(Error::Unfit(format!(
-            "--interval {} is too short for the clocks of processors: give 1s or more",
+            "--interval {} is too short to measure CPU usage: use 1s or more",
             looking.interval
         )));
     }
@@ -78,7 +78,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 let containers = rates::containers(&before, &after, name.as_deref());
                 if let (Some(name), []) = (name, containers.as_slice()) {
                     return Err(Error::Unfit(format!(
-                        "no container of a task or service {name} runs: see `ctl task list` and `ctl service list`"
+                        "no running container found for task or service {name}; see `ctl task list` and `ctl service list`"
                     )));
                 }
                 if !live {

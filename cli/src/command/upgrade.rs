@@ -76,7 +76,7 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     };
     if run.patience > Duration::from_mins(30) || run.settle > Duration::from_mins(25) {
         return Err(Error::Unfit(
-            "--patience is 30m at most, and --settle 25m".to_owned(),
+            "--patience must be at most 30m, and --settle at most 25m".to_owned(),
         ));
     }
     let roles = Box::pin(inspect(connection, run.patience)).await?;
@@ -91,10 +91,10 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     for (number, role) in planned.iter().enumerate() {
         eprintln!("[{}/{}] {}", number + 1, planned.len(), name(role));
         if let Err(why) = Box::pin(run.upgrade(role)).await {
-            eprintln!("{} has failed: {why}", name(role));
+            eprintln!("{} failed: {why}", name(role));
             let left = Box::pin(run.go_back(&planned[..=number])).await;
             return Err(Error::Unfit(format!(
-                "the upgrade has stopped at {}: {why}. {left}",
+                "the upgrade stopped at {}: {why}. {left}",
                 name(role)
             )));
         }
@@ -102,7 +102,7 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     let shown = json!({"programDigest": run.digest, "upgraded": names});
     connection.show(&shown, |_| {
         format!(
-            "all {} roles run program {:.12}; upgraded now: {}",
+            "all {} roles run binary {:.12}; upgraded now: {}",
             roles.len(),
             run.digest,
             names.len()
@@ -173,7 +173,7 @@ impl Run<'_> {
             .until(
                 role,
                 self.settle,
-                "it does not run the new program",
+                "it is not running the new binary",
                 |facts| facts.program_digest() == self.digest,
             )
             .await?;
@@ -188,7 +188,7 @@ impl Run<'_> {
         self.until(
             role,
             Duration::ZERO,
-            "it has not kept the new program",
+            "it did not keep the new binary",
             |facts| facts.program_digest() == self.digest && is_final(facts),
         )
         .await
@@ -263,7 +263,7 @@ impl Run<'_> {
             let outcome = if let Some(why) = why_it_stays(role, &now, is_server_away) {
                 Err(why.to_owned())
             } else {
-                eprintln!("going back: {}", name(role));
+                eprintln!("rolling back: {}", name(role));
                 let outcome = Box::pin(self.undo(role)).await;
                 is_server_away |= role.role() == "server" && outcome.is_err();
                 outcome
@@ -271,15 +271,15 @@ impl Run<'_> {
             left.extend(outcome.err().map(|why| format!("{} ({why})", name(role))));
         }
         if left.is_empty() {
-            return "Every role runs the program that it had before".to_owned();
+            return "Every role runs its previous binary".to_owned();
         }
-        format!("These are not back: {}", left.join(", "))
+        format!("These roles were not rolled back: {}", left.join(", "))
     }
 
     async fn undo(&self, role: &RoleReport) -> Result<(), String> {
         let trouble = async || {
             let Some(now) = self.look(role).await? else {
-                return Ok(Some("it is gone".to_owned()));
+                return Ok(Some("it is no longer in the cluster".to_owned()));
             };
             if has(&now, |facts| facts.program_digest() == self.digest) {
                 hosts::order(
@@ -290,7 +290,7 @@ impl Run<'_> {
                     }),
                 )
                 .await?;
-                return Ok(Some("it still runs the new program".to_owned()));
+                return Ok(Some("it still runs the new binary".to_owned()));
             }
             Ok(hosts::trouble(&now))
         };

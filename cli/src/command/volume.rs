@@ -55,7 +55,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .console(async |mut console| console.remove_volume(request.clone()).await)
                 .await?;
             connection.show(&response, |_| {
-                format!("volume {name} is removed; its host deletes the files")
+                format!("volume {name} is deleted; its host will delete the files")
             })
         }
     }

@@ -144,6 +144,6 @@ fn print(format: Format, page: &ListActionsResponse) -> Result<(), Error> {
 
 fn warn_of(unreachable: &[String]) {
     for server in unreachable {
-        warn!("server {server} does not answer; actions that it alone has are missing");
+        warn!("server {server} is not responding; actions stored only on that server are missing");
     }
 }

@@ -27,13 +27,13 @@ const AFTER_KILL: Duration = Duration::from_secs(10);
 /// Why a data directory cannot be had.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ClaimError {
-    #[error("cannot make data directory {} for this user alone", .path.display())]
+    #[error("cannot create private data directory {}", .path.display())]
     Create {
         path: PathBuf,
         #[source]
         cause: io::Error,
     },
-    #[error("data directory {} is everybody's: name one for this process alone", .path.display())]
+    #[error("data directory {} is a shared directory: specify one that only this process uses", .path.display())]
     Shared { path: PathBuf },
     #[error("cannot lock {}", .path.display())]
     Lock {
@@ -43,7 +43,7 @@ pub(super) enum ClaimError {
     },
     #[error("data directory {} is in use by process {pid}", .path.display())]
     InUse { path: PathBuf, pid: i32 },
-    #[error("data directory {} is another than the predecessor's: that takes a restart", .path.display())]
+    #[error("data directory {} differs from the previous process's: changing it requires a restart", .path.display())]
     Moved { path: PathBuf },
     #[error("process {pid} cannot be stopped")]
     Stop {

@@ -209,7 +209,8 @@ fn meant(
         None => {
             let places: Vec<_> = places.iter().map(|one| one.display().to_string()).collect();
             return Err(Error::Unfit(format!(
-                "no agent was ever started in {}: start it first (`ctl dev` or `ctl agent run`), or say which is meant with --data-dir, or with --name and --containerd",
+                "no agent has been started in {}: start one first (`ctl dev` or `ctl agent run`), or select one with --data-dir, or \
+                 with --name and --containerd",
                 places.join(" or ")
             )));
         }
@@ -245,7 +246,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let error = meant(&[folder.path().to_owned()], None, None).unwrap_err();
         assert_eq!(error.exit_code(), 1);
-        assert!(error.to_string().contains("start it first"), "{error}");
+        assert!(error.to_string().contains("start one first"), "{error}");
     }
 
     #[test]

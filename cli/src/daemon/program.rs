@@ -137,7 +137,7 @@ impl Programs {
         };
         Err(as_started(&path).exec()).with_context(|| {
             format!(
-                "cannot run {}; remove {} to run the installed program",
+                "cannot run {}; remove {} to run the installed binary",
                 path.display(),
                 self.directory.display()
             )
@@ -173,14 +173,14 @@ impl Programs {
     pub(super) fn begin_trial(&self, digest: &str, seconds: u64) -> anyhow::Result<()> {
         let draft = self.draft.path();
         ensure!(
-            self.draft.digest().context("no program was sent")? == digest,
-            "the program has not come whole"
+            self.draft.digest().context("no binary was sent")? == digest,
+            "the binary arrived incomplete or corrupted"
         );
         let format = format_of(draft)?
-            .context("the program does not run on this host, or is too old for `ctl upgrade`")?;
+            .context("the binary does not run on this host, or is too old for `ctl upgrade`")?;
         ensure!(
             format >= FORMAT,
-            "the program reads format {format}, and this one has written {FORMAT}"
+            "the new binary reads data format {format}, but the running one has written format {FORMAT}"
         );
         fs::create_dir_all(self.directory.join(digest))?;
         fs::rename(draft, self.path(digest))?;
@@ -199,7 +199,7 @@ impl Programs {
     pub(super) fn keep(&self, digest: &str) -> anyhow::Result<bool> {
         ensure!(
             self.running.as_deref() == Some(digest),
-            "it runs another program"
+            "it runs a different binary"
         );
         let was_on_trial = self.change(|choice| {
             let trial = choice.trial.take();
@@ -285,7 +285,7 @@ pub(super) fn become_newest(data_dir: &Path) -> anyhow::Result<()> {
     let format = format_of(&kept)?;
     let format = format.with_context(|| {
         format!(
-            "{} does not say its format; if this program is as new, remove {}",
+            "{} does not report its data format; if this binary is at least as new, remove {}",
             kept.display(),
             directory.display()
         )

@@ -63,7 +63,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     let others = recovery.others();
     if others.is_empty() {
         return Err(Error::Unfit(format!(
-            "server {} is the only member; start it as it is",
+            "server {} is the only member and needs no recovery; start it normally",
             member.id
         )));
     }
@@ -77,8 +77,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     }
     if !alive.is_empty() {
         return Err(Error::Unfit(format!(
-            "server {} still answers. If the servers that run make a majority with this one, start it, and nothing is lost. If not, stop \
-             them too, and recover the one whose log ends last",
+            "server {} is still responding. If the running servers and this one form a majority, start this server: no data is lost. \
+             Otherwise, stop them too, and recover the one with the latest log entry",
             alive.join(" and ")
         )));
     }
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     record.servers = vec![member.endpoint];
     record.save(&directory)?;
     output::write_line(&format!(
-        "Server {} is the only member now; its former log is in {}.\nStart it, read `ctl status`, and let two new servers join.",
+        "Server {} is now the only member; its previous log is in {}.\nStart it, check `ctl status`, and join two new servers.",
         member.id,
         before.display()
     ))
@@ -106,18 +106,20 @@ fn losses(id: u64, recovery: &Recovery) -> std::io::Result<String> {
     );
     let mut lines = vec![
         format!("The log of server {id} ends with entry {index}; its last write was at {}.", time(written_at)),
-        format!("Servers {} do not answer. They are taken out and revoked for good.", others.join(" and ")),
+        format!("Servers {} are not responding. They will be removed and permanently revoked.", others.join(" and ")),
         "What may be lost:".to_owned(),
-        "  - every write that the others have acknowledged after that time, and the tasks that it has started".to_owned(),
-        "  - logs of containers that only the others had".to_owned(),
+        "  - every write that the other servers acknowledged after that time, and the tasks that those writes started".to_owned(),
+        "  - container logs stored only on the other servers".to_owned(),
     ];
     lines.extend((blobs > 0).then(|| {
-        format!("  - {blobs} blobs of images that only the others had; push those images again")
+        format!("  - {blobs} image blobs stored only on the other servers; push those images again")
     }));
     lines.extend(recovery.lacks_sealing_key()?.then(|| {
-        "  - ALL SECRETS: only the others had the key; copy their folder `sealing` here first"
+        "  - ALL SECRETS: only the other servers had the key; copy their `sealing` directory here first"
             .to_owned()
     }));
-    lines.push("A write that was under way, and never acknowledged, may take place.".to_owned());
+    lines.push(
+        "A write that was in progress and never acknowledged may still be applied.".to_owned(),
+    );
     Ok(lines.join("\n"))
 }

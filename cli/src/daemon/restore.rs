@@ -56,7 +56,7 @@ pub(crate) fn run(backup: &Opened, target: &Target) -> Result<(), Error> {
         (None, Some(directory)) => for_dev(backup, target, &absolute("data_dir", directory)?)?,
         (None, None) => {
             return Err(Error::Unfit(format!(
-                "say what to restore: --address HOST for a server that other hosts reach, or --data-dir {} for `ctl dev`",
+                "specify the restore target: --address HOST for a server that other hosts connect to, or --data-dir {} for `ctl dev`",
                 dev::DEFAULT_DATA_DIR
             )));
         }
@@ -87,9 +87,9 @@ fn for_server(
     }
     .save(directory)?;
     Ok(format!(
-        "{}\n\nRestored as server {} at {endpoint}; the former servers are revoked. Start it: `roadstead-provision server`, or `ctl \
-         controlplane`.\nAgents and load balancers find it by themselves. `ctl status` lists the tasks that the backup does not know; they \
-         stop {} later, or with `ctl restore --finish`.",
+        "{}\n\nRestored as server {} at {endpoint}; the previous servers are revoked. Start it with `roadstead-provision server` or \
+         `ctl server run`.\nAgents and load balancers reconnect automatically. `ctl status` lists the tasks that are not in the backup; \
+         they stop {} later, or when you run `ctl restore --finish`.",
         output::backup::contents(&restored.contents),
         restored.id,
         target.grace
@@ -136,7 +136,7 @@ fn unknown_tasks(directory: &Path, contents: &Contents) -> Result<String, Error>
     Ok(if lines.is_empty() {
         lines
     } else {
-        format!("\nThe backup does not know these tasks, which stop then:{lines}")
+        format!("\nThese tasks are not in the backup and will be stopped:{lines}")
     })
 }
 
@@ -150,7 +150,7 @@ fn fill(
     let before = entries(directory)?;
     if !before.is_empty() && !target.replace {
         return Err(Error::Unfit(format!(
-            "{} has a control plane already; --replace moves it aside",
+            "{} already contains a control plane; pass --replace to move it aside",
             directory.display()
         )));
     }
@@ -167,7 +167,10 @@ fn fill(
                 .try_for_each(|name| fs::rename(directory.join(name), aside.join(name)))
         });
         moved.with_context(|| format!("cannot move the control plane to {}", aside.display()))?;
-        eprintln!("The control plane that was here is in {}.", aside.display());
+        eprintln!(
+            "The previous control plane was moved to {}.",
+            aside.display()
+        );
     }
     let restored = backup.read(|file, key| backup::restore(file, key, directory, endpoint, grace));
     if restored.is_err() {

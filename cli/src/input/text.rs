@@ -28,7 +28,7 @@ pub(super) fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
     };
     if text.contains('\0') {
         return Err(
-            "it has null characters, as UTF-16 without a byte-order mark does; save it as UTF-8"
+            "it contains null characters, so it may be UTF-16 without a byte-order mark; save it as UTF-8"
                 .to_owned(),
         );
     }
@@ -40,7 +40,9 @@ fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
     let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect();
     match text {
         Ok(text) if odd.is_empty() => Ok(text),
-        Ok(_) | Err(_) => Err("it begins like UTF-16 and is none; save it as UTF-8".to_owned()),
+        Ok(_) | Err(_) => Err(
+            "it has a UTF-16 byte-order mark but is not valid UTF-16; save it as UTF-8".to_owned(),
+        ),
     }
 }
 

@@ -75,10 +75,10 @@ impl Builder {
             },
             Event::Alias(anchor) => {
                 let value = self.anchors.get(&anchor);
-                let value = value.ok_or("this alias is within what it names")?;
+                let value = value.ok_or("this alias refers to a value that contains it")?;
                 self.repeated += weight(value);
                 if self.repeated > MOST_REPEATED {
-                    return Err("its aliases repeat more than 8 MiB".to_owned());
+                    return Err("its aliases expand to more than 8 MiB".to_owned());
                 }
                 let value = value.clone();
                 self.add(0, value)
@@ -88,7 +88,7 @@ impl Builder {
 
     fn begin(&mut self, anchor: usize, open: Open) -> Result<(), String> {
         if self.open.len() >= DEEPEST {
-            return Err(format!("more than {DEEPEST} values within each other"));
+            return Err(format!("values are nested more than {DEEPEST} levels deep"));
         }
         self.open.push((anchor, open));
         Ok(())
@@ -102,7 +102,10 @@ impl Builder {
         }
         match self.open.last_mut() {
             None if self.document.is_some() => {
-                return Err("a second document ends here; give each a file of its own".to_owned());
+                return Err(
+                    "a second document ends here; put each YAML document in its own file"
+                        .to_owned(),
+                );
             }
             None => self.document = Some(value),
             Some((_, Open::List(values))) => values.push(value),
@@ -112,7 +115,7 @@ impl Builder {
                 (None, Value::Bool(flag)) => *name = Some(flag.to_string()),
                 (None, Value::Null) => *name = Some("null".to_owned()),
                 (None, Value::List(_) | Value::Members(_)) => {
-                    return Err("the name of a member is a text".to_owned());
+                    return Err("a field name must be a string".to_owned());
                 }
             },
         }
@@ -151,7 +154,7 @@ fn merged(members: Vec<(String, Value)>) -> Result<Vec<(String, Value)>, String>
         };
         for source in sources {
             let Value::Members(source) = source else {
-                return Err("<< takes members, or a list of them".to_owned());
+                return Err("<< expects a mapping, or a list of mappings".to_owned());
             };
             for (name, value) in source {
                 if !members.iter().any(|(own, _)| *own == name) {
@@ -203,7 +206,7 @@ mod tests {
             ("a: b: c\n", "line 1"),
             ("a: 1\n  b: 2\n", "line 2"),
             ("a: 1\n---\na: 2\n", "line 4, column 1: a second document"),
-            ("? [x]\n: 1\n", "the name of a member is a text"),
+            ("? [x]\n: 1\n", "a field name must be a string"),
             ("a: !reset []\n", "the tag !reset is not supported"),
             ("a: !secret x\n", "the tag !secret is not supported"),
         ] {

@@ -13,7 +13,7 @@ use super::terminal;
 pub(crate) fn contents(contents: &Contents) -> String {
     let missing = match contents.missing_blobs {
         0 => String::new(),
-        missing => format!("; {missing} are not in it, and their images must be pushed again"),
+        missing => format!("; {missing} are missing, and their images must be pushed again"),
     };
     fields([
         ("Made", time(Some(contents.created_at))),
@@ -60,14 +60,14 @@ pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
 /// Returns what a restore waits for.
 pub(crate) fn restore(restore: &RestoreStatus) -> String {
     let mut text = format!(
-        "This control plane was restored at {}, and hosts go on as they are until {} at the latest, or until `ctl restore --finish`. \
-         Hosts that have not answered: {}.",
+        "This control plane was restored at {}. Hosts keep their current tasks until {} at the latest, or until you run `ctl restore \
+         --finish`. Hosts that have not responded: {}.",
         time(restore.restored_at),
         time(restore.finishes_at),
         restore.silent_hosts()
     );
     if !restore.unknown_tasks.is_empty() {
-        text += "\nIt does not know these tasks, which stop then:";
+        text += "\nThese tasks are not in the backup and will be stopped then:";
         text.extend(
             restore
                 .unknown_tasks

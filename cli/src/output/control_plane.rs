@@ -62,7 +62,7 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
 pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
     let rows = receipts.iter().map(|receipt| {
         let result = match &receipt.trouble {
-            None => format!("survived, well after {:.1} s", receipt.seconds()),
+            None => format!("survived, healthy after {:.1} s", receipt.seconds()),
             Some(trouble) => format!("NOT SURVIVED: {trouble}"),
         };
         let failed = format!(

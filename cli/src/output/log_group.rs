@@ -16,7 +16,7 @@ pub(crate) fn log_groups(groups: &[LogGroup]) -> String {
 /// Says how long a group is kept.
 pub(crate) fn retention(days: Option<i32>) -> String {
     match days {
-        None => "while there is room".to_owned(),
+        None => "until the space is needed".to_owned(),
         Some(1) => "1 day".to_owned(),
         Some(days) => format!("{days} days"),
     }

@@ -136,12 +136,12 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
     }));
     if !plan.standalone_tasks.is_empty() {
         parts.push(format!(
-            "These tasks belong to no service, so nothing would move or replace them: {}.",
+            "These tasks do not belong to a service, so they would not be moved or replaced: {}.",
             plan.standalone_tasks.join(", ")
         ));
     }
     if unfinished(plan).is_none() {
-        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm objects. Nothing was changed.".to_owned());
+        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm stops it. Nothing was changed.".to_owned());
     }
     parts.join("\n\n")
 }

@@ -18,7 +18,7 @@ pub(crate) fn registry(registry: &RegistryDescription) -> String {
             registry
                 .address
                 .clone()
-                .unwrap_or_else(|| "as each client has come".to_owned()),
+                .unwrap_or_else(|| "the address that each client connects to".to_owned()),
         ),
         ("Known addresses", joined(&registry.addresses)),
         (

@@ -140,11 +140,11 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     );
     assert!(refused(&hosts[survivor], &recover)?.contains("stop this server first"));
     hosts.host(survivor).role(Role::Server)?.kill()?;
-    assert!(refused(&hosts[survivor], &recover)?.contains("still answers"));
+    assert!(refused(&hosts[survivor], &recover)?.contains("is still responding"));
     for host in lost {
         hosts.host(host).role(Role::Server)?.kill()?;
     }
-    assert!(refused(&hosts[survivor], &recover)?.contains("nothing was done"));
+    assert!(refused(&hosts[survivor], &recover)?.contains("nothing was changed"));
     // After an upgrade to a newer format, the program that wrote the data recovers it.
     let programs = hosts[survivor]
         .data_directory("controlplane")

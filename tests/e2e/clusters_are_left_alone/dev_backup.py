@@ -133,7 +133,7 @@ try:
         assert "written" in ctl("logs write")
         instance = open("second/agent/container-instance-id").read().strip()
         volumes = f"restore all.backup --volumes --instance {instance}"
-        refused(volumes, "default/data\nerror: nothing was done")
+        refused(volumes, "default/data\nerror: nothing was changed")
         refused(f"{volumes} --only default/other --yes", "has no volume default/other")
         ctl(f"{volumes} --only default/data --yes")
         assert "hunter2 kept" in output_of("read")

@@ -19,7 +19,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
         ))
     };
     let (before, first_tasks) = (started().await?, tasks(&hosts[0])?);
-    assert!(refused(&hosts[0], "drill")?.contains("nothing was done"));
+    assert!(refused(&hosts[0], "drill")?.contains("nothing was changed"));
     assert_eq!(tasks(&hosts[0])?, first_tasks);
 
     let receipts = json(&hosts[0], "drill --yes")?["receipts"].clone();
@@ -54,11 +54,13 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     assert!(stopped.lines().skip(1).count() >= 2, "{stopped}");
     assert_eq!(
         ctl(&hosts[1], "status")?
-            .matches("survived, well after")
+            .matches("survived, healthy after")
             .count(),
         4
     );
-    assert!(refused(&hosts[0], "drill agent --yes --limit 1s")?.contains("was not survived"));
+    assert!(
+        refused(&hosts[0], "drill agent --yes --limit 1s")?.contains("did not survive the fault")
+    );
     assert!(ctl(&hosts[1], "status")?.contains("NOT SURVIVED"));
 
     until_well(&hosts[0], 6).await?;
@@ -88,9 +90,9 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     for found in [
         &format!("cannot read {}", data.display()),
         "an MTU of 1400",
-        "forwards no packets",
+        "IP forwarding is disabled",
         "chain inet own input drops",
-        &format!("does not reach https://{server}"),
+        &format!("cannot reach https://{server}"),
     ] {
         assert!(told.contains(found), "{found}: {told}");
     }

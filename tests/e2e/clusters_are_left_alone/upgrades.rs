@@ -68,8 +68,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     // It ends at once on the first server.
     let said = refused(&hosts[0], &upgrade(&broken, 5))?;
     assert!(
-        said.contains("stopped at server")
-            && said.contains("Every role runs the program that it had before"),
+        said.contains("stopped at server") && said.contains("Every role runs its previous binary"),
         "{said}"
     );
     // The load balancer cannot take it, after all servers have.
@@ -79,7 +78,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     assert!(
         said.contains("stopped at load balancer")
             && said.contains("refuses: Is a directory")
-            && said.matches("going back: server").count() == 3,
+            && said.matches("rolling back: server").count() == 3,
         "{said}"
     );
     assert_eq!(programs(&mut hosts, &ROLES)?, installed);
@@ -99,7 +98,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     hosts.host(3).role(Role::Agent)?.terminate().await?;
     let said = refused(&hosts[0], &upgrade(&new, 1))?;
     assert!(
-        said.contains("every role must be well first; agent"),
+        said.contains("every role must be healthy first; agent"),
         "{said}"
     );
     // It waits for a role that is on its way, and finds nothing left to do.

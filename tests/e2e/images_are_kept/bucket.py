@@ -19,7 +19,7 @@ def back_up(s3, address):
     eventually("the end of the oldest backup", lambda: first not in names())
     ctl("backup schedule --off")
     s3.download_file("other", names()[-1], "backup")
-    assert "is whole" in ctl("backup verify backup --passphrase-file -", "words")
+    assert "is intact" in ctl("backup verify backup --passphrase-file -", "words")
 
 
 def move():

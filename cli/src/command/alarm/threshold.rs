@@ -108,7 +108,7 @@ impl Threshold {
             || duration > LONGEST_DURATION
         {
             return Err(Error::Unfit(format!(
-                "`for {duration}s` must be 1 to {MOST_PERIODS} whole periods of {period}s, and 7 days at most; --period sets another period"
+                "`for {duration}s` must be 1 to {MOST_PERIODS} whole periods of {period}s, and at most 7 days; use --period to change the period"
             )));
         }
         let ([namespace, metric, statistic], dimensions) = self.metric(reading, service)?;
@@ -150,12 +150,12 @@ impl Threshold {
         let Some((_, names)) = SHORT.into_iter().find(|(short, _)| short == metric) else {
             let known = SHORT.map(|(short, _)| short).join(", ");
             return Err(Error::Unfit(format!(
-                "there is no metric {metric}; give one of {known}, or NAMESPACE/NAME"
+                "unknown metric {metric}; expected one of {known}, or NAMESPACE/NAME"
             )));
         };
         let service = service.ok_or_else(|| {
             Error::Unfit(format!(
-                "{metric} is a metric of a service; say which with --service"
+                "{metric} is a service metric; specify the service with --service"
             ))
         })?;
         let dimensions = match names[0] {
@@ -165,7 +165,7 @@ impl Threshold {
             ],
             _ if metric != "requests" && has_two_groups(service) => {
                 return Err(Error::Unfit(format!(
-                    "the requests of service {} move between two target groups; watch each as {ELB}/{} with --dimension TargetGroup=NAME",
+                    "service {} switches between two target groups; set an alarm on each, using {ELB}/{} with --dimension TargetGroup=NAME",
                     service.service_name(),
                     names[1]
                 )));

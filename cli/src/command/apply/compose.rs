@@ -94,7 +94,10 @@ pub(super) fn read(
             // Their entries are told where a service uses them.
             "version" | "networks" | "volumes" | "secrets" | "configs" => {}
             extension if extension.starts_with("x-") => {}
-            "include" => notes.refuse(name, "give one file, as `docker compose config` prints it"),
+            "include" => notes.refuse(
+                name,
+                "merge the files into one with `docker compose config`",
+            ),
             _ => notes.leave_out(name, "not supported"),
         }
     }

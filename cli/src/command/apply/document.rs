@@ -17,7 +17,7 @@ const MEMBERS: &str =
 /// Returns everything that does not fit.
 pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
     let Value::Members(members) = value else {
-        let what = format!("expected members at the top level: {MEMBERS}");
+        let what = format!("expected fields at the top level: {MEMBERS}");
         return Err(vec![Problem::new("", what)]);
     };
     let mut reader = Reader::default();
@@ -51,10 +51,7 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
             }
             // Anchors stand there, as in Compose files.
             extension if extension.starts_with("x-") => {}
-            _ => reader.note(
-                name,
-                &format!("a project file has no such member; it has: {MEMBERS}"),
-            ),
+            _ => reader.note(name, &format!("unknown field; expected one of: {MEMBERS}")),
         }
     }
     if reader.problems.is_empty() {
@@ -138,7 +135,7 @@ impl Reader {
         if request.default_actions.is_empty() {
             self.note(
                 path,
-                "say where requests go: `targetGroup: NAME`, or defaultActions",
+                "no default action: set `targetGroup: NAME` or defaultActions",
             );
         }
         // Without either, a new listener speaks HTTP, and one that is there stays as it is.
@@ -151,7 +148,7 @@ impl Reader {
                 if rule.priority.is_none() {
                     reader.note(
                         path,
-                        "priority is missing: 1 to 50000, the lowest is tried first",
+                        "priority is missing: expected 1 to 50000 (the lowest is evaluated first)",
                     );
                 }
                 Some(rule)
@@ -193,7 +190,7 @@ impl Reader {
         if service.cluster.take().is_some() {
             self.note(
                 path,
-                "cluster stands at the top level of the file, for all services",
+                "set cluster at the top level of the file, where it applies to all services",
             );
         }
         if definition != Value::Null {
@@ -206,7 +203,7 @@ impl Reader {
         } else if service.task_definition.is_none() {
             self.note(
                 path,
-                "taskDefinition is missing: a family, or a whole definition",
+                "taskDefinition is missing: expected a family name or an inline definition",
             );
         }
         Some(service)

@@ -22,7 +22,7 @@ pub(in crate::command) async fn run(
 ) -> Result<(), Error> {
     if globals.region.is_some() || !globals.endpoints.is_empty() {
         return Err(Error::Unfit(
-            "--regions goes with neither --region nor --endpoint".to_owned(),
+            "--regions cannot be combined with --region or --endpoint".to_owned(),
         ));
     }
     let bake = config::duration("bake", apply.bake.as_deref().unwrap_or("0s"))?;
@@ -33,7 +33,7 @@ pub(in crate::command) async fn run(
         let connection = Connection::new(context, globals.output);
         let fits = fits(&connection, project.clone(), apply.prune).await;
         fits.inspect_err(|_| {
-            eprintln!("region {region} cannot take the file, so no region was changed");
+            eprintln!("the file cannot be applied to region {region}, so no region was changed");
         })?;
         regions.push((region, connection));
     }
@@ -45,7 +45,7 @@ pub(in crate::command) async fn run(
                 listed(&apply.regions[..at]),
                 listed(&apply.regions[at + 1..]),
             );
-            eprintln!("stopped in region {region}; done: {done}; not touched: {left}");
+            eprintln!("stopped in region {region}; applied: {done}; not applied: {left}");
         })?;
     }
     Ok(())
@@ -71,7 +71,7 @@ async fn apply_and_watch(
     // With the exit code of a rollout that has failed.
     let worse = |why: String| Error::Ended {
         code: 4,
-        failure: Some(format!("region {region} has got worse: {why}")),
+        failure: Some(format!("region {region} degraded after the change: {why}")),
     };
     if let Some(rollout) = rollouts.iter().find(|one| one.receipt.is_worse()) {
         return Err(worse(format!(
@@ -81,14 +81,14 @@ async fn apply_and_watch(
     }
     if !bake.is_zero() {
         eprintln!(
-            "watching its alarms for {}",
+            "watching the region's alarms for {}",
             humantime::format_duration(bake)
         );
     }
     let begun = Instant::now();
     loop {
         if let Some(alarm) = alarms(connection).await?.difference(&before).next() {
-            return Err(worse(format!("alarm {alarm} has gone off")));
+            return Err(worse(format!("alarm {alarm} fired")));
         }
         if begun.elapsed() >= bake {
             return Ok(());

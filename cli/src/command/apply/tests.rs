@@ -169,7 +169,7 @@ fn a_change_tells_its_fields_and_pruning_takes_what_is_the_projects_own() {
         delete     service old
         delete     listener shop:8080
         delete     rule shop:80:20
-        2 others stay as they are"]]
+        2 other resources are unchanged"]]
     .assert_eq(&view::text(&plan(&project(SHOP), &found(), true)));
     let kept = view::text(&plan(&project(SHOP), &found(), false));
     assert!(!kept.contains("delete"), "{kept}");
@@ -290,10 +290,10 @@ fn what_cannot_be_changed_says_what_to_do_instead() {
 #[test]
 fn one_refusal_tells_of_everything_in_the_file() {
     expect![[r#"
-        service: a project file has no such member; it has: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, secrets
+        service: unknown field; expected one of: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, secrets
         services[0].desiredCount: expected a whole number, found "many"
-        services[1]: taskDefinition is missing: a family, or a whole definition
-        loadBalancers[0].listeners[0]: say where requests go: `targetGroup: NAME`, or defaultActions
+        services[1]: taskDefinition is missing: expected a family name or an inline definition
+        loadBalancers[0].listeners[0]: no default action: set `targetGroup: NAME` or defaultActions
     "#]]
     .assert_eq(&problems(
         "
@@ -313,7 +313,7 @@ fn a_resource_stands_in_a_file_once() {
     assert!(
         error
             .to_string()
-            .ends_with("task definition web stands in the file twice"),
+            .ends_with("task definition web is defined twice in the file"),
         "{error}"
     );
 }

@@ -68,10 +68,10 @@ pub(super) fn text(changes: &[Change]) -> String {
             .filter(|one| one.action != Action::Keep)
             .count();
     lines.push(match (lines.is_empty(), kept) {
-        (true, _) => "nothing changes: everything is as the file says".to_owned(),
+        (true, _) => "no changes: the cluster already matches the file".to_owned(),
         (false, 0) => return lines.join("\n"),
-        (false, 1) => "1 other stays as it is".to_owned(),
-        (false, _) => format!("{kept} others stay as they are"),
+        (false, 1) => "1 other resource is unchanged".to_owned(),
+        (false, _) => format!("{kept} other resources are unchanged"),
     });
     lines.join("\n")
 }

@@ -97,16 +97,16 @@ pub(in crate::command) async fn run(connection: &Connection, args: Restore) -> R
     let names = Vec::from_iter(archives.iter().map(|(name, _)| name.as_str()));
     if let Some(lacking) = args.only.iter().find(|one| !names.contains(&one.as_str())) {
         return Err(Error::Unfit(format!(
-            "the backup has no volume {lacking}; `ctl backup verify` lists those that it has"
+            "the backup has no volume {lacking}; list its volumes with `ctl backup verify`"
         )));
     }
     if archives.is_empty() {
         return Err(Error::Unfit(
-            "the backup has no volumes; `ctl backup --volumes` adds them".to_owned(),
+            "the backup has no volumes; use `ctl backup --volumes` to include them".to_owned(),
         ));
     }
     eprintln!(
-        "These volumes lose the files that they have, and get those of the backup; --only chooses among them:\n  {}",
+        "The files in these volumes will be replaced with those in the backup (use --only to select volumes):\n  {}",
         names.join("\n  ")
     );
     confirm::ask("Replace", args.yes)?;

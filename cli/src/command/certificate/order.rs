@@ -171,8 +171,8 @@ pub(in crate::command) async fn until_issued(
                 order.failure.as_deref().unwrap_or("no answer"),
             );
             return Err(Error::Unfit(format!(
-                "the certificate for {name} is not issued: {why}\nhint: the name must lead to the load balancers, on port 80 or 443; \
-                 the order is repeated by itself, or now if you repeat this command"
+                "the certificate for {name} was not issued: {why}\nhint: the name must resolve to the load balancers, on port 80 or \
+                 443; the request is retried automatically, or run this command again to retry now"
             )));
         }
         tokio::time::sleep(LOOK).await;

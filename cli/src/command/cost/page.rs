@@ -34,10 +34,10 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
     }
     lines.push(match &bill.spare_host {
         Some(host) => format!(
-            "Host {} could go, which saves {:.2}: every task still fits with one more host lost.\n  ctl instance drain {}",
+            "Removing host {} would save {:.2}: every task would still fit after the loss of one more host.\n  ctl instance drain {}",
             plain(host.host_name()), host.price(), host.container_instance()
         ),
-        None => format!("No host is proposed to go: {}.", plain(bill.no_spare_reason())),
+        None => format!("No host can be removed: {}.", plain(bill.no_spare_reason())),
     });
     lines.extend(
         bill.groups

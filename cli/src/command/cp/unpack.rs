@@ -25,7 +25,7 @@ pub(super) fn copy_path(
     let shown = terminal::plain(&destination.to_string_lossy());
     if directory && destination.exists() {
         return Err(Error::Unfit(format!(
-            "{shown} is a file, and a directory shall be copied there"
+            "cannot copy a directory to {shown}: it is a file"
         )));
     }
     let parent = destination
@@ -34,7 +34,7 @@ pub(super) fn copy_path(
     let slash = destination.as_os_str().as_encoded_bytes().ends_with(b"/") && !directory;
     if slash || parent.is_some_and(|parent| !parent.is_dir()) {
         return Err(Error::Unfit(format!(
-            "the directory for {shown} is not there: make it first"
+            "the parent directory of {shown} does not exist: create it first"
         )));
     }
     Ok(destination.to_owned())

@@ -73,7 +73,7 @@ pub(super) fn step(
     let crash = |role| {
         step(
             role,
-            format!("end {} for {} s", name(role), DOWN.as_secs()),
+            format!("stop {} for {} s", name(role), DOWN.as_secs()),
             Kind::Crash(Crash {
                 seconds: DOWN.as_secs(),
             }),
@@ -90,8 +90,9 @@ pub(super) fn step(
     match fault {
         Fault::Task => {
             let found = victim.zip(of("agent").find(|role| has_victim(role)));
-            let (victim, agent) =
-                found.ok_or("no service has two tasks; --service names one with a single task")?;
+            let (victim, agent) = found.ok_or(
+                "no service has two tasks; use --service to select one with a single task",
+            )?;
             let target = format!("task {:.8} of {}", victim.task, victim.service);
             let kill = Kind::KillTask(KillTask {
                 task_id: victim.task.clone(),
@@ -106,11 +107,11 @@ pub(super) fn step(
                 .max_by_key(|role| has_victim(role))
                 .ok_or("there is no agent")?,
         )),
-        Fault::Leader if of("server").count() < 3 => Err("that takes three servers".to_owned()),
+        Fault::Leader if of("server").count() < 3 => Err("it requires three servers".to_owned()),
         Fault::Leader => Ok(crash(
             of("server")
                 .find(|role| role.leader())
-                .ok_or("no server leads")?,
+                .ok_or("there is no leader")?,
         )),
         Fault::Network => {
             let shares =
@@ -124,14 +125,14 @@ pub(super) fn step(
                 .filter(is_spare)
                 .max_by_key(|role| (!shares(role, "server"), has_victim(role)));
             let agent = agent.filter(|_| of("agent").count() >= 2);
-            let agent = agent.ok_or("that takes two agents, and one of them on a host without a load balancer or the only server")?;
+            let agent = agent.ok_or("it requires two agents, one of them on a host that runs neither a load balancer nor the only server")?;
             let cut = Kind::CutNetwork(CutNetwork {
                 seconds: CUT_OFF.as_secs(),
             });
             Ok(step(
                 agent,
                 format!(
-                    "cut the host of {} off for {} s",
+                    "disconnect the host of {} for {} s",
                     name(agent),
                     CUT_OFF.as_secs()
                 ),
@@ -152,7 +153,7 @@ impl Step {
             Kind::Crash(_) => started(now) == started(&self.role),
             _ => false,
         };
-        is_unharmed.then(|| format!("{} has not ended", self.target))
+        is_unharmed.then(|| format!("{} did not stop", self.target))
     }
 }
 
@@ -165,7 +166,7 @@ pub(super) fn trouble(roles: &[RoleReport], services: &[Service]) -> Option<Stri
     });
     let short = short.map(|one| {
         format!(
-            "service {} is not steady: {} of {} tasks run",
+            "service {} is not stable: {} of {} tasks are running",
             one.service_name(),
             one.running_count(),
             one.desired_count()

@@ -22,7 +22,7 @@ pub(super) struct Curves {
 pub(super) fn curves(metrics: &[Curves], since: &str) -> String {
     if metrics.iter().all(|curves| curves.answer.series.is_empty()) {
         return format!(
-            "no samples of the last {since}; one is taken every 10s, and `ctl metrics list` shows of what"
+            "no samples in the last {since}; samples are taken every 10s, and `ctl metrics list` shows the available metrics"
         );
     }
     let rows = metrics.iter().flat_map(|curves| {

@@ -18,7 +18,7 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
     let mut import = Import::default();
     let mut progress = |records: usize| {
         if records > 0 && records.is_multiple_of(TOLD_AFTER) {
-            eprintln!("{records} records are read");
+            eprintln!("read {records} records");
         }
     };
     for file in files {
@@ -38,7 +38,7 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
         );
     }
     if imported.is_empty() {
-        return Err(Error::Unfit("the files have no OSV record about a distribution that is scanned, such as Debian, Ubuntu or Alpine".to_owned()));
+        return Err(Error::Unfit("the files contain no OSV record for a supported distribution, such as Debian, Ubuntu or Alpine".to_owned()));
     }
     connection.show(&imported, |sets| output::registry::advisories(sets))
 }

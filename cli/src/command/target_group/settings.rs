@@ -224,7 +224,7 @@ pub(super) fn modify_request(settings: Settings) -> Result<ModifyTargetGroupRequ
     };
     if request == ModifyTargetGroupRequest::default() {
         return Err(Error::Unfit(
-            "give what is to change, such as --health-check-path, --algorithm, --stickiness or --wait"
+            "nothing to update: specify an option such as --health-check-path, --algorithm, --stickiness or --wait"
                 .to_owned(),
         ));
     }
@@ -269,7 +269,7 @@ mod tests {
     fn a_change_of_nothing_is_refused() {
         let nothing = modify_request(Settings::default());
         let error = nothing.unwrap_err().to_string();
-        assert!(error.starts_with("give what is to change"), "{error}");
+        assert!(error.starts_with("nothing to update"), "{error}");
         let changes = [
             Settings {
                 grpc_matcher: Some("0".into()),

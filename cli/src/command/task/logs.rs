@@ -74,7 +74,7 @@ async fn ended(
 ) -> Result<(), Error> {
     match super::describe(connection, vec![task.clone()]).await {
         Ok(described) if described.tasks.iter().any(|one| runs(one, container)) => {
-            let reason = "the control plane or the agent has stopped sending it".to_owned();
+            let reason = "the control plane or the agent closed the stream".to_owned();
             Err(Error::LogBrokeOff { task, reason })
         }
         Ok(_) => Ok(()),

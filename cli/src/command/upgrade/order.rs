@@ -11,17 +11,17 @@ pub(super) fn plan<'a>(
 ) -> Result<Vec<&'a RoleReport>, String> {
     if let Some(trouble) = roles.iter().find_map(hosts::trouble) {
         return Err(format!(
-            "every role must be well first; {trouble}. `ctl doctor` says more"
+            "every role must be healthy first; {trouble}. Run `ctl doctor` for details"
         ));
     }
     if let Some(role) = roles.iter().find(|role| has(role, RoleFacts::on_trial)) {
         return Err(format!(
-            "{} is on trial for another upgrade; wait until that has ended",
+            "another upgrade of {} is in progress; wait for it to finish",
             name(role)
         ));
     }
     if !roles.iter().all(|role| has(role, RoleFacts::restarts)) {
-        return Err("`ctl dev` is upgraded by stopping it and starting the new program".to_owned());
+        return Err("to upgrade `ctl dev`, stop it and start the new binary".to_owned());
     }
     let mut planned = Vec::from_iter(
         roles
@@ -51,9 +51,9 @@ pub(super) fn why_it_stays(
     let mut servers = now.iter().filter(|role| role.role() == "server");
     // Once all have a newer format, they may have written it to the log.
     if !servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before))) {
-        return Some("all servers that answer have the newer format");
+        return Some("all reachable servers already use the newer data format");
     }
-    is_server_away.then_some("a second server must not restart while one is away")
+    is_server_away.then_some("a second server must not restart while one is down")
 }
 
 pub(super) fn has(role: &RoleReport, fact: impl Fn(&RoleFacts) -> bool) -> bool {
@@ -103,7 +103,7 @@ mod tests {
         assert!(
             why_it_stays(&now[0], &now, true)
                 .unwrap()
-                .contains("one is away")
+                .contains("one is down")
         );
         assert_eq!(why_it_stays(&now[1], &now, true), None);
     }

@@ -103,7 +103,7 @@ async fn write_to_end(connection: &Connection, backup: Backup) -> Result<(), Err
     };
     connection.show(&written, |written| {
         format!(
-            "{} has the files of volume {}",
+            "{} now contains a backup of volume {}",
             written.file, written.volume
         )
     })
@@ -114,7 +114,7 @@ impl Destination {
         if file == Path::new("-") {
             if io::stdout().is_terminal() {
                 let text =
-                    "an archive is nothing for a terminal: name a file, or redirect the output";
+                    "cannot write an archive to a terminal: specify a file, or redirect the output";
                 return Err(Error::Unfit(text.to_owned()));
             }
             return Ok(Self::Stdout);

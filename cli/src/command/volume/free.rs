@@ -31,11 +31,11 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
         let task = last_part(first.task_arn.as_deref().unwrap_or_default());
         if begun.elapsed() > PATIENCE {
             return Err(Error::Unfit(format!(
-                "task {task} has volume {volume} and has not stopped within 30 minutes; `ctl task describe {task}` shows what it does"
+                "task {task} uses volume {volume} and did not stop within 30 minutes; see `ctl task describe {task}`"
             )));
         }
         if !told {
-            eprintln!("waiting until task {task} has stopped");
+            eprintln!("waiting for task {task} to stop");
             told = true;
         }
         tokio::time::sleep(PAUSE).await;

@@ -104,10 +104,7 @@ pub(in crate::command) async fn send(
         bytes: given.await?,
     };
     connection.show(&restored, |restored| {
-        format!(
-            "volume {} has the files of {}",
-            restored.volume, restored.file
-        )
+        format!("restored volume {} from {}", restored.volume, restored.file)
     })
 }
 
@@ -126,7 +123,7 @@ fn open(file: &str) -> Result<Box<dyn Read + Send>, Error> {
         .map_err(|error| unfit(error.to_string()))?;
     if let Some(other) = compression(beginning) {
         return Err(unfit(format!(
-            "it is compressed with {other}, and only gzip is read here; unpack it first: {other} -dc FILE | ctl volume restore VOLUME -"
+            "it is compressed with {other}, and only gzip is supported; decompress it first: {other} -dc FILE | ctl volume restore VOLUME -"
         )));
     }
     if beginning.starts_with(&[0x1f, 0x8b]) {

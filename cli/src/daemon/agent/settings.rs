@@ -257,16 +257,20 @@ impl Settings {
 }
 
 fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
-    let (first, last) = text
-        .split_once('-')
-        .ok_or_else(|| wrong("dynamic_ports", text, "a range is FIRST-LAST"))?;
+    let (first, last) = text.split_once('-').ok_or_else(|| {
+        wrong(
+            "dynamic_ports",
+            text,
+            "expected a range of the form FIRST-LAST",
+        )
+    })?;
     let first = config::parse::<u16>("dynamic_ports", first.trim())?;
     let last = config::parse::<u16>("dynamic_ports", last.trim())?;
     if first == 0 || first > last {
         return Err(wrong(
             "dynamic_ports",
             text,
-            "a range goes up, and has no port 0",
+            "the first port must be at least 1, and no higher than the last",
         ));
     }
     Ok(first..=last)
@@ -276,7 +280,7 @@ fn mebibytes(text: &str) -> Result<u32, ConfigError> {
     let mebibytes = config::bytes("memory", text)? / MEBIBYTE;
     match u32::try_from(mebibytes) {
         Ok(mebibytes @ 1..) => Ok(mebibytes),
-        Ok(0) => Err(wrong("memory", text, "this is less than 1MiB")),
+        Ok(0) => Err(wrong("memory", text, "it must be at least 1MiB")),
         Err(cause) => Err(wrong("memory", text, &cause.to_string())),
     }
 }
@@ -285,7 +289,7 @@ fn attributes(texts: &[String]) -> Result<BTreeMap<String, String>, ConfigError>
     let pairs = texts.iter().map(|text| {
         let (name, value) = text
             .split_once('=')
-            .ok_or_else(|| wrong("attributes", text, "an attribute is NAME=VALUE"))?;
+            .ok_or_else(|| wrong("attributes", text, "expected NAME=VALUE"))?;
         Ok((name.to_owned(), value.to_owned()))
     });
     pairs.collect()

@@ -44,7 +44,7 @@ pub(super) fn apply(
         return Err(ConfigError::Value {
             key: "id",
             value: member.id.to_string(),
-            cause: "this server has its number by `init` or `join`; leave --id and --member out"
+            cause: "this server got its ID from `ctl server init` or `ctl server join`; omit --id and --member"
                 .into(),
         });
     }
@@ -92,8 +92,7 @@ pub(super) fn init(server: &NewServer) -> Result<(), Error> {
     };
     record.save(&data_dir)?;
     output::write_line(&format!(
-        "this host is the first server, at {endpoint}; start it with `ctl server run`, then let others join with tokens \
-         from `ctl token create`"
+        "initialized the first server, at {endpoint}; start it with `ctl server run`, then join other hosts with tokens from `ctl token create`"
     ))
 }
 
@@ -115,7 +114,7 @@ pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<
     };
     join::keep(&data_dir, &joined, Some(member))?;
     output::write_line(&format!(
-        "joined as server {id}, at {endpoint}; start it with `ctl server run`: it becomes a member then"
+        "joined as server {id}, at {endpoint}; start it with `ctl server run` to make it a member"
     ))
 }
 
@@ -124,8 +123,7 @@ fn refuse_second(data_dir: &Path) -> Result<(), Error> {
     let used = [LOG, "tls"].map(|name| data_dir.join(name)).into_iter();
     if Record::load(data_dir)?.member.is_some() || used.clone().any(|path| path.exists()) {
         return Err(Error::Unfit(format!(
-            "{} belongs to a server already; start that one with `ctl server run`, or remove the directory if that server \
-             is gone for good",
+            "{} already belongs to a server; start that server with `ctl server run`, or remove the directory if the server is permanently retired",
             data_dir.display()
         )));
     }
@@ -159,8 +157,7 @@ pub(super) fn check_log(data_dir: &Path) -> Result<(), Error> {
     };
     match (member.started, data_dir.join(LOG).exists()) {
         (true, false) => Err(Error::Unfit(format!(
-            "the log of server {} is gone from {}: take the server out with `ctl server delete {}` on another one, remove \
-             the directory, and join anew",
+            "the log of server {} is missing from {}: run `ctl server delete {}` on another server, remove the directory, and join again",
             member.id,
             data_dir.display(),
             member.id
@@ -192,7 +189,7 @@ mod tests {
         assert_eq!(record.servers, ["https://10.0.0.1:7443"]);
         let again = init(&server(folder.path(), "10.0.0.1")).unwrap_err();
         assert!(
-            again.to_string().contains("belongs to a server already"),
+            again.to_string().contains("already belongs to a server"),
             "{again}"
         );
     }

@@ -16,14 +16,14 @@ pub(super) fn run(data_dir: &Path) -> Result<(), Error> {
     logging::start(logging::Level::WARN)?;
     if !data_dir.exists() {
         return output::write_line(&format!(
-            "{} is not there: nothing to remove",
+            "{} does not exist: nothing to remove",
             data_dir.display()
         ));
     }
     let record = agent::record_path(&agent_dir(data_dir));
     if !record.exists() {
         return Err(Error::Unfit(format!(
-            "{} is no data directory of `ctl dev`: {} is missing",
+            "{} is not a `ctl dev` data directory: {} is missing",
             data_dir.display(),
             record.display()
         )));
@@ -38,7 +38,7 @@ pub(super) fn run(data_dir: &Path) -> Result<(), Error> {
     })?;
     drop(claim);
     output::write_line(&format!(
-        "{} and all that ran for it are gone",
+        "removed {} and everything that ran from it",
         data_dir.display()
     ))
 }

@@ -115,7 +115,7 @@ async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<Option<T>, Error>) -
     match tokio::time::timeout(PATIENCE, asking).await {
         Ok(outcome) => outcome,
         Err(_) => Err(Error::NotReady(format!(
-            "{what} is not up after {}",
+            "{what} is not ready after {}",
             humantime::format_duration(PATIENCE)
         ))),
     }

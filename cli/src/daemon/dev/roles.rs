@@ -72,8 +72,8 @@ impl Ends {
             Some(End {
                 role,
                 outcome: Ok(()),
-            }) => Error::Daemon(anyhow::anyhow!("{role} has ended by itself")),
-            None => Error::Daemon(anyhow::anyhow!("every role has ended by itself")),
+            }) => Error::Daemon(anyhow::anyhow!("{role} exited unexpectedly")),
+            None => Error::Daemon(anyhow::anyhow!("every role exited unexpectedly")),
         }
     }
 
@@ -91,7 +91,7 @@ impl Ends {
         };
         match tokio::time::timeout(ENDING, every).await {
             Ok(()) => first,
-            Err(_) => Err(Error::Daemon(anyhow::anyhow!("a role does not end"))),
+            Err(_) => Err(Error::Daemon(anyhow::anyhow!("a role did not stop"))),
         }
     }
 }

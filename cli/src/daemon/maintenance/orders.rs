@@ -79,64 +79,68 @@ impl Maintenance {
                 Done::Nothing
             }
         };
-        Ok(match kind.context("it is too old to know that order")? {
-            Kind::Inspect(inspect) => Done::Facts(Box::new(self.facts(&inspect).await?)),
-            Kind::RenewCertificate(_) => {
-                self.renew_now.notify_one();
-                Done::Nothing
-            }
-            Kind::SendProgram(part) => {
-                self.with_programs(move |programs| programs.receive(part.offset, &part.data))
+        Ok(
+            match kind.context("its version is too old to support this command")? {
+                Kind::Inspect(inspect) => Done::Facts(Box::new(self.facts(&inspect).await?)),
+                Kind::RenewCertificate(_) => {
+                    self.renew_now.notify_one();
+                    Done::Nothing
+                }
+                Kind::SendProgram(part) => {
+                    self.with_programs(move |programs| programs.receive(part.offset, &part.data))
+                        .await?;
+                    Done::Nothing
+                }
+                Kind::TryProgram(trial) => {
+                    let seconds = within(trial.seconds, LONGEST_TRIAL)?.as_secs();
+                    info!(digest = trial.digest, seconds, "trying another program");
+                    self.with_programs(move |programs| {
+                        programs.begin_trial(&trial.digest, seconds)
+                    })
                     .await?;
-                Done::Nothing
-            }
-            Kind::TryProgram(trial) => {
-                let seconds = within(trial.seconds, LONGEST_TRIAL)?.as_secs();
-                info!(digest = trial.digest, seconds, "trying another program");
-                self.with_programs(move |programs| programs.begin_trial(&trial.digest, seconds))
-                    .await?;
-                Done::Restart
-            }
-            Kind::KeepProgram(keep) => {
-                let was_on_trial = self
-                    .with_programs(move |programs| programs.keep(&keep.digest))
-                    .await?;
-                // It takes the place of the process that has watched it. A load balancer has none.
-                restart_if(was_on_trial && !matches!(self.role, Role::LoadBalancer))
-            }
-            Kind::UndoProgram(undo) => restart_if(
-                self.with_programs(move |programs| programs.undo(&undo.digest))
-                    .await?,
-            ),
-            Kind::Crash(crash) => {
-                ensure!(self.programs()?.trial().is_none(), "it is being upgraded");
-                ensure!(
-                    !matches!(self.role, Role::LoadBalancer),
-                    "a load balancer takes part in no drill"
-                );
-                Done::Crash(within(crash.seconds, LONGEST_FAULT)?)
-            }
-            Kind::KillTask(kill) => {
-                warn!(task = kill.task_id, "a drill kills a task");
-                Box::pin(roadstead_agent::host::kill_task(
-                    self.agent()?,
-                    &kill.task_id,
-                ))
-                .await
-                .map_err(|error| anyhow!(error))?;
-                Done::Nothing
-            }
-            Kind::CutNetwork(cut) => {
-                self.agent().and(self.programs())?;
-                Done::CutNetwork(within(cut.seconds, LONGEST_FAULT)?)
-            }
-        })
+                    Done::Restart
+                }
+                Kind::KeepProgram(keep) => {
+                    let was_on_trial = self
+                        .with_programs(move |programs| programs.keep(&keep.digest))
+                        .await?;
+                    // It takes the place of the process that has watched it. A load balancer has none.
+                    restart_if(was_on_trial && !matches!(self.role, Role::LoadBalancer))
+                }
+                Kind::UndoProgram(undo) => restart_if(
+                    self.with_programs(move |programs| programs.undo(&undo.digest))
+                        .await?,
+                ),
+                Kind::Crash(crash) => {
+                    ensure!(self.programs()?.trial().is_none(), "it is being upgraded");
+                    ensure!(
+                        !matches!(self.role, Role::LoadBalancer),
+                        "load balancers do not take part in drills"
+                    );
+                    Done::Crash(within(crash.seconds, LONGEST_FAULT)?)
+                }
+                Kind::KillTask(kill) => {
+                    warn!(task = kill.task_id, "a drill kills a task");
+                    Box::pin(roadstead_agent::host::kill_task(
+                        self.agent()?,
+                        &kill.task_id,
+                    ))
+                    .await
+                    .map_err(|error| anyhow!(error))?;
+                    Done::Nothing
+                }
+                Kind::CutNetwork(cut) => {
+                    self.agent().and(self.programs())?;
+                    Done::CutNetwork(within(cut.seconds, LONGEST_FAULT)?)
+                }
+            },
+        )
     }
 
     fn programs(&self) -> anyhow::Result<&Programs> {
         self.programs
             .as_ref()
-            .context("it is a part of `ctl dev`, which is stopped and started by hand")
+            .context("it is part of `ctl dev`, which you must stop and start manually")
     }
 
     pub(super) async fn with_programs<T: Send + 'static>(
@@ -150,7 +154,7 @@ impl Maintenance {
     fn agent(&self) -> anyhow::Result<&roadstead_agent::Config> {
         match &self.role {
             Role::Agent(config) => Ok(config),
-            Role::Server | Role::LoadBalancer => bail!("it is no agent"),
+            Role::Server | Role::LoadBalancer => bail!("it is not an agent"),
         }
     }
 }
@@ -158,7 +162,7 @@ impl Maintenance {
 fn within(seconds: u64, longest: Duration) -> anyhow::Result<Duration> {
     ensure!(
         seconds <= longest.as_secs(),
-        "that may last {} s at most",
+        "the duration must be at most {} s",
         longest.as_secs()
     );
     Ok(Duration::from_secs(seconds))

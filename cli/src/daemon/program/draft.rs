@@ -39,7 +39,7 @@ impl Draft {
         let end = offset.saturating_add(data.len() as u64);
         ensure!(
             end <= LARGEST,
-            "a program has at most {} MiB",
+            "the binary must be at most {} MiB",
             LARGEST >> 20
         );
         let mut hashed = self.hashed.lock();
@@ -55,14 +55,14 @@ impl Draft {
             .open(&self.path)?;
         ensure!(
             offset <= file.metadata()?.len(),
-            "the parts before byte {offset} have not come"
+            "the data before byte {offset} was not received"
         );
         file.set_len(offset)?;
         let written = file.write_all(data).and_then(|()| file.sync_data());
         // A disk that it has filled is free again.
         written
             .or_else(|error| file.set_len(0).and(Err(error)))
-            .context("the program cannot be written")?;
+            .context("cannot write the binary")?;
         *hashed = before.map(|mut hash| {
             hash.update(data);
             (end, hash)
@@ -119,6 +119,6 @@ mod tests {
             assert_eq!(draft.digest().unwrap(), digest_of(draft.path()).unwrap());
         }
         let gap = draft.receive(5, b"f").unwrap_err();
-        assert_eq!(gap.to_string(), "the parts before byte 5 have not come");
+        assert_eq!(gap.to_string(), "the data before byte 5 was not received");
     }
 }

@@ -43,7 +43,7 @@ pub(in crate::command::apply) fn parse(
 
 fn value_of(text: &str, known: &BTreeMap<String, String>) -> Result<String, String> {
     let endless =
-        || "a quote has no end on its line; write a line break as \\n in double quotes".to_owned();
+        || "unterminated quote; to include a line break, write \\n inside double quotes".to_owned();
     if let Some(inner) = text.strip_prefix('\'') {
         let end = inner.find('\'').ok_or_else(endless)?;
         return Ok(inner[..end].to_owned());
@@ -96,7 +96,7 @@ mod tests {
         let json = parse(r#"A="{\"k\": 1}""#, &environment).unwrap();
         assert_eq!(json[0].1, r#"{"k": 1}"#);
         let key = parse("KEY=\"-----BEGIN\nabc=\n\"", &environment).unwrap_err();
-        assert!(key.starts_with("line 1: a quote has no end"), "{key}");
+        assert!(key.starts_with("line 1: unterminated quote"), "{key}");
         assert!(
             parse("A=1\na b=2", &environment)
                 .unwrap_err()

@@ -22,12 +22,12 @@ pub(super) fn arrange(services: &Value, names: &Names, project: &mut Project, no
             let path = format!("services.{name}.depends_on.{}", needed.name);
             if services.member(&needed.name).is_none() {
                 if needed.required {
-                    notes.refuse(&path, "the file has no such service");
+                    notes.refuse(&path, "the file does not define this service");
                 }
                 continue;
             }
             if needed.condition.as_deref() == Some("service_completed_successfully") {
-                notes.leave_out(&path, "run it before with `ctl task run --wait`");
+                notes.leave_out(&path, "run that service first with `ctl task run --wait`");
                 continue;
             }
             let (name, other) = (names.service(name), names.service(&needed.name));
@@ -121,7 +121,7 @@ mod tests {
         );
         assert_eq!(
             order(["[mail]", "[]", "[]", "[]"]).unwrap_err(),
-            "services.web.depends_on.mail: the file has no such service\n"
+            "services.web.depends_on.mail: the file does not define this service\n"
         );
         let optional = "{mail: {condition: service_started, required: false}}";
         assert!(order([optional, "[]", "[]", "[]"]).is_ok());

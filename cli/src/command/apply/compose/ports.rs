@@ -64,14 +64,14 @@ pub(super) fn convert(
         if reach(&port) == Reach::One {
             notes.refuse(
                 &path,
-                "a port is published on every address of the load balancers' hosts, or on 127.0.0.1 alone",
+                "a port can be published only on all addresses of the load balancer hosts, or on 127.0.0.1",
             );
             continue;
         }
         if port.protocol != "tcp" {
             notes.leave_out(
                 &path,
-                "load balancers pass on TCP only; the container has the port",
+                "load balancers forward only TCP, so the port is open on the container only",
             );
             continue;
         }

@@ -21,31 +21,30 @@ const START_SECONDS: i32 = 300;
 /// ECS wants a word on memory where Compose has none; a container may use more than it reserves.
 const MEMORY_RESERVATION: i32 = 64;
 
-const BUILD: &str = "images are not built here: `docker build -t IMAGE .`, push it to a registry or bring it to each host with \
-     `docker save IMAGE -o FILE` and `ctl image import FILE`, and say `image: IMAGE`";
+const BUILD: &str = "building images is not supported: run `docker build -t IMAGE .`, push the image to a registry (or copy it to each host with `docker save IMAGE -o FILE` and `ctl image import FILE`), and set `image: IMAGE`";
 
 /// What Compose has and a service here is without, with what there is instead.
 const WITHOUT: [(&str, &str); 6] = [
     (
         "container_name",
-        "tasks have ids; `ctl task list` shows them",
+        "tasks are identified by ID; see `ctl task list`",
     ),
-    (
-        "networks",
-        "tasks of all services are on one network of their host",
-    ),
+    ("networks", "all tasks on a host share one network"),
     (
         "links",
-        "services find each other by their names on the same host",
+        "services on the same host reach each other by name",
     ),
-    ("pull_policy", "an image is pulled where it is absent"),
+    (
+        "pull_policy",
+        "an image is pulled when the host does not have it",
+    ),
     (
         "develop",
-        "`ctl service update NAME --image IMAGE` brings another image",
+        "use `ctl service update NAME --image IMAGE` to deploy a new image",
     ),
     (
         "restart",
-        "a service replaces every task that ends; `ctl task run` runs one once",
+        "a service replaces every task that exits; use `ctl task run` for a one-off task",
     ),
 ];
 
@@ -216,12 +215,15 @@ impl Service<'_> {
             "sysctls" => self.container.system_controls = linux::controls(pairs(value)),
             "extra_hosts" => match linux::hosts(value) {
                 Some(hosts) => self.container.extra_hosts = hosts,
-                None => self.leave_out(member, "give addresses, such as `db:192.0.2.10`"),
+                None => self.leave_out(member, "expected IP addresses, such as `db:192.0.2.10`"),
             },
             "network_mode" => match text(value).as_deref() {
                 Some("host") => self.definition.network_mode = Some("host".to_owned()),
                 Some("bridge") => {}
-                _ => self.leave_out(member, "tasks are in the network `bridge` or `host`"),
+                _ => self.leave_out(
+                    member,
+                    "only the network modes `bridge` and `host` are supported",
+                ),
             },
             "logging" => self.logging(value),
             "restart" if text(value).as_deref() != Some("no") => {}
@@ -270,7 +272,7 @@ impl Service<'_> {
         }
         let split = words::split(&text(value).unwrap_or_default());
         if split.is_none() {
-            self.refuse(member, "a quote has no end");
+            self.refuse(member, "unterminated quote");
         }
         split.unwrap_or_default()
     }
@@ -296,7 +298,10 @@ impl Service<'_> {
                 Some(value) => {
                     self.variables.insert(name, value);
                 }
-                None => self.leave_out(&format!("environment.{name}"), "is not set here either"),
+                None => self.leave_out(
+                    &format!("environment.{name}"),
+                    "has no value, and is not set in your environment",
+                ),
             }
         }
     }
@@ -348,14 +353,16 @@ impl Service<'_> {
                     ..LogConfiguration::default()
                 });
             }
-            _ => self.leave_out("logging", "`ctl logs` has the logs"),
+            _ => self.leave_out("logging", "use `ctl logs` to read the logs"),
         }
     }
 
     fn finish(mut self, value: &Value) -> (RegisterTaskDefinitionRequest, CreateServiceRequest) {
         let given = |name| value.member(name).is_some();
         match (self.container.image.is_some(), given("build")) {
-            (true, true) => self.leave_out("build", "the image is taken as its registry has it"),
+            (true, true) => {
+                self.leave_out("build", "the image is pulled from its registry, not built")
+            }
             (false, true) => self.refuse("build", BUILD),
             // One that cannot be filled in is told already.
             (false, false) if !given("image") => self.refuse("image", "is missing"),

@@ -93,11 +93,11 @@ include: [other.yaml]
         services.api.image: NO must be set: say which
         services.web.ports[0]: expected a port such as "8080:80"; ranges are not supported
         services.web.healthcheck.interval: expected an amount such as 30s, found `soon`
-        services.web.build: images are not built here: `docker build -t IMAGE .`, push it to a registry or bring it to each host with `docker save IMAGE -o FILE` and `ctl image import FILE`, and say `image: IMAGE`
+        services.web.build: building images is not supported: run `docker build -t IMAGE .`, push the image to a registry (or copy it to each host with `docker save IMAGE -o FILE` and `ctl image import FILE`), and set `image: IMAGE`
         services.api.env_file: absent.env: no such file
         services.api.mem_limit: expected an amount such as 64m, found `much`
-        services.api.command: a quote has no end
+        services.api.command: unterminated quote
         services.db.image: is missing
-        include: give one file, as `docker compose config` prints it
+        include: merge the files into one with `docker compose config`
     "#]].assert_eq(&lines(&problems));
 }

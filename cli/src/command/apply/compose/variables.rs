@@ -26,10 +26,7 @@ fn walk(
             match fill_in(text, environment, &mut unset) {
                 Ok(text) => {
                     for name in unset {
-                        notes.leave_out(
-                            path,
-                            format!("{name} is not set, and nothing stands for it"),
-                        );
+                        notes.leave_out(path, format!("{name} is not set; using an empty string"));
                     }
                     Value::Text(text)
                 }
@@ -73,13 +70,17 @@ pub(super) fn fill_in(
             filled.push('$');
             rest = after;
         } else if let Some(inner) = rest.strip_prefix('{') {
-            let end = closing(inner).ok_or("a ${ has no }; a dollar sign itself is $$")?;
+            let end =
+                closing(inner).ok_or("${ has no closing }; write $$ for a literal dollar sign")?;
             filled.push_str(&expression(&inner[..end], environment, unset)?);
             rest = &inner[end + 1..];
         } else {
             let end = name_length(rest);
             if end == 0 {
-                return Err("a $ stands before no name; a dollar sign itself is $$".to_owned());
+                return Err(
+                    "$ is not followed by a variable name; write $$ for a literal dollar sign"
+                        .to_owned(),
+                );
             }
             filled.push_str(&plain(&rest[..end], environment, unset));
             rest = &rest[end..];
@@ -135,8 +136,8 @@ fn expression(
         .unwrap_or(("", rest));
     let given = value.filter(|value| !operator.starts_with(':') || !value.is_empty());
     match (operator.trim_start_matches(':'), given) {
-        _ if name.is_empty() => Err(format!("${{{text}}} has no name of a variable")),
-        ("", _) if !word.is_empty() => Err(format!("${{{text}}} is not understood")),
+        _ if name.is_empty() => Err(format!("${{{text}}} has no variable name")),
+        ("", _) if !word.is_empty() => Err(format!("${{{text}}} is not a supported substitution")),
         ("", _) => Ok(plain(name, environment, unset)),
         ("-" | "?", Some(value)) => Ok(value.clone()),
         ("-", None) | ("+", Some(_)) => fill_in(word, environment, unset),
@@ -178,9 +179,9 @@ mod tests {
         assert_eq!(unset, ["NO"]);
         for (text, error) in [
             ("${NO:?give it}", "NO must be set: give it"),
-            ("${NO", "a ${ has no }"),
-            ("5$", "a $ stands before no name"),
-            ("${a b}", "${a b} is not understood"),
+            ("${NO", "${ has no closing }"),
+            ("5$", "$ is not followed by a variable name"),
+            ("${a b}", "${a b} is not a supported substitution"),
         ] {
             let message = fill_in(text, &environment, &mut unset).unwrap_err();
             assert!(message.starts_with(error), "{message}");

@@ -48,8 +48,8 @@ fn target_group(wanted: &CreateTargetGroupRequest, found: &Found) -> Change {
         .any(|one| fixed.contains(&one.path.as_str()))
     {
         let what = format!(
-            "what the targets of a group speak cannot be changed: delete its service, then the listeners and rules that lead to \
-             it, then `ctl target-group delete {name}`, and apply the file again; or give the new one another name"
+            "the protocol of a target group cannot be changed: delete its service and the listeners and rules that forward to it, run \
+             `ctl target-group delete {name}`, and apply the file again; or give the new target group another name"
         );
         let mut change = Change::of("target group", name, Action::Impossible(what));
         change.differences = differences;

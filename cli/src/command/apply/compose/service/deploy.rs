@@ -85,7 +85,9 @@ impl Service<'_> {
                 "placement" => self.placement(value),
                 "restart_policy"
                     if value.member("condition").and_then(text).as_deref() != Some("none") => {}
-                "labels" => self.leave_out(&member, "labels of containers are `labels`"),
+                "labels" => {
+                    self.leave_out(&member, "use the service's `labels` to label containers")
+                }
                 _ => self.leave_out(&member, "not supported"),
             }
         }
@@ -108,7 +110,7 @@ impl Service<'_> {
                             }
                             None => self.leave_out(
                                 &member,
-                                "only node.labels.NAME and node.hostname choose hosts",
+                                "only node.labels.NAME and node.hostname constraints are supported",
                             ),
                         }
                     }
@@ -124,7 +126,7 @@ impl Service<'_> {
                             None => {
                                 self.leave_out(
                                     &member,
-                                    "tasks are spread only by node.labels.NAME",
+                                    "tasks can be spread only by node.labels.NAME",
                                 );
                             }
                         }
@@ -176,7 +178,7 @@ impl Service<'_> {
                 }
                 _ => self.leave_out(
                     &member,
-                    "a deployment goes as fast as its tasks get healthy",
+                    "a deployment proceeds as fast as its tasks become healthy",
                 ),
             }
         }

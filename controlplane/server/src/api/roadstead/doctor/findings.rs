@@ -88,8 +88,8 @@ pub(super) fn of(
     of_control_plane(&mut findings, status, now);
     // One that is silent is soon forgotten.
     if has_listeners && roles.iter().all(|role| role.role() != "load-balancer") {
-        let found = "there are listeners, and no load balancer is connected";
-        let advice = "Start one, or read the journal of roadstead-lb on its host.";
+        let found = "listeners exist, but no load balancer is connected";
+        let advice = "Start a load balancer, or check the roadstead-lb journal on its host.";
         findings.add(Severity::Problem, "roles", found, advice);
     }
     let facts = || roles.iter().filter_map(|role| role.facts.as_ref());
@@ -100,11 +100,11 @@ pub(super) fn of(
     for role in roles {
         findings.1 = role.title();
         if let Some(trouble) = &role.trouble {
-            findings.add(Severity::Problem, "roles", trouble, "Read its journal. Take a host that is gone out: `ctl server delete`, `ctl instance deregister --force`.");
+            findings.add(Severity::Problem, "roles", trouble, "Check its journal. If the host is permanently lost, remove it with `ctl server delete` or `ctl instance deregister --force`.");
         }
         let Some(facts) = &role.facts else {
             if role.trouble.is_none() {
-                findings.add(Severity::Warning, "versions", "it takes no orders, so it was not checked", "It is starting, or of an older version, which does not renew its certificate: install the newest package there.");
+                findings.add(Severity::Warning, "versions", "it does not accept commands, so it was not checked", "It is starting, or runs an older version that does not renew its certificate. If it is older, install the latest package on its host.");
             }
             continue;
         };
@@ -112,7 +112,10 @@ pub(super) fn of(
             findings.add(
                 Severity::Warning,
                 "versions",
-                &format!("version {} is older than that of others", facts.version()),
+                &format!(
+                    "version {} is older than the version on other hosts",
+                    facts.version()
+                ),
                 "Run `ctl upgrade`.",
             );
         }
@@ -122,9 +125,9 @@ pub(super) fn of(
             .filter(|(own, largest)| own < largest)
         {
             let found = format!(
-                "its way to the servers has an MTU of {own}, and that of other hosts {largest}"
+                "its route to the servers has an MTU of {own}, but other hosts have {largest}"
             );
-            findings.add(Severity::Warning, "mtu", &found, "Give all hosts one MTU, or let ICMP's \"fragmentation needed\" pass between them: else large answers hang.");
+            findings.add(Severity::Warning, "mtu", &found, "Use the same MTU on all hosts, or allow ICMP \"fragmentation needed\" between them. Otherwise large responses hang.");
         }
         of_host(&mut findings, role, facts, now);
         if let Some(agent) = &facts.agent {
@@ -139,26 +142,26 @@ pub(super) fn of(
 
 fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
     if !status.members.iter().any(ControlPlaneMember::leader) {
-        let advice = "Start the servers that `ctl status` shows as away. If a majority is gone for good: `ctl server recover`.";
+        let advice = "Start the servers that are down (see `ctl status`). If a majority is permanently lost, run `ctl server recover`.";
         findings.add(
             Severity::Problem,
             "roles",
-            "no server leads, so no host can be asked",
+            "there is no leader, so no host was checked",
             advice,
         );
     } else if status.members.len().is_multiple_of(2) {
         let found = format!(
-            "{} servers survive no more losses than one less would",
+            "the number of servers ({}) is even, so the cluster tolerates no more failures than with one server fewer",
             status.members.len()
         );
-        findings.add(Severity::Warning, "roles", &found, "Let one more join.");
+        findings.add(Severity::Warning, "roles", &found, "Join one more server.");
     }
     for problem in &status.network_problems {
         findings.add(
             Severity::Problem,
             "ports",
             problem,
-            "`ctl network describe` shows the links and their ports.",
+            "Run `ctl network describe` to see the links and their ports.",
         );
     }
     for problem in &status.registry_problems {
@@ -166,14 +169,14 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
             Severity::Warning,
             "disks",
             problem,
-            "`ctl registry describe` says more.",
+            "Run `ctl registry describe` for details.",
         );
     }
     match &status.backup_schedule {
         None => findings.add(
             Severity::Warning,
             "backups",
-            "none are scheduled",
+            "no backups are scheduled",
             "Run `ctl backup schedule`.",
         ),
         Some(schedule) => {
@@ -181,13 +184,13 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
             let late = schedule
                 .last_backup_at
                 .filter(|at| now - at > 2.0 * every + 3600.0);
-            let late = late.map(|at| format!("the last one is of {}", time(Some(at))));
+            let late = late.map(|at| format!("the last backup was at {}", time(Some(at))));
             if let Some(trouble) = schedule.trouble.clone().or(late) {
                 findings.add(
                     Severity::Problem,
                     "backups",
                     &trouble,
-                    "Mend that, or change the place with `ctl backup schedule`. A volume whose host is lost needs `ctl restore --volumes`.",
+                    "Fix the cause, or change the destination with `ctl backup schedule`. If a volume's host is lost, run `ctl restore --volumes`.",
                 );
             }
         }
@@ -206,7 +209,7 @@ fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f
             Severity::of(offset.abs() > CLOCK_OFFSETS.1),
             "clocks",
             &found,
-            "Have both hosts take their time by NTP: `timedatectl set-ntp true`.",
+            "Enable NTP on both hosts: `timedatectl set-ntp true`.",
         );
     }
     let percent = (facts.disk_free_bytes() * 100)
@@ -222,28 +225,28 @@ fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f
             Severity::of(percent < FREE_PERCENT.1),
             "disks",
             &found,
-            "Make room there, or lower the shares of logs, metrics and images in its settings.",
+            "Free some disk space, or lower the storage limits for logs, metrics and images in its configuration.",
         );
     }
     for server in &facts.unreachable_servers {
         findings.add(
             Severity::Problem,
             "ports",
-            &format!("it does not reach {server}"),
-            "Start that server, or let this host through the firewall to its port.",
+            &format!("it cannot reach {server}"),
+            "Start that server, or allow this host to reach the server's port in the firewall.",
         );
     }
     if role.certificate_is_late() {
         let ends = role.certificate_expires_at;
         let found = format!(
-            "its certificate should have been renewed, and ends at {}",
+            "its certificate is overdue for renewal and expires at {}",
             time(ends)
         );
         findings.add(
             Severity::of(ends < Some(now + 7.0 * 86_400.0)),
             "certificates",
             &found,
-            "Its journal says why not. After the end: `ctl authority readmit`.",
+            "Check its journal for the cause. If the certificate has expired, run `ctl authority readmit`.",
         );
     }
 }
@@ -256,35 +259,37 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
             Severity::Warning,
             "kernel",
             &format!("kernel {} is older than 4.18", facts.kernel()),
-            "Boot a newer one.",
+            "Boot a newer kernel.",
         );
     }
     for feature in &agent.missing_kernel_features {
         findings.add(
             Severity::Problem,
             "kernel",
-            &format!("it lacks {feature}"),
-            "Boot a kernel that has it, and does not switch it off on its command line.",
+            &format!("its kernel lacks {feature}"),
+            "Boot a kernel that has this feature, and do not disable it on the kernel command line.",
         );
     }
     if agent.forwards_packets == Some(false) {
-        let advice = "Take `net.ipv4.ip_forward = 0` out of /etc/sysctl.d, and run `sysctl net.ipv4.ip_forward=1`.";
+        let advice = "Remove `net.ipv4.ip_forward = 0` from /etc/sysctl.d, and run `sysctl net.ipv4.ip_forward=1`.";
         findings.add(
             Severity::Problem,
             "kernel",
-            "it forwards no packets, so nobody reaches its containers",
+            "IP forwarding is disabled, so its containers are unreachable",
             advice,
         );
     }
     for chain in &agent.closed_chains {
         let advice = format!(
-            "Accept UDP 8472 (51820 with WireGuard) and TCP 51678 from the other hosts there, and {} for tasks in mode host.",
+            "In that chain, accept UDP 8472 (51820 with WireGuard) and TCP 51678 from the other hosts, and {} for tasks in host network mode.",
             agent.dynamic_ports()
         );
         findings.add(
             Severity::Warning,
             "firewall",
-            &format!("chain {chain} drops what comes in, and names no port of the task network"),
+            &format!(
+                "chain {chain} drops incoming packets and has no rule for the task network's ports"
+            ),
             &advice,
         );
     }
@@ -292,8 +297,8 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
         findings.add(
             Severity::Problem,
             "firewall",
-            "the legacy iptables drop what is forwarded",
-            "Let the interfaces roadstead0 and rs+ through the chain FORWARD.",
+            "legacy iptables rules drop forwarded packets",
+            "Allow the interfaces roadstead0 and rs+ in the FORWARD chain.",
         );
     }
 }
