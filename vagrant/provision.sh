@@ -31,7 +31,7 @@ Options:
                        A host with a server of its own needs none for agent and lb
   --patience SECONDS   how long a role may take until it is well [default: 120]
   --remove             stop the roles and delete what they have on this host; an agent's containers end.
-                       Drain the host first, and take a server out with `ctl server remove`
+                       Drain the host first, and take a server out with `ctl server delete`
   --with-volumes       with --remove agent: also delete the volumes that outlive their tasks, such as those of databases
   -h, --help           show this
 

@@ -3,7 +3,12 @@
 //! Flags are parsed here and nowhere judged: what a value means, and where it comes from when it is
 //! not given, is decided by `context` for the client commands and by `daemon` for the roles.
 
+mod groups;
+#[cfg(test)]
+mod manual;
 mod mistake;
+#[cfg(test)]
+mod reference;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -36,7 +41,7 @@ Exit codes:
 
 /// Run containers on your own hosts, with the concepts and API of Amazon ECS.
 #[derive(Debug, Parser)]
-#[command(name = "ctl", version = VERSION, after_help = EXIT_CODES)]
+#[command(name = "ctl", version = VERSION, max_term_width = 120, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) globals: Globals,
@@ -78,7 +83,7 @@ pub(crate) struct Globals {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     #[command(flatten)]
-    Client(command::Command),
+    Client(Box<command::Command>),
     /// Show or set the default control plane and cluster.
     #[command(subcommand)]
     Context(context::Command),
@@ -133,29 +138,20 @@ Examples:
   ctl dev
   ctl dev down")]
     Dev(dev::Args),
-    /// Run a control plane server.
-    #[command(after_help = "\
-Examples:
-  ctl server init --address 10.0.0.11
-  ctl server run --config /etc/roadstead/controlplane.toml")]
-    Controlplane(controlplane::Args),
+    /// Run, add or delete control plane servers.
+    #[command(subcommand)]
+    Server(Server),
+    /// The earlier name of `ctl server run`.
+    #[command(hide = true)]
+    Controlplane(Box<DefaultRun<Server, controlplane::Args>>),
     /// Run the agent, which runs containers on this host.
-    ///
-    /// Containers keep running when the agent stops.
-    #[command(after_help = "\
-Examples:
-  ctl agent join --server https://10.0.0.11:7443 --token-file token
-  ctl agent run --address 10.0.0.21")]
-    Agent(Box<agent::Args>),
-    /// Run a load balancer node on this host.
-    ///
-    /// To manage the load balancers that nodes serve, use `ctl load-balancer`.
-    #[command(after_help = "\
-Examples:
-  ctl load-balancer join --server https://10.0.0.11:7443 --token-file token
-  ctl load-balancer run --config /etc/roadstead/lb.toml
-  ctl load-balancer run --check --config /etc/roadstead/lb.toml")]
-    Lb(Box<lb::Args>),
+    Agent(Box<DefaultRun<agent::Command, agent::Args>>),
+    /// Manage load balancers, and run the nodes that serve them.
+    #[command(subcommand)]
+    LoadBalancer(LoadBalancer),
+    /// The earlier name of `ctl load-balancer run`.
+    #[command(hide = true)]
+    Lb(Box<DefaultRun<LoadBalancer, lb::Args>>),
     /// Manage this host's images, and scan images in the registry.
     #[command(subcommand)]
     Image(Image),
@@ -165,6 +161,46 @@ Examples:
         /// Directory to write the log to.
         directory: PathBuf,
     },
+}
+
+/// A role whose `run` subcommand may be omitted, as released scripts and systemd units do.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct DefaultRun<C: Subcommand, R: clap::Args> {
+    #[command(subcommand)]
+    command: Option<C>,
+    #[command(flatten)]
+    run: R,
+}
+
+impl<C: Subcommand, R: clap::Args> DefaultRun<C, R> {
+    /// Returns the subcommand that was typed, or else the one that `run` makes of the flags.
+    pub(crate) fn or_run(self, run: impl FnOnce(Box<R>) -> C) -> C {
+        self.command.unwrap_or_else(|| run(Box::new(self.run)))
+    }
+
+    pub(crate) fn subcommand(&self) -> Option<&C> {
+        self.command.as_ref()
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Server {
+    /// Run a control plane server on this host.
+    #[command(after_help = "Examples:\n  ctl server run --config /etc/roadstead/controlplane.toml")]
+    Run(Box<controlplane::Args>),
+    #[command(flatten)]
+    SetUp(Box<controlplane::Command>),
+    #[command(flatten)]
+    Client(command::server::Command),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum LoadBalancer {
+    #[command(flatten)]
+    Client(command::load_balancer::Command),
+    #[command(flatten)]
+    Node(lb::Command),
 }
 
 #[derive(Debug, Subcommand)]
@@ -177,10 +213,31 @@ pub(crate) enum Image {
 }
 
 /// Reads the command line; ends the process when it is wrong, or asks for help.
-pub(crate) fn parse(line: Vec<OsString>) -> Cli {
-    let matches = with_negative_numbers(Cli::command()).try_get_matches_from(line);
+pub(crate) fn parse(line: &[OsString]) -> Cli {
+    let matches = tree().try_get_matches_from(line);
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
-    read.unwrap_or_else(|error| mistake::end(error))
+    read.unwrap_or_else(|error| mistake::end(error, line))
+}
+
+/// Returns every command, including the hidden ones.
+fn tree() -> clap::Command {
+    let hide_flags = |agent: clap::Command| agent.mut_args(|flag| flag.hide(true));
+    let tree = Cli::command().mut_subcommand("agent", hide_flags);
+    groups::with_headings(with_negative_numbers(tree))
+}
+
+/// Returns the commands that completions, man pages and the reference describe.
+pub(crate) fn visible_tree() -> clap::Command {
+    // clap cannot remove a subcommand, and its completions include hidden ones.
+    let all = tree();
+    let commands = all.get_subcommands().filter(|one| !one.is_hide_set());
+    clap::Command::new("ctl")
+        .version(VERSION)
+        .about(all.get_about().cloned().unwrap_or_default())
+        .after_help(EXIT_CODES)
+        .subcommand_required(true)
+        .args(all.get_arguments().cloned())
+        .subcommands(commands.cloned())
 }
 
 /// `--desired-count -1` is a value that is refused, not an unknown flag.
@@ -199,7 +256,50 @@ mod tests {
 
     #[test]
     fn the_command_line_is_well_formed() {
-        Cli::command().debug_assert();
+        tree().debug_assert();
+    }
+
+    /// Each line of the file is a command and its flags, taken from the help of both releases.
+    #[test]
+    fn every_released_command_and_flag_still_exists() {
+        let mut root = tree();
+        root.build();
+        for line in include_str!("args/released.txt").lines() {
+            let mut command = &root;
+            for word in line.split(' ') {
+                if word.starts_with('-') {
+                    assert!(
+                        mistake::find_flag(command, word).is_some(),
+                        "{word} in {line}"
+                    );
+                } else {
+                    command = command.find_subcommand(word).expect(line);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn released_role_commands_still_run_their_role() {
+        let parsed = |line: &str| Cli::parse_from(line.split(' ')).command;
+        assert!(matches!(
+            parsed("ctl controlplane --data-dir d --region eu-west-1"),
+            Command::Controlplane(role) if role.subcommand().is_none()
+        ));
+        assert!(matches!(parsed("ctl agent"), Command::Agent(role) if role.subcommand().is_none()));
+        assert!(
+            matches!(parsed("ctl lb --check"), Command::Lb(role) if role.subcommand().is_none())
+        );
+    }
+
+    #[test]
+    fn there_is_one_verb_for_update_and_one_for_delete() {
+        for group in visible_tree().get_subcommands() {
+            for verb in ["modify", "edit", "put", "remove", "rm"] {
+                let mut names = group.get_subcommands().map(clap::Command::get_name);
+                assert!(names.all(|name| name != verb), "{group} {verb}");
+            }
+        }
     }
 
     #[test]

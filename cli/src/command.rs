@@ -19,6 +19,7 @@ mod console;
 pub(crate) mod context;
 mod cost;
 mod cp;
+mod crontab;
 mod daemon;
 mod dns;
 mod doctor;
@@ -53,6 +54,7 @@ pub(crate) mod server;
 pub(crate) mod service;
 mod short_id;
 mod status;
+mod suggestion;
 mod target;
 pub(crate) mod target_group;
 pub(crate) mod task;
@@ -66,12 +68,12 @@ mod words;
 
 use std::path::Path;
 
-use clap::{CommandFactory as _, Subcommand};
+use clap::Subcommand;
 use clap_complete::Shell;
 use roadstead_client::proto::ecs::Failure;
 use serde::Serialize;
 
-use crate::args::{Cli, Globals};
+use crate::args::{self, Globals};
 use crate::connection::Connection;
 use crate::context::Environment;
 use crate::error::Error;
@@ -142,7 +144,7 @@ Examples:
 Examples:
   ctl logs web --follow
   ctl logs web --since 10m --filter error
-  ctl logs /ecs/web --tail 100")]
+  ctl logs /ecs/web -n 100")]
     Logs(logs::Logs),
     /// Explain the state of a task, service or container instance.
     ///
@@ -218,8 +220,8 @@ Examples:
     /// A managed daemon starts before a host's other tasks, and stops after them.
     #[command(subcommand)]
     Daemon(daemon::Command),
-    /// Manage load balancers.
-    #[command(subcommand)]
+    /// Parsed as part of `args::LoadBalancer`.
+    #[command(skip)]
     LoadBalancer(load_balancer::Command),
     /// Manage TLS certificates for listeners.
     #[command(subcommand)]
@@ -273,8 +275,8 @@ Examples:
     Doctor,
     /// Inject real faults, and check that the cluster recovers.
     Drill(drill::Drill),
-    /// Remove a control plane server, or recover from quorum loss.
-    #[command(subcommand)]
+    /// Parsed as part of `args::Server`.
+    #[command(skip)]
     Server(server::Command),
     /// Show the health of the control plane.
     #[command(after_help = "\
@@ -320,7 +322,10 @@ pub(crate) fn run(
     );
     runtime::block_on(async {
         Box::pin(join::renew(&connection, environment, retires)).await;
-        dispatch(command, &connection).await
+        match dispatch(command, &connection).await {
+            Err(error) => Err(Box::pin(suggestion::add(error, &connection)).await),
+            Ok(()) => Ok(()),
+        }
     })
 }
 
@@ -389,7 +394,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
 pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
     // Into memory first: the generator panics when its output fails, such as into a closed pipe.
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "ctl", &mut script);
+    clap_complete::generate(shell, &mut args::visible_tree(), "ctl", &mut script);
     crate::output::write_line(&String::from_utf8_lossy(&script))
 }
 
@@ -398,7 +403,7 @@ pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
 /// # Errors
 /// Fails when a file cannot be written.
 pub(crate) fn man_pages(directory: &Path) -> Result<(), Error> {
-    clap_mangen::generate_to(Cli::command(), directory).map_err(|error| {
+    clap_mangen::generate_to(args::visible_tree(), directory).map_err(|error| {
         let context = format!("cannot write manual pages to {}", directory.display());
         Error::Daemon(anyhow::Error::from(error).context(context))
     })

@@ -40,13 +40,19 @@ pub(crate) enum Error {
     /// A name that leads nowhere, or an option that does not fit what was found.
     #[error("{0}")]
     Unfit(String),
+    /// A name was not found, but a similar one exists.
+    #[error("{error}")]
+    Misspelt { error: Box<Error>, meant: String },
+    /// A name that may be a service's, but belongs to nothing.
+    #[error("{message}")]
+    UnknownName { name: String, message: String },
     #[error(transparent)]
     Input(#[from] InputError),
     #[error(transparent)]
     Config(#[from] ConfigError),
     #[error("rollout of service {service} failed: {reason}")]
     Rollout { service: String, reason: String },
-    #[error("rollout of service {service} is rolled back: {reason}")]
+    #[error("rollout of service {service} was rolled back: {reason}")]
     RolledBack { service: String, reason: String },
     /// A command in a container, whose exit code becomes that of `ctl`.
     #[error("{container} in task {task} ended with exit code {code}")]
@@ -88,6 +94,8 @@ impl Error {
             | Self::Refused { .. }
             | Self::Failures(_)
             | Self::Unfit(_)
+            | Self::Misspelt { .. }
+            | Self::UnknownName { .. }
             | Self::Input(_)
             | Self::Output(_)
             | Self::Encode(_)
@@ -147,19 +155,24 @@ impl Error {
             // It says itself what to do.
             Self::Unreachable(error) if matches!(error.cause, ReachError::NoCredentials(_)) => None,
             Self::Unreachable(error) if root(error).contains("ermission denied") => {
-                Some("only root and the owner of the socket may call the control plane".to_owned())
+                Some("only root and the socket's owner can connect; try sudo".to_owned())
             }
             Self::Unreachable(_) => Some(
-                "is the control plane running? `systemctl status roadstead-controlplane` tells on a provisioned host; `ctl dev` starts one; --endpoint names another"
+                "check the server with `systemctl status roadstead-controlplane`, start a local one with `ctl dev`, or choose another with --endpoint"
                     .to_owned(),
             ),
+            Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
+            Self::Failures(failures) => {
+                let (kind, _) = failures.iter().find_map(missing)?;
+                Some(format!("see `ctl {} list`", kind.trim_start_matches("container-")))
+            }
             Self::Refused { message, exception } => {
                 advice::about(message, exception).map(str::to_owned)
             }
             Self::Rollout { service, .. } => Some(format!(
-                "see `ctl service events {service}` and `ctl task list --service {service} --desired-status STOPPED`"
+                "run `ctl why {service}` or `ctl logs {service}` for the cause, and `ctl service rollback {service}` to undo an update"
             )),
-            Self::RolledBack { service, .. } => Some(format!("see `ctl service deployments {service}` and `ctl logs {service}`")),
+            Self::RolledBack { service, .. } => Some(format!("run `ctl why {service}` or `ctl logs {service}` for the cause")),
             Self::LogBrokeOff { task, .. } => Some(format!(
                 "the task itself is not affected; go on with `ctl task logs -f --tail 20 {task}` when the control plane is up again"
             )),
@@ -206,20 +219,25 @@ fn list(failures: &[Failure]) -> String {
     let one = |failure: &Failure| {
         let arn = failure.arn.as_deref().unwrap_or("request");
         let reason = failure.reason.as_deref().unwrap_or("refused");
-        match (&failure.detail, missing(arn)) {
+        match (&failure.detail, missing(failure)) {
             (Some(detail), _) => format!("{arn}: {reason}: {detail}"),
-            (None, Some(what)) if reason == "MISSING" => format!("there is no {what} ({reason})"),
-            (None, _) => format!("{arn}: {reason}"),
+            (None, Some((kind, name))) => {
+                format!("{} not found: {name} ({reason})", kind.replace('-', " "))
+            }
+            (None, None) => format!("{arn}: {reason}"),
         }
     };
     failures.iter().map(one).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns `service web` of `arn:aws:ecs:REGION:ACCOUNT:service/default/web`.
-fn missing(arn: &str) -> Option<String> {
+/// Returns the kind and name of a resource that was not found, such as `service` and `web`.
+pub(crate) fn missing(failure: &Failure) -> Option<(&str, &str)> {
+    let arn = failure
+        .arn
+        .as_deref()
+        .filter(|_| failure.reason() == "MISSING")?;
     let resource = arn.strip_prefix("arn:")?.splitn(5, ':').nth(4)?;
-    let (kind, _) = resource.split_once('/')?;
-    Some(format!("{} {}", kind.replace('-', " "), last_part(arn)))
+    Some((resource.split_once('/')?.0, last_part(arn)))
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ mod logging;
 mod output;
 mod rollout;
 mod runtime;
+mod spelling;
 mod stream;
 mod top;
 
@@ -29,7 +30,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use crate::args::{Cli, Command, Image};
+use crate::args::{Cli, Command, Globals, Image, LoadBalancer, Server};
 use crate::context::Environment;
 use crate::error::Error;
 
@@ -55,7 +56,7 @@ fn main() -> ExitCode {
     {
         return daemon::container_init(command);
     }
-    finish(run(args::parse(line)))
+    finish(run(args::parse(&line)))
 }
 
 fn run(cli: Cli) -> Result<(), Error> {
@@ -69,11 +70,20 @@ fn run(cli: Cli) -> Result<(), Error> {
         None => Environment::read(),
     };
     match command {
-        Command::Client(command) => command::run(command, &globals, &environment),
+        Command::Client(command) => command::run(*command, &globals, &environment),
         Command::Dev(args) => daemon::dev::run(args),
-        Command::Controlplane(args) => daemon::controlplane::run(args),
-        Command::Agent(args) => daemon::agent::run(*args, &globals, &environment),
-        Command::Lb(args) => daemon::lb::run(*args, &globals, &environment),
+        Command::Server(command) => server(command, &globals, &environment),
+        Command::Controlplane(role) => server(role.or_run(Server::Run), &globals, &environment),
+        Command::Agent(role) => daemon::agent::run(
+            role.or_run(daemon::agent::Command::Run),
+            &globals,
+            &environment,
+        ),
+        Command::LoadBalancer(command) => load_balancer(command, &globals, &environment),
+        Command::Lb(role) => {
+            let command = role.or_run(|args| LoadBalancer::Node(daemon::lb::Command::Run(args)));
+            load_balancer(command, &globals, &environment)
+        }
         Command::Image(Image::Scan(scan)) => {
             command::run(command::Command::Scan(scan), &globals, &environment)
         }
@@ -89,13 +99,41 @@ fn run(cli: Cli) -> Result<(), Error> {
     }
 }
 
+fn server(command: Server, globals: &Globals, environment: &Environment) -> Result<(), Error> {
+    match command {
+        Server::Run(args) => daemon::controlplane::run(*args),
+        Server::SetUp(command) => daemon::controlplane::set_up(&command),
+        Server::Client(command) => {
+            command::run(command::Command::Server(command), globals, environment)
+        }
+    }
+}
+
+fn load_balancer(
+    command: LoadBalancer,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<(), Error> {
+    match command {
+        LoadBalancer::Client(command) => command::run(
+            command::Command::LoadBalancer(command),
+            globals,
+            environment,
+        ),
+        LoadBalancer::Node(command) => daemon::lb::run(command, globals, environment),
+    }
+}
+
 /// A control plane cannot be renamed, so the flag must not seem to name one where it does not.
 fn takes_region(command: &Command) -> bool {
     match command {
-        Command::Controlplane(args) => args.takes_region(),
+        Command::Controlplane(role) => !matches!(role.subcommand(), Some(Server::SetUp(_))),
         other => !matches!(
             other,
-            Command::Dev(_) | Command::Agent(_) | Command::Image(Image::OfHost(_))
+            Command::Dev(_)
+                | Command::Server(Server::SetUp(_))
+                | Command::Agent(_)
+                | Command::Image(Image::OfHost(_))
         ),
     }
 }

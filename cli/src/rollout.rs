@@ -33,16 +33,19 @@ pub(crate) struct Follow {
     /// Progress means that a new task becomes healthy or an old task stops.
     #[arg(long, value_name = "DURATION", default_value = "10m")]
     progress_timeout: String,
+    /// Also print ECS's service events.
+    #[arg(long, short)]
+    verbose: bool,
 }
 
 impl Follow {
-    /// Returns the longest time without progress; `None` when the rollout is not followed.
+    /// Returns how to follow the rollout, or `None` if it is not followed.
     ///
     /// # Errors
     /// Fails when that is no duration.
-    pub(crate) fn patience(&self) -> Result<Option<Duration>, ConfigError> {
-        let patience = config::duration("progress-timeout", &self.progress_timeout)?;
-        Ok((!self.no_wait).then_some(patience))
+    pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
+        let watch = Watch::new(&self.progress_timeout, self.verbose)?;
+        Ok((!self.no_wait).then_some(watch))
     }
 }
 
@@ -60,18 +63,38 @@ pub(crate) struct Wait {
         requires = "wait"
     )]
     progress_timeout: String,
+    /// Also print ECS's service events.
+    #[arg(long, short, requires = "wait")]
+    verbose: bool,
 }
 
 impl Wait {
-    /// Returns the longest time without progress; `None` when the rollout is not followed.
+    /// Returns how to follow the rollout, or `None` if it is not followed.
     ///
     /// # Errors
     /// Fails when that is no duration.
-    pub(crate) fn patience(&self) -> Result<Option<Duration>, ConfigError> {
+    pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
         if !self.wait {
             return Ok(None);
         }
-        config::duration("progress-timeout", &self.progress_timeout).map(Some)
+        Watch::new(&self.progress_timeout, self.verbose).map(Some)
+    }
+}
+
+/// How to follow a rollout.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Watch {
+    progress_timeout: Duration,
+    verbose: bool,
+}
+
+impl Watch {
+    fn new(progress_timeout: &str, verbose: bool) -> Result<Self, ConfigError> {
+        let progress_timeout = config::duration("progress-timeout", progress_timeout)?;
+        Ok(Self {
+            progress_timeout,
+            verbose,
+        })
     }
 }
 
@@ -93,13 +116,13 @@ pub(crate) async fn follow(
     connection: &Connection,
     before: &Service,
     after: &Service,
-    patience: Duration,
+    options: Watch,
 ) -> Result<(), Error> {
     let rollout = primary(after);
     if rollout.deployment == primary(before).deployment {
         return show_nothing_started(connection.format, after, &rollout);
     }
-    follow_primary(connection, after, patience).await
+    follow_primary(connection, after, options).await
 }
 
 /// Follows the newest deployment of a service, and prints its receipt.
@@ -109,9 +132,9 @@ pub(crate) async fn follow(
 pub(crate) async fn follow_primary(
     connection: &Connection,
     service: &Service,
-    patience: Duration,
+    options: Watch,
 ) -> Result<(), Error> {
-    let (receipt, outcome) = watched(connection, &primary(service), patience).await;
+    let (receipt, outcome) = watched(connection, &primary(service), options).await;
     if connection.format == Format::Json {
         // One object, whatever comes of it: what was counted so far, and the state that was seen last.
         output::write_line(&output::json(&receipt)?)?;
@@ -124,7 +147,7 @@ pub(crate) async fn end(
     connection: &Connection,
     before: Option<&Service>,
     after: &Service,
-    patience: Duration,
+    options: Watch,
 ) -> (Receipt, Result<(), Error>) {
     let rollout = primary(after);
     if before.is_some_and(|before| primary(before).deployment == rollout.deployment) {
@@ -135,7 +158,7 @@ pub(crate) async fn end(
         };
         return (Receipt::nothing(&rollout, state), shown);
     }
-    watched(connection, &rollout, patience).await
+    watched(connection, &rollout, options).await
 }
 
 /// Follows the first deployment of a service, and shows it unless JSON is asked for.
@@ -145,25 +168,33 @@ pub(crate) async fn end(
 pub(crate) async fn follow_first(
     connection: &Connection,
     service: &Service,
-    patience: Duration,
+    options: Watch,
 ) -> Result<(), Error> {
     let rollout = primary(service);
-    watched(connection, &rollout, patience).await.1
+    watched(connection, &rollout, options).await.1
 }
 
 /// Watches a rollout, and returns what it cost and how it ended; people see both.
 async fn watched(
     connection: &Connection,
     rollout: &Rollout,
-    patience: Duration,
+    options: Watch,
 ) -> (Receipt, Result<(), Error>) {
     let mut display = match connection.format {
         Format::Json => Display::Silent,
-        Format::Table if std::io::stdout().is_terminal() => Display::Live(Box::default()),
-        Format::Table => Display::Lines(lines::Lines::default()),
+        Format::Table if std::io::stdout().is_terminal() => {
+            Display::Live(Box::new(live::Screen::new(options.verbose)))
+        }
+        Format::Table => Display::Lines(lines::Lines::new(options.verbose)),
     };
     let mut receipt = Receipt::nothing(rollout, None);
-    let watch = watch::until_the_end(connection, rollout, patience, &mut display, &mut receipt);
+    let watch = watch::until_the_end(
+        connection,
+        rollout,
+        options.progress_timeout,
+        &mut display,
+        &mut receipt,
+    );
     let outcome = watch.await;
     if connection.format == Format::Table && receipt.is_known() {
         let written = output::write_line(&receipt.text(rollout));
@@ -193,8 +224,10 @@ fn show_nothing_started(format: Format, service: &Service, current: &Rollout) ->
         return output::write_line(&output::json(&receipt)?);
     }
     output::write_line(&format!(
-        "service {} is updated; no new deployment was needed, {} of {} stays",
-        current.service, current.deployment, current.task_definition
+        "service {} is updated; no new deployment was needed ({}, desired count {})",
+        current.service,
+        current.task_definition,
+        service.desired_count()
     ))
 }
 

@@ -2,13 +2,14 @@
 
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use roadstead_tests::{Cluster, binaries, eventually};
+use roadstead_tests::{Cluster, eventually};
+
+use crate::manual::{Example, examples, files, is_as_told, run};
 
 /// The pages in the order of the table of docs/guides/load-balancer.md: the examples of each build on those before.
 const GUIDE: &str = concat!(
@@ -45,92 +46,6 @@ const PORTS: [&str; 8] = [
     "8000", "8443", "8022", "8444", "8445", "8446", "9464", "9465",
 ];
 const DEADLINE: Duration = Duration::from_secs(30);
-/// Begins and ends what a file has.
-const FENCE: &str = "```";
-/// What any text may stand for.
-const ANYTHING: char = '…';
-
-/// A command of the guide, and what it says the command prints.
-struct Example {
-    command: String,
-    printed: Vec<String>,
-}
-
-/// Returns the examples: of what is indented, lines that begin with `$`, each with those behind it.
-fn examples(guide: &str) -> Vec<Example> {
-    let mut examples: Vec<Example> = Vec::new();
-    let outside = guide.split(FENCE).step_by(2).flat_map(str::lines);
-    for line in outside.filter_map(|line| line.strip_prefix("    ")) {
-        match (line.strip_prefix("$ "), examples.last_mut()) {
-            (Some(command), _) => examples.push(Example {
-                command: command.to_owned(),
-                printed: Vec::new(),
-            }),
-            (None, Some(example)) => example.printed.push(line.to_owned()),
-            (None, None) => {}
-        }
-    }
-    examples
-}
-
-/// Returns the files: what stands between fences, each under the name behind the language.
-fn files(guide: &str) -> impl Iterator<Item = (&str, &str)> {
-    let fenced = guide.split(FENCE).skip(1).step_by(2);
-    fenced.filter_map(|block| {
-        let (first, text) = block.split_once('\n')?;
-        let (_language, name) = first.split_once(' ')?;
-        Some((name, text))
-    })
-}
-
-/// Returns whether a line is as the guide has it. How far columns are apart depends on what stands in them.
-fn is_as_told(told: &str, line: &str) -> bool {
-    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let (told, mut rest) = (words(told), words(line));
-    let mut parts = told.split(ANYTHING);
-    let first = parts.next().unwrap_or_default().trim_end().to_owned();
-    if !rest.starts_with(&first) {
-        return false;
-    }
-    rest.drain(..first.len());
-    let mut open_end = false;
-    for part in parts {
-        let part = part.trim();
-        open_end = part.is_empty();
-        let Some(at) = rest.find(part) else {
-            return false;
-        };
-        rest.drain(..at + part.len());
-    }
-    open_end || rest.is_empty()
-}
-
-/// Runs a command as a reader would; returns its standard output.
-fn run(cluster: &Cluster, folder: &Path, command: &str) -> anyhow::Result<String> {
-    let ctl = binaries::ctl();
-    let path = ctl.parent().context("ctl is in a folder")?.display();
-    let path = format!("{path}:{}", std::env::var("PATH")?);
-    // Debian's own Python has the library for WebSockets.
-    let command = command.replacen("python3 ", "/usr/bin/python3 ", 1);
-    let output = Command::new("bash")
-        .args(["-c", &command])
-        .current_dir(folder)
-        .env("PATH", path)
-        .env("HOME", folder)
-        .env(
-            "ROADSTEAD_ENDPOINT",
-            format!("unix:{}", cluster.socket().display()),
-        )
-        .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(
-        output.status.success(),
-        "`{command}` ended with {}: {said}",
-        output.status
-    );
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
 async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyhow::Result<()> {
     let compare = |printed: &str| {
         let lines = printed.lines().filter(|line| !line.is_empty());
@@ -149,7 +64,7 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
         "ctl listener list",
         "ctl target-group list",
         "ctl target-group health",
-        "ctl lb top",
+        "ctl load-balancer top",
         "tail ",
     ];
     if !looks.iter().any(|look| example.command.starts_with(look)) {
@@ -216,18 +131,4 @@ async fn every_example_of_the_guide_does_what_it_says() -> anyhow::Result<()> {
         carry_out(&cluster, folder.path(), example).await?;
     }
     cluster.finish().await
-}
-
-#[test]
-fn anything_stands_for_anything_and_the_rest_for_itself() {
-    for (told, line, same) in [
-        ("v1 …", "v1 a1b2", true),
-        ("v1 …", "v2 a1b2", false),
-        ("a=…; Path=/", "a=1; Max-Age=2; Path=/", true),
-        ("a=…; Path=/", "a=1; Path=/x", false),
-        ("web   /health  …  x", "web  /health  30s  x", true),
-        ("open", "opened", false),
-    ] {
-        assert_eq!(is_as_told(told, line), same, "{told} on {line}");
-    }
 }

@@ -43,10 +43,6 @@ const FILES: [(&str, &str); 6] = [
 
 const MISTAKES: &str = "\
 ps
-deploy
-service scale web 3
-service restart web
-service create api
 service create api --task-definition nothing
 service create web --task-definition web
 service update web --desired-count -1
@@ -54,6 +50,19 @@ service update web --desired-count many
 service update web --image api=web:2
 service update web --task-definition web:99
 service update nothing --desired-count 1
+service update wbe --desired-count 1
+service update web --unset-env NOTHING
+service update web --container web
+service create web --image web:2
+service create api --task-definition web --port 80
+service create api --task-definition wbe
+service describe wbe
+service rollback wbe
+service delete wbe
+logs wbe
+target-group health wbe
+schedule set nightly web --when daily
+schedule run nothing
 service describe nothing
 service delete web
 service pause web --for soon

@@ -99,7 +99,7 @@ async fn a_rollout_that_cannot_succeed_ends_and_the_old_revision_serves_on() -> 
     let (code, said) = rolls(&["--force-new-deployment", "--circuit-breaker", "rollback"])?;
     assert_eq!(code, Some(5), "{said}");
     assert!(said.contains("tasks failed to start"), "{said}");
-    assert!(said.contains("the service goes on with web:1"), "{said}");
+    assert!(said.contains("the service continues with web:1"), "{said}");
     client.wait_for_rollout(WEB, &web.revision).await?;
     cluster.finish().await
 }

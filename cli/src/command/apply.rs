@@ -150,7 +150,7 @@ async fn apply_in(
     apply: &Apply,
     mut project: Project,
 ) -> Result<Vec<Followed>, Error> {
-    let patience = apply.follow.patience()?;
+    let watch = apply.follow.watch()?;
     let (connection, found) = survey(connection, &mut project, apply.prune).await?;
     let connection = &connection;
     let changes = plan::plan(&project, &found, apply.prune);
@@ -171,7 +171,7 @@ async fn apply_in(
     let mut outcome = Ok(());
     if !apply.dry_run {
         confirm(&changes, apply.yes)?;
-        let mut begun = Rollouts::new(connection, patience, &changes, &found);
+        let mut begun = Rollouts::new(connection, watch, &changes, &found);
         let mut needed = Ok(());
         for change in &changes {
             if let Some(awaited) = awaited(change, &project) {

@@ -95,7 +95,7 @@ async fn apply(
     since: &str,
     follow: &Follow,
 ) -> Result<(), Error> {
-    let patience = follow.patience()?;
+    let watch = follow.watch()?;
     let before = service::find(connection, name).await?;
     let mut groups = describe(connection, since).await?.groups.into_iter();
     let Some(proposal) = groups
@@ -118,7 +118,7 @@ async fn apply(
         from_task_definition: proposal.task_definition,
         ..UpdateServiceRequest::default()
     };
-    service::update::send(connection, &before, request, patience).await
+    service::update::send(connection, &before, request, watch).await
 }
 
 fn sized(

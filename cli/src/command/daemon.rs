@@ -197,8 +197,8 @@ async fn update(
     request: UpdateDaemonRequest,
     follow: &Follow,
 ) -> Result<(), Error> {
-    let patience = follow
-        .patience()?
+    let watch = follow
+        .watch()?
         .filter(|_| request.daemon_task_definition_arn.is_some());
     let name = last_part(request.daemon_arn());
     let before = service::find(connection, name).await?;
@@ -209,11 +209,11 @@ async fn update(
                 .await
         })
         .await?;
-    let Some(patience) = patience else {
+    let Some(watch) = watch else {
         return show(connection, &updated).await;
     };
     let after = service::find(connection, name).await?;
-    rollout::follow(connection, &before, &after, patience).await
+    rollout::follow(connection, &before, &after, watch).await
 }
 
 async fn show(connection: &Connection, daemon: &DaemonSummary) -> Result<(), Error> {

@@ -1,9 +1,13 @@
 //! `ctl instance`
 
+use std::collections::BTreeMap;
+
 use clap::Subcommand;
+use roadstead_client::proto::console::DescribeNetworkRequest;
+use roadstead_client::proto::console::network_client::NetworkClient;
 use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
-    Attribute, ChangeAttributesRequest, DeregisterContainerInstanceRequest,
+    Attribute, ChangeAttributesRequest, ContainerInstance, DeregisterContainerInstanceRequest,
     DescribeContainerInstancesRequest, DescribeContainerInstancesResponse,
     ListContainerInstancesRequest, ListContainerInstancesResponse,
     UpdateContainerInstancesStateRequest,
@@ -37,7 +41,7 @@ Examples:
     /// Show the details, resources and attributes of container instances.
     #[command(after_help = "Examples:\n  ctl instance describe 3f2a")]
     Describe {
-        /// IDs, ID prefixes or ARNs of the container instances.
+        /// Host names, IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
@@ -47,7 +51,7 @@ Examples:
   ctl instance set 3f2a disk=ssd
   ctl instance set 3f2a capacity-provider=spot")]
     Set {
-        /// ID, ID prefix or ARN of the container instance.
+        /// Host name, ID, ID prefix or ARN of the container instance.
         instance: String,
         /// Attributes to set.
         ///
@@ -57,7 +61,7 @@ Examples:
     },
     /// Remove attributes that were set with `ctl instance set`.
     Unset {
-        /// ID, ID prefix or ARN of the container instance.
+        /// Host name, ID, ID prefix or ARN of the container instance.
         instance: String,
         /// Names of the attributes to remove.
         #[arg(required = true)]
@@ -68,21 +72,21 @@ Examples:
     /// Standalone tasks keep running. Preview the effect with `ctl plan drain`.
     #[command(after_help = "Examples:\n  ctl instance drain 3f2a")]
     Drain {
-        /// IDs, ID prefixes or ARNs of the container instances.
+        /// Host names, IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
     /// Let drained container instances accept tasks again.
     #[command(after_help = "Examples:\n  ctl instance activate 3f2a")]
     Activate {
-        /// IDs, ID prefixes or ARNs of the container instances.
+        /// Host names, IDs, ID prefixes or ARNs of the container instances.
         #[arg(required = true)]
         instances: Vec<String>,
     },
     /// Remove a container instance from the cluster.
     #[command(after_help = "Examples:\n  ctl instance deregister 3f2a")]
     Deregister {
-        /// ID, ID prefix or ARN of the container instance.
+        /// Host name, ID, ID prefix or ARN of the container instance.
         instance: String,
         /// Deregister the instance even if it has running tasks.
         ///
@@ -130,7 +134,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .ecs(async |mut ecs| ecs.deregister_container_instance(request.clone()).await)
                 .await?;
             connection.show(&response, |response| {
-                output::instance::instances(response.container_instance.as_slice())
+                output::instance::instances(
+                    response.container_instance.as_slice(),
+                    &BTreeMap::new(),
+                )
             })
         }
     }
@@ -178,15 +185,41 @@ async fn list(
         };
         return output::write_line(&output::json(&all)?);
     }
-    let mut instances = Vec::with_capacity(container_instance_arns.len());
-    for some in container_instance_arns.chunks(AT_ONCE) {
+    let instances = describe_all(connection, &container_instance_arns).await?;
+    output::write_line(&output::instance::instances(
+        &instances,
+        &addresses(connection).await,
+    ))
+}
+
+pub(super) async fn describe_all(
+    connection: &Connection,
+    arns: &[String],
+) -> Result<Vec<ContainerInstance>, Error> {
+    let mut instances = Vec::with_capacity(arns.len());
+    for some in arns.chunks(AT_ONCE) {
         instances.extend(
             describe(connection, some.to_vec())
                 .await?
                 .container_instances,
         );
     }
-    output::write_line(&output::instance::instances(&instances))
+    Ok(instances)
+}
+
+/// Returns the hosts' addresses by instance ID. ECS's description has none, and a policy may deny reading the network.
+async fn addresses(connection: &Connection) -> BTreeMap<String, String> {
+    let network = connection
+        .call(async |channel| {
+            NetworkClient::new(channel)
+                .describe_network(DescribeNetworkRequest {})
+                .await
+        })
+        .await;
+    let hosts = network.into_iter().flat_map(|network| network.hosts);
+    hosts
+        .filter_map(|host| host.container_instance_id.zip(host.address))
+        .collect()
 }
 
 async fn describe(
@@ -256,7 +289,8 @@ async fn set_status(
         response.container_instances.len(),
         response.failures.as_slice(),
     );
+    let addresses = addresses(connection).await;
     show_found(connection, &response, found, |response| {
-        output::instance::instances(&response.container_instances)
+        output::instance::instances(&response.container_instances, &addresses)
     })
 }

@@ -15,7 +15,7 @@ use crate::output;
 pub(crate) enum Command {
     /// Create a load balancer.
     ///
-    /// A load balancer is a named set of listeners, which every `ctl load-balancer run` process serves. Add listeners with
+    /// A load balancer is a named set of listeners, which every load balancer node serves. Add listeners with
     /// `ctl listener create`.
     #[command(after_help = "\
 Examples:

@@ -46,7 +46,7 @@ pub(crate) struct Logs {
     #[arg(long, value_name = "TEXT")]
     filter: Option<String>,
     /// Show the last N lines of each container's log [default: all].
-    #[arg(long, value_name = "LINES", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(short = 'n', long, value_name = "LINES", value_parser = clap::value_parser!(i32).range(1..))]
     tail: Option<i32>,
 }
 
@@ -94,10 +94,13 @@ type Asked<'a> = Pin<Box<dyn Future<Output = Answer> + 'a>>;
 pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
     let found = find(connection, &logs.name).await?;
     if found.log_streams.is_empty() {
-        return Err(Error::Unfit(format!(
-            "no logs found for {}: expected a service, a log group, a task definition family, or a task from `ctl task list`",
-            logs.name
-        )));
+        return Err(Error::UnknownName {
+            name: logs.name.clone(),
+            message: format!(
+                "no logs found for {}: expected a service, a log group, a task definition family, or a task from `ctl task list`",
+                logs.name
+            ),
+        });
     }
     if let left_out @ 1.. = found.left_out.unwrap_or_default() {
         eprintln!("{left_out} older logs are not shown; use `ctl logs TASK` to print one of them");

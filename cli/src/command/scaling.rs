@@ -100,10 +100,9 @@ pub(crate) struct Schedule {
     service: String,
     /// Name of the scheduled action.
     name: String,
-    /// When to run the action, as an EventBridge schedule expression.
+    /// When to run the action, as a crontab or EventBridge expression.
     ///
-    /// For example: 'cron(0 8 ? * MON-FRI *)' or 'at(2031-01-31T08:00:00)'. A cron expression has six fields: minute,
-    /// hour, day of month, month, day of week and year.
+    /// For example: '0 8 * * 1-5', 'cron(0 8 ? * MON-FRI *)' or 'at(2031-01-31T08:00:00)'.
     #[arg(long, value_name = "EXPRESSION")]
     when: String,
     /// Time zone of --when, such as Europe/Berlin.
@@ -201,7 +200,7 @@ async fn schedule(connection: &Connection, schedule: Schedule) -> Result<(), Err
     let request = json!({
         "ResourceId": resource,
         "ScheduledActionName": schedule.name,
-        "Schedule": schedule.when,
+        "Schedule": super::crontab::to_expression(&schedule.when)?,
         "Timezone": schedule.timezone,
         "ScalableTargetAction": schedule.capacity.members(),
     });

@@ -3,12 +3,12 @@
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     DeleteScheduleRequest, GetScheduleRequest, ListSchedulesRequest, PauseScheduleRequest,
-    PutScheduleRequest,
+    PutScheduleRequest, RunScheduleRequest,
 };
 use roadstead_client::proto::ecs::{ContainerOverride, RunTaskRequest};
 
-use super::task::run as task_run;
-use super::task_definition;
+use super::task::{self, run as task_run};
+use super::{crontab, task_definition};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::input;
@@ -19,9 +19,23 @@ pub(crate) enum Command {
     /// Create or replace a schedule.
     #[command(after_help = "\
 Examples:
-  ctl schedule set nightly backup --when 'cron(0 3 * * ? *)' --timezone Europe/Berlin
+  ctl schedule set nightly backup --when '0 3 * * *' --timezone Europe/Berlin
   ctl schedule set sync worker --when 'rate(15 minutes)' --skip-if-running -- sync --all")]
     Set(Box<Set>),
+    /// Start a run now.
+    ///
+    /// Works for a paused schedule too, and does not move the next scheduled run.
+    #[command(after_help = "Examples:\n  ctl schedule run nightly --wait")]
+    Run {
+        /// Name of the schedule.
+        name: String,
+        /// Stream the container's log until it stops, then exit with its exit code.
+        #[arg(long)]
+        wait: bool,
+        /// Container to wait for, if the task has several essential ones.
+        #[arg(long, requires = "wait")]
+        container: Option<String>,
+    },
     /// List schedules with their next and last runs.
     List,
     /// Show a schedule and its last 20 runs.
@@ -52,10 +66,9 @@ pub(crate) struct Set {
     /// Without a revision, each run uses the family's newest revision.
     #[arg(value_name = "FAMILY[:REVISION]", required_unless_present = "file")]
     task_definition: Option<String>,
-    /// When to run, as an EventBridge schedule expression.
+    /// When to run, as a crontab or EventBridge expression.
     ///
-    /// For example: 'cron(0 3 * * ? *)', 'rate(15 minutes)' or 'at(2031-01-31T08:00:00)'. A cron expression has six
-    /// fields: minute, hour, day of month, month, day of week and year.
+    /// For example: '0 3 * * *', '@hourly', 'cron(0 3 * * ? *)', 'rate(15 minutes)' or 'at(2031-01-31T08:00:00)'.
     #[arg(long, value_name = "EXPRESSION")]
     when: String,
     /// Time zone of --when, such as Europe/Berlin [default: UTC].
@@ -96,6 +109,11 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let cluster = connection.cluster.clone();
     match command {
         Command::Set(flags) => set(connection, *flags).await,
+        Command::Run {
+            name,
+            wait,
+            container,
+        } => run_now(connection, name, wait, container).await,
         Command::List => {
             let request = ListSchedulesRequest { cluster };
             let response = connection
@@ -128,6 +146,60 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn run_now(
+    connection: &Connection,
+    name: String,
+    wait: bool,
+    container: Option<String>,
+) -> Result<(), Error> {
+    // Before the run starts, so that a wrong container name starts nothing.
+    let awaited = if wait {
+        Some(awaited_container(connection, &name, container.as_deref()).await?)
+    } else {
+        None
+    };
+    let request = RunScheduleRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(name),
+    };
+    let schedule = connection
+        .schedules(async |mut client| client.run_schedule(request.clone()).await)
+        .await?;
+    let Some(container) = awaited else {
+        return connection.show(&schedule, view::schedule);
+    };
+    let arns = schedule
+        .runs
+        .into_iter()
+        .take(1)
+        .flat_map(|run| run.task_arns);
+    for task in task::describe(connection, arns.collect()).await?.tasks {
+        task::wait::until_the_end(connection, &task, &container).await?;
+    }
+    Ok(())
+}
+
+async fn awaited_container(
+    connection: &Connection,
+    schedule: &str,
+    named: Option<&str>,
+) -> Result<String, Error> {
+    let request = GetScheduleRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(schedule.to_owned()),
+    };
+    let schedule = connection
+        .schedules(async |mut client| client.get_schedule(request.clone()).await)
+        .await?;
+    let run_task = schedule.run_task.unwrap_or_default();
+    let described = task_definition::describe(connection, run_task.task_definition()).await?;
+    let containers = described
+        .task_definition
+        .unwrap_or_default()
+        .container_definitions;
+    task_run::only_essential(&containers, named).map(str::to_owned)
 }
 
 async fn pause(connection: &Connection, name: String, paused: bool) -> Result<(), Error> {
@@ -173,7 +245,7 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
     }
     let request = PutScheduleRequest {
         name: Some(set.name),
-        schedule_expression: Some(set.when),
+        schedule_expression: Some(crontab::to_expression(&set.when)?),
         timezone: set.timezone,
         run_task: Some(run_task),
         skip_if_running: Some(set.skip_if_running),

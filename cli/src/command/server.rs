@@ -8,7 +8,7 @@ use crate::error::Error;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Permanently remove a server from the control plane.
+    /// Permanently delete a server from the control plane.
     ///
     /// Use this command for a server that will not return. Its certificate is revoked, and its number is never reused.
     #[command(after_help = "Examples:\n  ctl server delete 3")]
@@ -32,5 +32,5 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let response = connection
         .membership(async |mut membership| membership.remove_member(request).await)
         .await?;
-    connection.show(&response, |_| format!("server {id} is no member any more"))
+    connection.show(&response, |_| format!("server {id} is no longer a member"))
 }

@@ -30,6 +30,7 @@ pub(crate) enum Command {
     /// The command returns as soon as the service exists. Pass --wait to follow its first rollout.
     #[command(after_help = "\
 Examples:
+  ctl service create web --image nginx:1.27 --port 80
   ctl service create web --task-definition web --desired-count 2 --wait
   ctl service create web --task-definition web --load-balancer web:web:8080
   ctl service create --file service.json")]
@@ -41,6 +42,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   ctl service update web --image shop:2
+  ctl service update web --env LOG_LEVEL=debug
   ctl service update web --desired-count 4
   ctl service update web --force-new-deployment")]
     Update(Box<update::Update>),
@@ -143,12 +145,13 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let cluster = connection.cluster.clone();
             let request = DeleteServiceRequest {
                 cluster,
-                service: Some(service),
+                service: Some(service.clone()),
                 force: Some(force),
             };
             let response = connection
                 .ecs(async |mut ecs| ecs.delete_service(request.clone()).await)
-                .await?;
+                .await
+                .map_err(|error| error.about(&service))?;
             connection.show(&response, |response| {
                 output::service::services(response.service.as_slice())
             })
@@ -189,7 +192,7 @@ pub(super) async fn all(connection: &Connection) -> Result<Vec<Service>, Error> 
     Ok(describe(connection, &arns).await?.services)
 }
 
-async fn arns(connection: &Connection) -> Result<Vec<String>, Error> {
+pub(super) async fn arns(connection: &Connection) -> Result<Vec<String>, Error> {
     every_page(async |next_token| {
         let cluster = connection.cluster.clone();
         let request = ListServicesRequest {

@@ -35,19 +35,36 @@ pub(super) async fn tasks(
     ids.collect()
 }
 
-/// Returns the ids of container instances.
+/// Returns the IDs of container instances, which may also be given by host name.
 pub(super) async fn instances(
     connection: &Connection,
     given: Vec<String>,
 ) -> Result<Vec<String>, Error> {
-    if !given.iter().any(|one| may_be_short(one)) {
+    let is_complete = |one: &String| {
+        one.starts_with("arn:")
+            || (one.len() == WHOLE && one.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    };
+    if given.iter().all(is_complete) {
         return Ok(given);
     }
     let arns = instance::arns(connection, None).await?;
-    let ids = given
-        .into_iter()
-        .map(|one| only("container instance", one, &arns));
-    ids.collect()
+    let needs_names = given
+        .iter()
+        .any(|one| !is_complete(one) && !may_be_short(one));
+    let hosts = instance::describe_all(connection, if needs_names { &arns } else { &[] }).await?;
+    let resolve = |one: String| {
+        let named = hosts
+            .iter()
+            .filter(|host| host.ec2_instance_id() == one && !may_be_short(&one));
+        match Vec::from_iter(named)[..] {
+            [] => only("container instance", one, &arns),
+            [host] => Ok(last_part(host.container_instance_arn()).to_owned()),
+            _ => Err(Error::Unfit(format!(
+                "several container instances have the host name {one}; use an ID from `ctl instance list`"
+            ))),
+        }
+    };
+    given.into_iter().map(resolve).collect()
 }
 
 fn may_be_short(text: &str) -> bool {

@@ -2,7 +2,7 @@
 
 mod logs;
 pub(super) mod run;
-mod wait;
+pub(super) mod wait;
 
 use clap::Subcommand;
 use roadstead_client::proto::ecs::{
@@ -26,6 +26,7 @@ pub(crate) enum Command {
     /// A standalone task belongs to no service, and is not replaced when it stops.
     #[command(after_help = "\
 Examples:
+  ctl task run --image alpine:3 --wait -- echo hello
   ctl task run migration --wait
   ctl task run worker --count 3 --env QUEUE=mail
   ctl task run backup:7 --wait -- backup --all")]

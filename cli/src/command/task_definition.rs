@@ -1,5 +1,6 @@
 //! `ctl task-definition`
 
+pub(super) mod from_flags;
 pub(super) mod image;
 
 use clap::Subcommand;
@@ -150,7 +151,7 @@ pub(super) async fn describe(
 }
 
 /// Returns the ARNs of all revisions that the filters let through.
-async fn list(
+pub(super) async fn list(
     connection: &Connection,
     family: Option<String>,
     status: Option<String>,

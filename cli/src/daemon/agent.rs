@@ -3,7 +3,7 @@
 //! The settings in force are kept in the data directory as `agent.toml`, so that `ctl agent delete`
 //! and `ctl image import` later act on the same containerd, under the same name.
 
-mod settings;
+pub(crate) mod settings;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,10 +25,7 @@ use crate::error::Error;
 use crate::{join, logging, output, runtime};
 
 #[derive(Debug, clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Args {
-    #[command(subcommand)]
-    command: Option<Command>,
     /// TOML configuration file.
     ///
     /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
@@ -41,7 +38,12 @@ pub(crate) struct Args {
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+pub(crate) enum Command {
+    /// Run the agent on this host.
+    ///
+    /// Containers keep running when the agent stops.
+    #[command(after_help = "Examples:\n  ctl agent run --address 10.0.0.21")]
+    Run(Box<Args>),
     /// Join this agent to a control plane.
     ///
     /// Exchanges a token from `ctl token create --role agent` for the agent's certificate.
@@ -55,7 +57,7 @@ enum Command {
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
     },
-    /// Remove an agent's containers, networks and data from this host.
+    /// Delete an agent's containers, networks and data from this host.
     ///
     /// Also removes the agent's own containerd. Stop the agent first.
     #[command(alias = "remove")]
@@ -84,23 +86,27 @@ enum Command {
 ///
 /// # Errors
 /// Fails when a setting is wrong, the data directory is in use, or the agent does.
-pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> Result<(), Error> {
+pub(crate) fn run(
+    command: Command,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<(), Error> {
     logging::start(logging::Level::INFO)?;
-    match args.command {
-        Some(Command::Join { join, data_dir }) => return join_as_agent(&join, &data_dir),
-        Some(Command::Delete {
+    let args = match command {
+        Command::Run(args) => *args,
+        Command::Join { join, data_dir } => return join_as_agent(&join, &data_dir),
+        Command::Delete {
             data_dir,
             name,
             with_volumes,
-        }) => return remove(&data_dir, name, with_volumes),
-        Some(Command::Resolver { directory }) => {
+        } => return remove(&data_dir, name, with_volumes),
+        Command::Resolver { directory } => {
             let resolver = roadstead_agent::resolver(&directory);
             return runtime::block_on(async {
                 resolver.await.map_err(|error| Error::Daemon(error.into()))
             });
         }
-        None => {}
-    }
+    };
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;
     settings.address_control_plane(context::given(globals, environment));
     let config = settings.resolve()?;

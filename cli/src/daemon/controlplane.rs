@@ -23,10 +23,7 @@ use crate::{logging, runtime};
 pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/server";
 
 #[derive(Debug, clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Args {
-    #[command(subcommand)]
-    command: Option<Command>,
     /// TOML configuration file.
     ///
     /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
@@ -38,15 +35,8 @@ pub(crate) struct Args {
     settings: Settings,
 }
 
-impl Args {
-    /// Returns whether the server itself is run, whose `--region` names a new control plane.
-    pub(crate) fn takes_region(&self) -> bool {
-        self.command.is_none()
-    }
-}
-
 #[derive(Debug, Subcommand)]
-enum Command {
+pub(crate) enum Command {
     /// Set up this host as the first server of a new control plane.
     ///
     /// Afterwards, start the server with `ctl server run`.
@@ -72,7 +62,7 @@ enum Command {
 /// The settings, as written.
 #[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Settings {
+pub(crate) struct Settings {
     /// Number of this server among the members [default: 1].
     ///
     /// Omit this flag for a server that was set up with `init` or `join`.
@@ -175,11 +165,6 @@ struct Settings {
 /// Fails when a setting is wrong, the data directory is in use, or the server does.
 pub(crate) fn run(args: Args) -> Result<(), Error> {
     logging::start(logging::Level::INFO)?;
-    match args.command {
-        Some(Command::Init { server }) => return member::init(&server),
-        Some(Command::Join { join, server }) => return member::join(&join, &server),
-        None => {}
-    }
     let settings = config::layered(args.config.as_deref(), args.settings)?;
     let config = resolve(settings)?;
     let (data_dir, programs) = (config.data_dir.clone(), Programs::launch(&config.data_dir)?);
@@ -198,6 +183,18 @@ pub(crate) fn run(args: Args) -> Result<(), Error> {
     member::check_log(&data_dir)?;
     drop(claim);
     served.and_then(|()| maintenance.end())
+}
+
+/// Prepares this host's data directory for a server.
+///
+/// # Errors
+/// Fails if the directory is in use, or if the control plane rejects the token.
+pub(crate) fn set_up(command: &Command) -> Result<(), Error> {
+    logging::start(logging::Level::INFO)?;
+    match command {
+        Command::Init { server } => member::init(server),
+        Command::Join { join, server } => member::join(join, server),
+    }
 }
 
 async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Error> {
@@ -323,7 +320,8 @@ fn socket(listen: Option<&str>, data_dir: &Path) -> Result<PathBuf, ConfigError>
     socket.ok_or_else(|| ConfigError::Value {
         key: "listen",
         value: text.to_owned(),
-        cause: "it is a socket of this host, as unix:/path; `ctl server init` lets other hosts in".into(),
+        cause: "it is a socket of this host, as unix:/path; `ctl server init` lets other hosts in"
+            .into(),
     })
 }
 

@@ -1,6 +1,6 @@
 //! `ctl load-balancer run`: a load balancer, told by the control plane or by a table file.
 
-mod settings;
+pub(crate) mod settings;
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -25,10 +25,7 @@ use crate::{join, logging, output, runtime, top};
 use settings::{DEFAULT_DATA_DIR, Settings, data_dir, resolve};
 
 #[derive(Debug, clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Args {
-    #[command(subcommand)]
-    command: Option<Command>,
     /// TOML configuration file.
     ///
     /// Its keys are the flag names, with `_` in place of `-`. A repeatable flag becomes a list with a plural name.
@@ -46,7 +43,15 @@ pub(crate) struct Args {
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+pub(crate) enum Command {
+    /// Run a load balancer node on this host.
+    ///
+    /// Every node serves the listeners of all load balancers.
+    #[command(after_help = "\
+Examples:
+  ctl load-balancer run --config /etc/roadstead/lb.toml
+  ctl load-balancer run --check --config /etc/roadstead/lb.toml")]
+    Run(Box<Args>),
     /// Join this load balancer node to a control plane.
     ///
     /// Exchanges a token from `ctl token create --role load-balancer` for the node's certificate.
@@ -70,20 +75,27 @@ Examples:
     Top(top::Args),
 }
 
-/// Runs a load balancer until it is told to stop.
+/// Runs a command of a load balancer node.
 ///
 /// # Errors
-/// Fails when a setting or the table file is wrong, the data directory is in use, or the load
-/// balancer does.
-pub(crate) fn run(args: Args, globals: &Globals, environment: &Environment) -> Result<(), Error> {
-    match args.command {
-        Some(Command::Top(top)) => return top::run(&top, globals, environment),
-        Some(Command::Join { join, data_dir }) => {
+/// Fails if a setting or the table file is invalid, the data directory is in use, or the node fails.
+pub(crate) fn run(
+    command: Command,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<(), Error> {
+    match command {
+        Command::Run(args) => run_node(*args, globals, environment),
+        Command::Top(top) => top::run(&top, globals, environment),
+        Command::Join { join, data_dir } => {
             logging::start(logging::Level::INFO)?;
-            return join_as_load_balancer(&join, &data_dir);
+            join_as_load_balancer(&join, &data_dir)
         }
-        None => logging::start(logging::Level::INFO)?,
     }
+}
+
+fn run_node(args: Args, globals: &Globals, environment: &Environment) -> Result<(), Error> {
+    logging::start(logging::Level::INFO)?;
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;
     let given = context::given(globals, environment);
     if !given.endpoints.is_empty() {

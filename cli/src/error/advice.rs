@@ -8,14 +8,22 @@ pub(super) fn about(message: &str, exception: &str) -> Option<&'static str> {
 }
 
 /// For exceptions that say little.
-const BY_WORDS: [(&str, &str); 8] = [
+const BY_WORDS: [(&str, &str); 10] = [
+    (
+        "in use by a listener or a rule",
+        "`ctl listener list` and `ctl rule list LISTENER` show what forwards to it",
+    ),
+    (
+        "At least one of 'memory' or 'memoryReservation'",
+        "set `memory` in MiB for the container, or for the whole task",
+    ),
     (
         "TaskDefinition not found",
-        "`ctl task-definition list` shows them; `ctl task-definition register FILE` adds one",
+        "see `ctl task-definition list`, or add one with `ctl task-definition register FILE`",
     ),
     (
         "TaskDefinition is inactive",
-        "`ctl task-definition list` shows those that can be used",
+        "`ctl task-definition list` shows the active revisions",
     ),
     (
         "Unable to describe task definition",
@@ -23,15 +31,15 @@ const BY_WORDS: [(&str, &str); 8] = [
     ),
     (
         "Revision is missing",
-        "give it as FAMILY:REVISION, from `ctl task-definition list`",
+        "use FAMILY:REVISION, as shown by `ctl task-definition list`",
     ),
     (
         "not idempotent",
-        "there is such a service, and it is different: change it with `ctl service update NAME`",
+        "a service with this name already exists; change it with `ctl service update NAME`",
     ),
     (
         "while it is scaled above 0",
-        "`ctl service delete NAME --force` stops its tasks too",
+        "add --force to stop its tasks and delete it",
     ),
     (
         "referenced task was not found",

@@ -97,7 +97,7 @@ async fn an_unreachable_control_plane_names_the_endpoint_that_was_tried() {
         3,
         &expect![[r#"
             error: cannot reach the control plane at unix:/nonexistent/server.sock: No such file or directory (os error 2)
-            hint: is the control plane running? `systemctl status roadstead-controlplane` tells on a provisioned host; `ctl dev` starts one; --endpoint names another"#]],
+            hint: check the server with `systemctl status roadstead-controlplane`, start a local one with `ctl dev`, or choose another with --endpoint"#]],
     );
 }
 
@@ -111,7 +111,7 @@ fn a_failed_rollout_says_why_and_where_to_look() {
         4,
         &expect![[r#"
             error: rollout of service web failed: ECS deployment circuit breaker: tasks failed to start.
-            hint: see `ctl service events web` and `ctl task list --service web --desired-status STOPPED`"#]],
+            hint: run `ctl why web` or `ctl logs web` for the cause, and `ctl service rollback web` to undo an update"#]],
     );
 }
 
@@ -131,7 +131,9 @@ fn failures_are_listed_one_by_one() {
     check(
         &Error::Failures(vec![failure(unknown, None)]),
         1,
-        &expect!["error: there is no container instance 0af1 (MISSING)"],
+        &expect![[r#"
+            error: container instance not found: 0af1 (MISSING)
+            hint: see `ctl instance list`"#]],
     );
 }
 

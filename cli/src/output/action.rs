@@ -1,6 +1,7 @@
 //! The action log, for people. Messages quote users and containers, so control characters are spelt out.
 
 use roadstead_client::proto::console::{ExplainResponse, LoggedAction};
+use roadstead_core::wording;
 
 use super::grid::time;
 use super::terminal::plain;
@@ -9,7 +10,7 @@ pub(crate) fn line(action: &LoggedAction) -> String {
     let given = action
         .by
         .as_ref()
-        .map(|by| format!(" [{} by {by}]", action.command()));
+        .map(|by| format!(" [{} by {}]", action.command(), wording::caller(by)));
     plain(&format!(
         "{}  {}{}",
         time(action.created_at),

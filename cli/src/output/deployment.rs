@@ -1,6 +1,7 @@
 //! Deployments with their receipts, for people.
 
 use roadstead_client::proto::ecs::{RevisionTraffic, ServiceDeployment, TrafficComparison};
+use roadstead_core::wording;
 
 use super::grid::{ABSENT, grid, number, short, text, time};
 
@@ -42,7 +43,13 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
     ];
     let stopped = deployments.iter().filter(|one| one.stopped_at.is_some());
     let reasons: String = stopped
-        .map(|one| format!("\n{}  {}", time(one.created_at), one.status_reason()))
+        .map(|one| {
+            format!(
+                "\n{}  {}",
+                time(one.created_at),
+                wording::event(one.status_reason())
+            )
+        })
         .collect();
     format!("{}\n{reasons}", grid(headings, rows))
         .trim_end()

@@ -186,10 +186,13 @@ fn a_task_as_a_table() {
 #[test]
 fn container_instances_as_a_table() {
     check(
-        &instance::instances(&[fixture::instance()]),
+        &instance::instances(
+            &[fixture::instance()],
+            &[("11aa".into(), "10.0.0.21".into())].into(),
+        ),
         &expect![[r#"
-            INSTANCE  STATUS  CONNECTED  RUNNING  PENDING  CPU FREE  MEMORY FREE
-            11aa      ACTIVE  yes        4        0        1024      3072"#]],
+            INSTANCE  STATUS  CONNECTED  RUNNING  PENDING  CPU FREE  MEMORY FREE  HOST  ADDRESS
+            11aa      ACTIVE  yes        4        0        1024      3072         -     10.0.0.21"#]],
     );
 }
 
@@ -199,6 +202,7 @@ fn a_container_instance_as_a_table() {
         &instance::instance(&fixture::instance()),
         &expect![[r#"
             Instance:         11aa
+            Host:             -
             Status:           ACTIVE
             Agent connected:  yes
             Agent version:    0.1.0

@@ -1,20 +1,30 @@
 //! Container instances and what is left on them, for people.
 
+use std::collections::BTreeMap;
+
 use roadstead_client::proto::ecs::{ContainerInstance, Resource};
 
 use super::grid::{fields, grid, number, short, text, time};
+use super::terminal::plain;
 
-/// Returns one row for each container instance.
-pub(crate) fn instances(instances: &[ContainerInstance]) -> String {
+/// Returns one row for each container instance. `addresses` is keyed by instance ID.
+pub(crate) fn instances(
+    instances: &[ContainerInstance],
+    addresses: &BTreeMap<String, String>,
+) -> String {
     let rows = instances.iter().map(|instance| {
+        let id = short(instance.container_instance_arn.as_ref());
+        let address = text(addresses.get(&id));
         [
-            short(instance.container_instance_arn.as_ref()),
+            id,
             text(instance.status.as_ref()),
             connected(instance),
             number(instance.running_tasks_count),
             number(instance.pending_tasks_count),
             amount(&instance.remaining_resources, "CPU"),
             amount(&instance.remaining_resources, "MEMORY"),
+            plain(&text(instance.ec2_instance_id.as_ref())),
+            plain(&address),
         ]
     });
     grid(
@@ -26,6 +36,8 @@ pub(crate) fn instances(instances: &[ContainerInstance]) -> String {
             "PENDING",
             "CPU FREE",
             "MEMORY FREE",
+            "HOST",
+            "ADDRESS",
         ],
         rows,
     )
@@ -41,6 +53,7 @@ pub(crate) fn instance(instance: &ContainerInstance) -> String {
     let head = fields(
         [
             ("Instance", short(instance.container_instance_arn.as_ref())),
+            ("Host", plain(&text(instance.ec2_instance_id.as_ref()))),
             ("Status", text(instance.status.as_ref())),
             ("Agent connected", connected(instance)),
             (

@@ -1,6 +1,7 @@
 //! Who may do what, and who has done what, for people.
 
 use roadstead_client::proto::console::{AuditEvent, AuthorityDescription, LoginProvider, Operator};
+use roadstead_core::wording;
 
 use super::grid::{fields, grid, joined, number, text, time};
 use super::terminal::plain;
@@ -81,7 +82,7 @@ pub(crate) fn audit(events: &[AuditEvent]) -> String {
     };
     let rows = events.iter().map(|event| {
         let (who, resources) = (
-            short(&text(event.who.as_ref())),
+            wording::caller(&short(&text(event.who.as_ref()))),
             joined(&Vec::from_iter(event.resources.iter().map(short))),
         );
         [

@@ -1,6 +1,7 @@
 //! Services, their deployments and their events, for people.
 
 use roadstead_client::proto::ecs::{DeploymentConfiguration, Service, ServiceEvent};
+use roadstead_core::wording;
 
 use super::arn::target_group_name;
 use super::grid::{fields, grid, joined, number, short, text, time};
@@ -94,7 +95,10 @@ fn failures(service: &Service) -> String {
     let failures = deployments.filter_map(|deployment| {
         let failure = progress::newest_failure(deployment)?;
         let id = text(deployment.id.as_ref());
-        Some(format!("\n{id}: newest failure: {failure}"))
+        Some(format!(
+            "\n{id}: newest failure: {}",
+            wording::event(failure)
+        ))
     });
     let lines: String = failures.collect();
     if lines.is_empty() {
@@ -154,6 +158,6 @@ fn deployments(service: &Service) -> String {
 pub(crate) fn events(events: &[ServiceEvent]) -> String {
     let rows = events
         .iter()
-        .map(|event| [time(event.created_at), text(event.message.as_ref())]);
+        .map(|event| [time(event.created_at), wording::event(event.message())]);
     grid(["TIME", "EVENT"], rows)
 }

@@ -1,6 +1,7 @@
 //! Tasks and their containers, for people.
 
 use roadstead_client::proto::ecs::{Container, Task};
+use roadstead_core::wording;
 
 use super::grid::{fields, grid, joined, number, short, text, time};
 
@@ -41,8 +42,9 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
         let failed = containers.clone().find(|one| one.reason.is_some());
         let code = containers.find_map(|one| one.exit_code.filter(|code| *code != 0));
         let code = code.or_else(|| task.containers.iter().find_map(|one| one.exit_code));
+        let stop_reason = stop_reason(task);
         let reasons = [
-            task.stopped_reason.as_deref(),
+            stop_reason.as_deref(),
             failed.and_then(|one| one.reason.as_deref()),
         ];
         let mut reasons: Vec<_> = reasons.into_iter().flatten().collect();
@@ -75,7 +77,7 @@ pub(crate) fn task(task: &Task) -> String {
         ("Started", time(task.started_at)),
         ("Stopped", time(task.stopped_at)),
         ("Stop code", text(task.stop_code.as_ref())),
-        ("Stopped reason", text(task.stopped_reason.as_ref())),
+        ("Stopped reason", text(stop_reason(task).as_ref())),
     ]);
     let rows = task.containers.iter().map(|container| {
         [
@@ -101,6 +103,12 @@ pub(crate) fn task(task: &Task) -> String {
         rows,
     );
     format!("{head}\n\n{containers}")
+}
+
+/// A service's task has its deployment's ID in `startedBy`.
+fn stop_reason(task: &Task) -> Option<String> {
+    let reason = task.stopped_reason.as_deref()?;
+    Some(wording::stop_reason(reason, task.started_by.as_deref()))
 }
 
 /// Returns the address that a task in network mode `awsvpc` has of its own.

@@ -47,6 +47,14 @@ fn event(id: u32, created_at: f64, message: &str) -> ServiceEvent {
 
 fn tasks(states: &[(&str, &str, &str)]) -> Vec<TaskView> {
     let views = states.iter().map(|&(last, desired, health)| TaskView {
+        deployment: Some(
+            if desired == "STOPPED" {
+                "ecs-svc/1"
+            } else {
+                "ecs-svc/2"
+            }
+            .into(),
+        ),
         last_status: Some(last.into()),
         desired_status: Some(desired.into()),
         target_health: Some(health.into()),
@@ -63,6 +71,7 @@ fn view(
     ServiceView {
         service_deployments: Vec::new(),
         rollback_deployment_arn: None,
+        urls: Vec::new(),
         service: Some(Service {
             service_name: Some("web".into()),
             status: Some("ACTIVE".into()),
@@ -136,7 +145,7 @@ fn end() -> ServiceView {
 }
 
 #[test]
-fn a_pipe_gets_one_line_for_each_change() {
+fn a_pipe_gets_one_line_for_each_step() {
     let mut lines = Lines::default();
     let script = [
         (0, beginning()),
@@ -153,13 +162,37 @@ fn a_pipe_gets_one_line_for_each_change() {
         }
     }
     expect![[r#"
-            0.0s  (service web) has started 2 tasks: (task b) (task c).
-            0.0s  IN_PROGRESS  web:2 0/4 running, 2 pending | web:1 4/4 running | targets 1 healthy, 1 initial
-            0.4s  the control plane answers again
-            1.2s  (service web) has stopped 2 running tasks.
-            1.2s  IN_PROGRESS  web:2 2/4 running, 1 pending | web:1 2/4 running | targets 1 draining, 2 healthy, 1 initial
-            3.2s  COMPLETED  web:2 4/4 running | targets 4 healthy"#]]
+        0.0s  deploying web:2 to web (4 tasks)
+        0.0s  1 of 4 new tasks healthy
+        0.4s  the control plane answers again
+        1.2s  2 of 4 new tasks healthy
+        1.2s  draining and stopping the old tasks
+        3.2s  4 of 4 new tasks healthy"#]]
     .assert_eq(&without_margin(&text));
+}
+
+#[test]
+fn problems_are_always_printed_and_routine_events_only_on_request() {
+    let mut view = beginning();
+    let problem = event(3, 201.0, "(service web) was unable to place a task.");
+    let pull = event(
+        4,
+        202.0,
+        "(service web) (deployment ecs-svc/2) cannot fetch its images.",
+    );
+    view.service
+        .as_mut()
+        .unwrap()
+        .events
+        .splice(..0, [pull, problem]);
+    let printed = |verbose| {
+        Lines::new(verbose)
+            .after(&view, "ecs-svc/2", Duration::ZERO)
+            .join("\n")
+    };
+    assert!(printed(false).contains("unable to place") && !printed(false).contains("has started"));
+    assert!(printed(false).contains("cannot fetch its images"));
+    assert!(printed(true).contains("unable to place") && printed(true).contains("has started"));
 }
 
 /// A rollout in which a task failed for this reason.
@@ -200,7 +233,7 @@ fn a_failure_comes_with_what_helps() {
     };
     expect![[r#"
         Essential container in task exited (db: exit code 1); see `ctl logs web`
-        Task failed ELB health checks in (target-group x); if it only starts slowly: `ctl service update web --health-check-grace-period 120`"#]]
+        Task failed ELB health checks in target group x; if it needs more time to start, run `ctl service update web --health-check-grace-period 120`"#]]
     .assert_eq(&[
         told("Essential container in task exited (db: exit code 1)"),
         told("Task failed ELB health checks in (target-group x)"),
@@ -211,7 +244,12 @@ fn a_failure_comes_with_what_helps() {
 
 #[test]
 fn a_terminal_shows_why_the_newest_task_failed() {
-    let frame = live::frame(&rollout(), &failing("OutOfMemoryError"), Duration::ZERO);
+    let frame = live::frame(
+        &rollout(),
+        &failing("OutOfMemoryError"),
+        Duration::ZERO,
+        false,
+    );
     assert!(
         frame.contains("\n  a task failed: OutOfMemoryError\n"),
         "{frame}"
@@ -229,11 +267,12 @@ fn a_rollout_without_load_balancer_says_what_it_waits_for() {
     assert_eq!(
         lines,
         [
-            "    0.0s  IN_PROGRESS  web:2 4/4 running | waits for the health check; tasks without one have to run for 40 s"
+            "    0.0s  deploying web:2 to web (4 tasks)",
+            "    0.0s  waiting for health checks; a task without one must run for 40 s"
         ]
     );
-    let frame = live::frame(&rollout(), &running, Duration::ZERO);
-    assert!(frame.contains("  waits for the health check"), "{frame}");
+    let frame = live::frame(&rollout(), &running, Duration::ZERO, false);
+    assert!(frame.contains("  waiting for health checks"), "{frame}");
 }
 
 /// The elapsed time is aligned to the right; the expectations stand without the common margin.
@@ -250,7 +289,7 @@ fn the_elapsed_time_is_aligned() {
 
 #[test]
 fn a_terminal_shows_bars_tallies_and_the_newest_events() {
-    let frame = live::frame(&rollout(), &middle(), Duration::from_millis(1230));
+    let frame = live::frame(&rollout(), &middle(), Duration::from_millis(1230), true);
     expect![[r#"
         web to web:2  ecs-svc/2  IN_PROGRESS  1.2 s
 
@@ -268,7 +307,7 @@ fn a_terminal_shows_bars_tallies_and_the_newest_events() {
 
 #[test]
 fn a_frame_is_drawn_over_the_one_before() {
-    let mut screen = Screen::default();
+    let mut screen = Screen::new(true);
     screen.set_view(middle());
     let first = screen.redraw(&rollout(), Duration::ZERO);
     assert!(
@@ -354,7 +393,7 @@ fn a_rollout_that_failed_has_a_receipt_that_says_so() {
 fn the_receipt_of_a_rollout_that_was_given_up_says_where_the_service_is_not() {
     let text = Receipt::of(&rollout(), &failing("gone")).text(&rollout());
     assert!(
-        text.starts_with("web is not at web:2 after 3.2 s"),
+        text.starts_with("web did not reach web:2 (ecs-svc/2)"),
         "{text}"
     );
 }

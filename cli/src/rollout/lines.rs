@@ -1,23 +1,35 @@
-//! The view in a pipe: plain lines with the elapsed time, one for each change.
+//! A rollout as plain lines with the elapsed time, for output that is not a terminal.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use roadstead_client::proto::console::ServiceView;
+use roadstead_client::proto::console::{ServiceView, TaskView};
 use roadstead_client::proto::ecs::Deployment;
 
 use super::progress;
 use crate::output::deployment::verdict;
+use crate::output::terminal::plain;
 
-/// What has been said already.
+/// Prints each step once.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
-    summary: String,
-    events: BTreeSet<String>,
-    failures: BTreeSet<String>,
+    verbose: bool,
+    /// Event IDs and lines that are already printed.
+    printed: BTreeSet<String>,
+    /// The share of new tasks that were healthy at the last report, in quarters.
+    healthy_quarters: usize,
+    /// The step, weights and verdict, which can return to an earlier value.
+    standing: String,
 }
 
 impl Lines {
+    pub(crate) fn new(verbose: bool) -> Self {
+        Self {
+            verbose,
+            ..Self::default()
+        }
+    }
+
     /// Returns the lines that this view adds, oldest first.
     pub(crate) fn after(
         &mut self,
@@ -26,28 +38,68 @@ impl Lines {
         elapsed: Duration,
     ) -> Vec<String> {
         let service = view.service.clone().unwrap_or_default();
-        let mut lines = Vec::new();
+        let Some(ours) = progress::find(&service, deployment) else {
+            return Vec::new();
+        };
+        let mut lines = vec![format!(
+            "deploying {} to {} ({})",
+            progress::short(ours.task_definition.as_deref()),
+            service.service_name(),
+            tasks(ours.desired_count().max(0).unsigned_abs() as usize, "")
+        )];
+        lines.extend(self.health(view, ours));
+        lines.extend(progress::waits_for_health(ours, view).map(str::to_owned));
+        let is_old = |task: &&TaskView| task.deployment() != deployment;
+        let mut old = view.tasks.iter().filter(is_old);
+        if ours.rollout_state() != "FAILED" && old.any(|task| task.desired_status() == "STOPPED") {
+            lines.push("draining and stopping the old tasks".to_owned());
+        }
+        lines.extend(
+            progress::newest_failure(ours).map(|failure| progress::told(failure, &service)),
+        );
+        lines.retain(|line| self.printed.insert(line.clone()));
+
         for event in progress::events_since(&service, deployment).rev() {
-            let id = event.id.clone().unwrap_or_default();
-            if self.events.insert(id) {
-                lines.push(timed(elapsed, event.message.as_deref().unwrap_or("-")));
+            let Some(line) = progress::event_line(event, self.verbose) else {
+                continue;
+            };
+            let key = if self.verbose { event.id() } else { &line };
+            if self.printed.insert(key.to_owned()) {
+                lines.push(line);
             }
         }
-        let ours = progress::find(&service, deployment);
-        let failure = ours.and_then(progress::newest_failure);
-        // Tasks fail again and again, and mostly for the same reason.
-        if let Some(failure) = failure
-            && self.failures.insert(failure.to_owned())
-        {
-            lines.push(timed(elapsed, &progress::told(failure, &service)));
-        }
-        let summary = summary(view, deployment);
-        if summary != self.summary {
-            lines.push(timed(elapsed, &summary));
-            self.summary = summary;
+        let standing = standing(view, deployment);
+        if !standing.is_empty() && standing != self.standing {
+            lines.push(standing.clone());
+            self.standing = standing;
         }
         lines
+            .iter()
+            .map(|line| timed(elapsed, &plain(line)))
+            .collect()
     }
+
+    /// Reports the first healthy task and then each further quarter, so that a large service needs no more lines than a small one.
+    fn health(&mut self, view: &ServiceView, ours: &Deployment) -> Option<String> {
+        let is_healthy = |task: &&TaskView| {
+            let healthy = task.healthy.unwrap_or(task.target_health() == "healthy");
+            healthy && task.deployment == ours.id && task.desired_status() == "RUNNING"
+        };
+        let healthy = view.tasks.iter().filter(is_healthy).count();
+        let desired = usize::try_from(ours.desired_count()).ok()?;
+        let quarters = (4 * healthy).checked_div(desired)?.max(healthy.min(1));
+        (quarters > self.healthy_quarters).then(|| {
+            self.healthy_quarters = quarters;
+            format!("{healthy} of {} healthy", tasks(desired, "new "))
+        })
+    }
+}
+
+fn tasks(count: usize, adjective: &str) -> String {
+    format!(
+        "{count} {adjective}task{}",
+        if count == 1 { "" } else { "s" }
+    )
 }
 
 /// Returns a line that begins with the elapsed time.
@@ -55,39 +107,11 @@ pub(crate) fn timed(elapsed: Duration, text: &str) -> String {
     format!("{:>7.1}s  {text}", elapsed.as_secs_f64())
 }
 
-fn summary(view: &ServiceView, deployment: &str) -> String {
-    let service = view.service.clone().unwrap_or_default();
-    let ours = progress::find(&service, deployment);
-    let state = ours.and_then(|ours| ours.rollout_state.as_deref());
-    let mut parts: Vec<String> = service.deployments.iter().map(counts).collect();
-    let targets = progress::target_health(view);
-    if !targets.is_empty() {
-        parts.push(format!("targets {}", progress::tally(&targets)));
-    }
-    let waits = ours.and_then(|ours| progress::waits_for_health(ours, view));
-    parts.extend(waits.map(str::to_owned));
+fn standing(view: &ServiceView, deployment: &str) -> String {
     let standing = progress::standing(view, deployment).into_iter();
-    parts.extend(standing.map(|(label, text)| format!("{label} {text}")));
-    parts.extend(
-        progress::comparison(view, deployment).map(|one| format!("verdict: {}", verdict(one))),
-    );
-    format!("{}  {}", state.unwrap_or("-"), parts.join(" | "))
-}
-
-fn counts(deployment: &Deployment) -> String {
-    let mut text = format!(
-        "{} {}/{} running",
-        progress::short(deployment.task_definition.as_deref()),
-        deployment.running_count.unwrap_or(0),
-        deployment.desired_count.unwrap_or(0),
-    );
-    for (count, name) in [
-        (deployment.pending_count, "pending"),
-        (deployment.failed_tasks, "failed"),
-    ] {
-        if let Some(count @ 1..) = count {
-            text.push_str(&format!(", {count} {name}"));
-        }
-    }
-    text
+    let mut parts = Vec::from_iter(standing.map(|(label, text)| format!("{label} {text}")));
+    // Without steps, the result shows the verdict.
+    let comparison = progress::comparison(view, deployment).filter(|_| !parts.is_empty());
+    parts.extend(comparison.map(|one| format!("verdict: {}", verdict(one))));
+    parts.join("; ")
 }

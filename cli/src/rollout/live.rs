@@ -20,9 +20,17 @@ pub(crate) struct Screen {
     view: Option<ServiceView>,
     note: Option<String>,
     lines: usize,
+    verbose: bool,
 }
 
 impl Screen {
+    pub(crate) fn new(verbose: bool) -> Self {
+        Self {
+            verbose,
+            ..Self::default()
+        }
+    }
+
     /// Takes a newer view; a note about the connection is settled by it.
     pub(crate) fn set_view(&mut self, view: ServiceView) {
         self.view = Some(view);
@@ -37,7 +45,7 @@ impl Screen {
     /// Returns what to write so that the new frame replaces the old one.
     pub(crate) fn redraw(&mut self, rollout: &Rollout, elapsed: Duration) -> String {
         let mut text = match &self.view {
-            Some(view) => frame(rollout, view, elapsed),
+            Some(view) => frame(rollout, view, elapsed, self.verbose),
             None => format!("{} waits for the control plane\n", rollout.service),
         };
         if let Some(note) = &self.note {
@@ -53,7 +61,12 @@ impl Screen {
 }
 
 /// Returns one frame, each line ended.
-pub(crate) fn frame(rollout: &Rollout, view: &ServiceView, elapsed: Duration) -> String {
+pub(crate) fn frame(
+    rollout: &Rollout,
+    view: &ServiceView,
+    elapsed: Duration,
+    verbose: bool,
+) -> String {
     let service = view.service.clone().unwrap_or_default();
     let state = progress::find(&service, &rollout.deployment)
         .and_then(|ours| ours.rollout_state.as_deref())
@@ -90,10 +103,11 @@ pub(crate) fn frame(rollout: &Rollout, view: &ServiceView, elapsed: Duration) ->
     if let Some(waits) = ours.and_then(|ours| progress::waits_for_health(ours, view)) {
         frame.push_str(&format!("\n  {waits}\n"));
     }
-    let mut events: Vec<&str> = progress::events_since(&service, &rollout.deployment)
+    let mut events: Vec<String> = progress::events_since(&service, &rollout.deployment)
+        .filter_map(|event| progress::event_line(event, verbose))
         .take(NEWEST_EVENTS)
-        .map(|event| event.message.as_deref().unwrap_or("-"))
         .collect();
+    events.dedup();
     events.reverse();
     if !events.is_empty() {
         frame.push('\n');

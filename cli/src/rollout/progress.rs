@@ -7,6 +7,7 @@ use roadstead_client::proto::ecs::{
     Deployment, DeploymentLifecycleHookDetail, DeploymentReport, Service, ServiceDeployment,
     ServiceEvent, TrafficComparison,
 };
+use roadstead_core::wording;
 
 use crate::output::arn::last_part;
 
@@ -33,11 +34,11 @@ pub(crate) fn judge(service: &Service, deployment: &str) -> RolloutState {
     };
     match ours.rollout_state.as_deref() {
         Some("FAILED") => {
-            let reason = ours.rollout_state_reason.clone();
+            let reason = ours.rollout_state_reason.as_deref().map(wording::event);
             let reason = reason.unwrap_or_else(|| format!("deployment {deployment} failed"));
             RolloutState::Failed(match successor(service, deployment) {
                 Some(next) => format!(
-                    "{}; the service goes on with {} ({})",
+                    "{}; the service continues with {} ({})",
                     reason.trim_end_matches('.'),
                     short(next.task_definition.as_deref()),
                     next.id.as_deref().unwrap_or("-")
@@ -154,7 +155,7 @@ pub(crate) fn waits_for_health(
     let stops = task_states(view).contains_key("STOPPING");
     let bakes = reported(view, deployment.id()).is_some_and(|(_, report)| report.waits());
     (runs && going && !stops && !bakes && target_health(view).is_empty())
-        .then_some("waits for the health check; tasks without one have to run for 40 s")
+        .then_some("waiting for health checks; a task without one must run for 40 s")
 }
 
 /// Returns a line about a failure, with what helps where that is known.
@@ -166,12 +167,12 @@ pub(crate) fn told(failure: &str, service: &Service) -> String {
         let longer = service.health_check_grace_period_seconds.unwrap_or(0) * 2;
         let longer = longer.max(120);
         format!(
-            "; if it only starts slowly: `ctl service update {name} --health-check-grace-period {longer}`"
+            "; if it needs more time to start, run `ctl service update {name} --health-check-grace-period {longer}`"
         )
     } else {
         String::new()
     };
-    format!("a task failed: {failure}{help}")
+    format!("a task failed: {}{help}", wording::event(failure))
 }
 
 /// Returns how many targets are in which state of health.
@@ -225,6 +226,33 @@ pub(crate) fn events_since<'a>(
         .events
         .iter()
         .filter(move |event| event.created_at.unwrap_or(0.0) >= began)
+}
+
+/// Returns the text to show for an event. Unless `verbose` is set, events that only narrate the rollout are left out.
+pub(crate) fn event_line(event: &ServiceEvent, verbose: bool) -> Option<String> {
+    const ROUTINE: [&str; 10] = [
+        ") has started ",
+        ") has stopped ",
+        ") registered ",
+        ") deregistered ",
+        ") has begun draining ",
+        ") has reached a steady state",
+        ") fetches its images ",
+        ") deployment completed",
+        ") deployment failed",
+        ") rolling back to ",
+    ];
+    let message = event.message();
+    if verbose {
+        return Some(message.to_owned());
+    }
+    if let Some((_, reason)) = message.split_once(" due to (reason ") {
+        // Without the task's ID, so that the same reason is shown once.
+        let reason = reason.strip_suffix(')').unwrap_or(reason);
+        return Some(format!("a task is unhealthy: {reason}"));
+    }
+    let is_routine = ROUTINE.iter().any(|words| message.contains(words));
+    (!is_routine).then(|| wording::event(message))
 }
 
 /// Returns the last part of an ARN.
@@ -284,7 +312,7 @@ mod tests {
         service.deployments[0].task_definition =
             Some("arn:aws:ecs:r:1:task-definition/web:1".into());
         service.deployments[1].rollout_state_reason = Some("tasks failed to start.".into());
-        let reason = "tasks failed to start; the service goes on with web:1 (back)";
+        let reason = "tasks failed to start; the service continues with web:1 (back)";
         assert_eq!(judge(&service, "new"), RolloutState::Failed(reason.into()));
     }
 

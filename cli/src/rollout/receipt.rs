@@ -34,6 +34,9 @@ pub(crate) struct Receipt {
     /// How the new and the old revision answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     comparison: Option<TrafficComparison>,
+    /// Where clients reach the service.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    urls: Vec<String>,
 }
 
 impl Receipt {
@@ -61,6 +64,7 @@ impl Receipt {
                 })
                 .and_then(|deployment| deployment.rollout_state_reason.clone()),
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
+            urls: view.urls.clone(),
             replaced_by: service
                 .and_then(|service| progress::successor(service, &rollout.deployment))
                 .and_then(|next| next.id.clone()),
@@ -102,16 +106,35 @@ impl Receipt {
 
     /// Returns the receipt for people.
     pub(crate) fn text(&self, rollout: &Rollout) -> String {
+        let mut text = self.result(rollout);
+        if self.rollout_state.as_deref() == Some("COMPLETED") {
+            for url in &self.urls {
+                text.push_str(&format!("\n  {}", output::terminal::plain(url)));
+            }
+        }
+        text
+    }
+
+    fn result(&self, rollout: &Rollout) -> String {
         let duration = Duration::from_millis(self.duration_ms.unsigned_abs());
-        let completed = self.rollout_state.as_deref() == Some("COMPLETED");
-        let end = format!(
-            "{} {} {} after {:.1} s ({})",
-            rollout.service,
-            if completed { "is at" } else { "is not at" },
-            rollout.task_definition,
-            duration.as_secs_f64(),
-            self.deployment,
-        );
+        let Rollout {
+            service,
+            task_definition,
+            ..
+        } = rollout;
+        let end = if self.rollout_state.as_deref() == Some("COMPLETED") {
+            format!(
+                "{service} is at {task_definition} after {:.1} s ({})",
+                duration.as_secs_f64(),
+                self.deployment
+            )
+        } else {
+            // The duration is that of the last view, which may be long ago.
+            format!(
+                "{service} did not reach {task_definition} ({})",
+                self.deployment
+            )
+        };
         // Most services without a load balancer have nothing to count.
         if [self.served, self.retried, self.failed, self.cut] == [0; 4] {
             return end;

@@ -7,6 +7,7 @@ use roadstead_client::Backoff;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::{ServiceView, WatchServiceRequest};
 use roadstead_client::proto::ecs::Service;
+use roadstead_core::wording;
 use tonic::{Status, Streaming};
 
 use super::Rollout;
@@ -59,7 +60,7 @@ pub(crate) async fn until_the_end(
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(anyhow::Error::from)?;
             Err(Error::Interrupted(format!(
-                "stopped watching; the rollout of {} goes on: see `ctl service describe {}`",
+                "stopped watching; the rollout of {} continues; see `ctl service describe {}`",
                 rollout.service, rollout.service
             )))
         }
@@ -111,7 +112,7 @@ async fn watch(
         }
         if lost.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
             return Err(Error::NotReady(format!(
-                "no word for {}; the rollout of {} goes on",
+                "no response for {}; the rollout of {} continues",
                 humantime::format_duration(PATIENCE),
                 rollout.service
             )));
@@ -184,8 +185,8 @@ impl Watched<'_> {
                         Some(reason) => Error::RolledBack {
                             service,
                             reason: format!(
-                                "{}; the service goes on with {next}",
-                                reason.trim_end_matches('.')
+                                "{}; the service continues with {next}",
+                                wording::event(reason).trim_end_matches('.')
                             ),
                         },
                         None => Error::Rollout { service, reason },
@@ -217,11 +218,11 @@ impl Watched<'_> {
 fn stands_still(rollout: &Rollout, service: &Service, patience: Duration) -> Error {
     let ours = progress::find(service, &rollout.deployment);
     let failure = ours.and_then(progress::newest_failure);
-    let failure = failure.map(|failure| format!("; newest failure: {failure}"));
+    let failure = failure.map(|failure| format!("; newest failure: {}", wording::event(failure)));
     Error::Rollout {
         service: rollout.service.clone(),
         reason: format!(
-            "no progress within {}, and the control plane tries on{}",
+            "no progress within {} (the control plane keeps trying){}",
             humantime::format_duration(patience),
             failure.unwrap_or_default()
         ),

@@ -10,6 +10,13 @@ export const latency = (seconds) => (seconds < 1 ? `${number(seconds * 1000)} ms
 export const bytes = (value) => (value < 2 ** 30 ? `${number(value / 2 ** 20)} MiB` : `${number(value / 2 ** 30)} GiB`);
 export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
+/** The audit name of a caller, reworded as `ctl` does it. */
+export const caller = (name) => name.replace(/^user (\d+) of this host$/, (_, uid) => (uid === "0" ? "root (local)" : `uid ${uid} (local)`));
+
+/** The reason for a deployment's state, without ECS's name. */
+export const deploymentReason = (reason = "") =>
+  reason.replace("ECS deployment circuit breaker:", "The circuit breaker tripped:").replace("ECS deployment ", "Deployment ");
+
 export function duration(seconds) {
   const [size, unit] = [
     [86400, "days"],

@@ -32,6 +32,7 @@ pub mod time;
 pub mod verdict;
 pub mod weights;
 pub mod wildcard;
+pub mod wording;
 
 pub use command::Command;
 pub use event::Event;

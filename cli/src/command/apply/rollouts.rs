@@ -1,7 +1,6 @@
 //! Follows the deployments that a file has begun: some before other services are touched, the rest at the end.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use roadstead_client::proto::ecs::Service;
 use serde::Serialize;
@@ -11,7 +10,7 @@ use super::found::Found;
 use super::plan::{Action, Change};
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::rollout::{self, Receipt};
+use crate::rollout::{self, Receipt, Watch};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Followed {
@@ -22,8 +21,8 @@ pub(super) struct Followed {
 
 pub(super) struct Rollouts<'a> {
     connection: &'a Connection,
-    /// How long each may stand still; `None` follows none.
-    patience: Option<Duration>,
+    /// `None` follows none.
+    watch: Option<Watch>,
     begun: Vec<Begun>,
     followed: Vec<Followed>,
 }
@@ -39,7 +38,7 @@ impl<'a> Rollouts<'a> {
     /// left them so.
     pub(super) fn new(
         connection: &'a Connection,
-        patience: Option<Duration>,
+        watch: Option<Watch>,
         changes: &[Change],
         found: &Found,
     ) -> Self {
@@ -49,7 +48,7 @@ impl<'a> Rollouts<'a> {
         let unfinished = services.filter(|service| !is_settled(service));
         Self {
             connection,
-            patience,
+            watch,
             begun: unfinished.map(|service| (service.clone(), None)).collect(),
             followed: Vec::new(),
         }
@@ -106,10 +105,10 @@ impl<'a> Rollouts<'a> {
     }
 
     async fn follow_one(&mut self, (after, before): Begun) -> Result<(), Error> {
-        let Some(patience) = self.patience else {
+        let Some(watch) = self.watch else {
             return Ok(());
         };
-        let end = rollout::end(self.connection, before.as_ref(), &after, patience);
+        let end = rollout::end(self.connection, before.as_ref(), &after, watch);
         let (receipt, outcome) = end.await;
         self.followed.push(Followed {
             service: after.service_name.unwrap_or_default(),

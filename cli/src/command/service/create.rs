@@ -4,6 +4,8 @@ use roadstead_client::proto::ecs::{CreateServiceRequest, CreateServiceResponse, 
 
 use super::configuration::Rollout;
 use super::find;
+use crate::command::task::run::size::Size;
+use crate::command::task_definition::from_flags::{self, Edits};
 use crate::command::{name, placement};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -24,12 +26,22 @@ pub(crate) struct Create {
     /// Task definition to run, as a family with an optional revision, or an ARN.
     ///
     /// Without a revision, the service uses the family's newest active revision.
+    /// With --image alone, `ctl` registers a task definition named after the service.
     #[arg(
         long,
-        required_unless_present = "file",
+        required_unless_present_any = ["file", "images"],
         value_name = "FAMILY[:REVISION]"
     )]
     task_definition: Option<String>,
+    #[command(flatten)]
+    edits: Edits,
+    /// Port that the container listens on, with --image alone (repeatable).
+    ///
+    /// The port of --load-balancer is added automatically.
+    #[arg(long = "port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    ports: Vec<u16>,
+    #[command(flatten)]
+    size: Size,
     /// Number of tasks to keep running [default: 1].
     #[arg(long, value_name = "COUNT")]
     desired_count: Option<i32>,
@@ -45,12 +57,13 @@ pub(crate) struct Create {
 }
 
 pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), Error> {
-    let patience = create.wait.patience()?;
+    let watch = create.wait.watch()?;
     let file = match &create.file {
         Some(file) => input::read(file)?,
         None => CreateServiceRequest::default(),
     };
     let flags = create.rollout.clone();
+    let (edits, ports, size) = (create.edits.clone(), create.ports.clone(), create.size);
     let mut request = overlaid(file, create, connection.cluster.clone())?;
     if let Some(changed) = flags
         .load_balancers(connection, &request.load_balancers)
@@ -65,6 +78,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
             .unwrap_or_default();
         load_balancer.target_group_arn = Some(name::target_group(connection, named).await?);
     }
+    request.task_definition = definition(connection, &request, &edits, ports, size).await?;
     let response = connection
         .ecs(async |mut ecs| ecs.create_service(request.clone()).await)
         .await?;
@@ -73,12 +87,12 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
             output::service::services(response.service.as_slice())
         })
     };
-    let (Some(service), Some(patience)) = (&response.service, patience) else {
+    let (Some(service), Some(watch)) = (&response.service, watch) else {
         return show(&response);
     };
     // The file may name the cluster.
     let connection = &connection.to_cluster(request.cluster.clone());
-    let outcome = rollout::follow_first(connection, service, patience).await;
+    let outcome = rollout::follow_first(connection, service, watch).await;
     if connection.format == Format::Json {
         // As the AWS CLI describes a new service, but as it is now.
         let name = service.service_name.as_deref().unwrap_or_default();
@@ -88,6 +102,45 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
         })?;
     }
     outcome
+}
+
+/// Returns the task definition to run, and first registers it if the flags describe a new one.
+async fn definition(
+    connection: &Connection,
+    request: &CreateServiceRequest,
+    edits: &Edits,
+    mut ports: Vec<u16>,
+    size: Size,
+) -> Result<Option<String>, Error> {
+    let is_new = request.task_definition.is_none() && !edits.images.is_empty();
+    if !is_new && (!ports.is_empty() || size != Size::default()) {
+        let why = "--port, --cpu and --memory need --image without a task definition; set them in the task definition instead";
+        return Err(Error::Unfit(why.to_owned()));
+    }
+    if edits.is_empty() {
+        return Ok(request.task_definition.clone());
+    }
+    // Otherwise the failed command would leave a new revision behind.
+    let name = request.service_name();
+    let cluster = connection.to_cluster(request.cluster.clone());
+    if find(&cluster, name)
+        .await
+        .is_ok_and(|service| service.status() == "ACTIVE")
+    {
+        return Err(Error::Unfit(format!(
+            "service {name} already exists; change it with `ctl service update {name}`"
+        )));
+    }
+    let definition = if is_new {
+        let balanced = request.load_balancers.iter();
+        ports.extend(balanced.filter_map(|one| u16::try_from(one.container_port()).ok()));
+        ports.sort_unstable();
+        ports.dedup();
+        edits.create(connection, name, &ports, size).await?
+    } else {
+        edits.copy(connection, request.task_definition()).await?
+    };
+    from_flags::register(connection, definition).await.map(Some)
 }
 
 /// The file says which cluster only where neither flag, environment nor context does.

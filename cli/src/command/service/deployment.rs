@@ -65,7 +65,7 @@ async fn go_on(
     current: &ServiceDeployment,
     follow: &Follow,
 ) -> Result<(), Error> {
-    let patience = follow.patience()?;
+    let watch = follow.watch()?;
     let before = find(connection, service).await?;
     let Some(hook) = rollout::progress::awaited_hook(current) else {
         return Err(Error::Unfit(format!(
@@ -80,8 +80,8 @@ async fn go_on(
     let response = connection
         .deployments(async |mut client| client.continue_service_deployment(request.clone()).await)
         .await?;
-    match patience {
-        Some(patience) => rollout::follow_primary(connection, &before, patience).await,
+    match watch {
+        Some(watch) => rollout::follow_primary(connection, &before, watch).await,
         None => connection.show(&response, |_| {
             format!("the deployment of {service} goes on")
         }),

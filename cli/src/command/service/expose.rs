@@ -46,7 +46,7 @@ pub(crate) struct Expose {
 }
 
 pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), Error> {
-    let patience = expose.follow.patience()?;
+    let watch = expose.follow.watch()?;
     let host = expose.host.trim_end_matches('.').to_ascii_lowercase();
     let service = super::find(connection, &expose.service).await?;
     let mut target = target(connection, &service, expose.container_port).await?;
@@ -72,8 +72,8 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
     front.forward(&https, target.target_group_arn()).await?;
     if is_new {
         let after = attach(connection, &service, target).await?;
-        if let Some(patience) = patience {
-            rollout::follow_first(connection, &after, patience).await?;
+        if let Some(watch) = watch {
+            rollout::follow_first(connection, &after, watch).await?;
         }
     }
     // Last, so that a site which HTTP serves now stays up if a step fails.

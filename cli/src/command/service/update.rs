@@ -1,18 +1,17 @@
 //! `ctl service update` and `ctl service rollback`: change a service, then follow the rollout.
 
-use std::time::Duration;
-
 use roadstead_client::proto::ecs::{
     PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse,
 };
 
 use super::configuration::Rollout;
-use super::{deployment, find, revision};
-use crate::command::{placement, task_definition};
+use super::{deployment, find};
+use crate::command::placement;
+use crate::command::task_definition::from_flags::{self, Edits};
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output;
-use crate::rollout::{self, Follow};
+use crate::output::{self, Format};
+use crate::rollout::{self, Follow, Watch};
 
 /// The exception of an update that is based on a revision which the service no longer has.
 const CONFLICT: &str = "ConflictException";
@@ -35,12 +34,8 @@ pub(crate) struct Change {
     /// Without a revision, the service uses the family's newest active revision.
     #[arg(long, value_name = "FAMILY[:REVISION]")]
     task_definition: Option<String>,
-    /// Deploy a new task definition revision with this image (repeatable).
-    ///
-    /// The new revision is a copy of the service's current one, or of --task-definition. If it has several containers,
-    /// use CONTAINER=IMAGE.
-    #[arg(long = "image", value_name = "[CONTAINER=]IMAGE")]
-    images: Vec<String>,
+    #[command(flatten)]
+    edits: Edits,
     /// Number of tasks to keep running.
     #[arg(long, value_name = "COUNT")]
     desired_count: Option<i32>,
@@ -64,11 +59,11 @@ pub(crate) struct Rollback {
 }
 
 pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), Error> {
-    let patience = update.follow.patience()?;
-    match attempt(connection, &update.change, patience).await {
+    let watch = update.follow.watch()?;
+    match attempt(connection, &update.change, watch).await {
         // Somebody else has just changed the revision that was copied: theirs is copied now, so that both changes are there.
         Err(Error::Refused { exception, .. }) if exception == CONFLICT => {
-            attempt(connection, &update.change, patience).await
+            attempt(connection, &update.change, watch).await
         }
         ended => ended,
     }
@@ -77,18 +72,19 @@ pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), E
 async fn attempt(
     connection: &Connection,
     update: &Change,
-    patience: Option<Duration>,
+    watch: Option<Watch>,
 ) -> Result<(), Error> {
     let before = find(connection, &update.service).await?;
     let request = request(connection, update, &before).await?;
     let given = update.task_definition.clone();
-    let (task_definition, copied) = if update.images.is_empty() {
+    let (task_definition, copied) = if update.edits.is_empty() {
         (given, None)
     } else {
         let current = before.task_definition.clone();
         let copied = current.filter(|_| given.is_none());
         let from = given.or_else(|| copied.clone()).unwrap_or_default();
-        let copy = with_images(connection, &from, &update.images).await?;
+        let copy = update.edits.copy(connection, &from).await?;
+        let copy = from_flags::register(connection, copy).await?;
         (Some(copy), copied)
     };
     let request = UpdateServiceRequest {
@@ -96,7 +92,19 @@ async fn attempt(
         from_task_definition: copied,
         ..request
     };
-    send(connection, &before, request, patience).await
+    let unchanged = UpdateServiceRequest {
+        cluster: request.cluster.clone(),
+        service: request.service.clone(),
+        ..UpdateServiceRequest::default()
+    };
+    // Not an error, because a script may pass its flags conditionally.
+    if request == unchanged && connection.format == Format::Table {
+        return output::write_line(&format!(
+            "service {} is unchanged: no setting was given\nhint: use --image, --env or --desired-count, or --force-new-deployment to restart its tasks",
+            before.service_name()
+        ));
+    }
+    send(connection, &before, request, watch).await
 }
 
 /// Returns the same update as a question, for which nothing is registered.
@@ -110,10 +118,9 @@ pub(crate) async fn planned(
         update: Some(request(connection, update, &before).await?),
         ..PlanRequest::default()
     };
-    if !update.images.is_empty() {
-        let from = given.or(before.task_definition);
-        let current = task_definition::describe(connection, &from.unwrap_or_default()).await?;
-        plan.new_task_definition = Some(revision::with_images(current, &update.images)?);
+    if !update.edits.is_empty() {
+        let from = given.or(before.task_definition).unwrap_or_default();
+        plan.new_task_definition = Some(update.edits.copy(connection, &from).await?);
     }
     Ok(plan)
 }
@@ -141,7 +148,7 @@ async fn request(
 }
 
 pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Result<(), Error> {
-    let patience = rollback.follow.patience()?;
+    let watch = rollback.follow.watch()?;
     let before = find(connection, &rollback.service).await?;
     let view = deployment::view(connection, &rollback.service).await?;
     if let Some(arn) = deployment::stopped_by_rollback(&view) {
@@ -152,14 +159,14 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
             connection,
             &before,
             &UpdateServiceResponse { service },
-            patience,
+            watch,
         )
         .await;
     }
     let Some(target) = view.rollback_task_definition else {
         let current = before.task_definition.as_deref().unwrap_or("-");
         return Err(Error::Unfit(format!(
-            "service {} has nothing to roll back to: no rollout of another task definition than {} has completed",
+            "service {} has nothing to roll back to: no revision other than {} has completed a rollout",
             rollback.service,
             current.rsplit('/').next().unwrap_or(current)
         )));
@@ -171,44 +178,29 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
         rollback: Some(true),
         ..UpdateServiceRequest::default()
     };
-    send(connection, &before, request, patience).await
-}
-
-/// Registers a copy of a revision with other images, and returns its ARN.
-async fn with_images(
-    connection: &Connection,
-    from: &str,
-    images: &[String],
-) -> Result<String, Error> {
-    let current = task_definition::describe(connection, from).await?;
-    let request = revision::with_images(current, images)?;
-    let response = task_definition::register(connection, request).await?;
-    let arn = response
-        .task_definition
-        .and_then(|registered| registered.task_definition_arn);
-    arn.ok_or_else(|| Error::Unfit("the answer does not name the new revision".to_owned()))
+    send(connection, &before, request, watch).await
 }
 
 pub(crate) async fn send(
     connection: &Connection,
     before: &Service,
     request: UpdateServiceRequest,
-    patience: Option<Duration>,
+    watch: Option<Watch>,
 ) -> Result<(), Error> {
     let response: UpdateServiceResponse = connection
         .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
         .await?;
-    show(connection, before, &response, patience).await
+    show(connection, before, &response, watch).await
 }
 
 async fn show(
     connection: &Connection,
     before: &Service,
     response: &UpdateServiceResponse,
-    patience: Option<Duration>,
+    watch: Option<Watch>,
 ) -> Result<(), Error> {
-    match (&response.service, patience) {
-        (Some(after), Some(patience)) => rollout::follow(connection, before, after, patience).await,
+    match (&response.service, watch) {
+        (Some(after), Some(watch)) => rollout::follow(connection, before, after, watch).await,
         _ => connection.show(response, |response| {
             output::service::services(response.service.as_slice())
         }),

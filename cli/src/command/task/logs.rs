@@ -21,7 +21,7 @@ pub(crate) struct Logs {
     #[arg(short, long)]
     follow: bool,
     /// Show the last N lines of the log [default: all].
-    #[arg(long, value_name = "LINES")]
+    #[arg(short = 'n', long, value_name = "LINES")]
     tail: Option<i32>,
     /// Container whose log to print; required if the task has several.
     #[arg(long)]

@@ -1,6 +1,6 @@
 //! `ctl task run`: from flags, or from a file that the flags override.
 
-mod size;
+pub(crate) mod size;
 
 use roadstead_client::proto::ecs::{
     ContainerDefinition, ContainerOverride, KeyValuePair, RunTaskRequest,
@@ -8,6 +8,7 @@ use roadstead_client::proto::ecs::{
 
 use super::wait;
 use crate::command::placement::Placement;
+use crate::command::task_definition::from_flags::{self, Edits};
 use crate::command::{show_found, task_definition, words};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -21,7 +22,7 @@ pub(crate) struct Run {
     /// Without a revision, the task uses the family's newest active revision.
     #[arg(
         value_name = "FAMILY[:REVISION]",
-        required_unless_present_any = ["file", "task_definition"],
+        required_unless_present_any = ["file", "task_definition", "images"],
         conflicts_with = "task_definition"
     )]
     named: Option<String>,
@@ -33,6 +34,12 @@ pub(crate) struct Run {
     /// Task definition to run, as an alternative to the positional argument.
     #[arg(long, value_name = "FAMILY[:REVISION]")]
     task_definition: Option<String>,
+    /// Image to run (repeatable).
+    ///
+    /// Registers a task definition in the family `run-NAME`. If you also name a task definition, registers a new revision
+    /// of that one with this image instead.
+    #[arg(long = "image", value_name = "[CONTAINER=]IMAGE")]
+    images: Vec<String>,
     /// Override the container's command.
     ///
     /// The value is split into arguments using shell quoting rules.
@@ -88,10 +95,15 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     };
     let (wait, size) = (run.wait, run.size);
     run.task_definition = run.task_definition.take().or(run.named.take());
+    let images = std::mem::take(&mut run.images);
     let mut request = overlaid(file, run, connection.cluster.clone());
     if wait && request.count.is_some_and(|count| count > 1) {
-        let what = "--wait is for one task, and the file asks for several: leave out its count";
+        let what = "--wait follows one task, but the file starts several; remove its `count`";
         return Err(Error::Unfit(what.to_owned()));
+    }
+    if !images.is_empty() {
+        let from = request.task_definition.as_deref();
+        request.task_definition = Some(with_images(connection, from, images).await?);
     }
     let mut container = None;
     if wait || overrides != ContainerOverride::default() || size != Size::default() {
@@ -118,6 +130,28 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     })
 }
 
+/// Registers a revision that runs these images, and returns its ARN.
+async fn with_images(
+    connection: &Connection,
+    from: Option<&str>,
+    images: Vec<String>,
+) -> Result<String, Error> {
+    let edits = Edits {
+        images,
+        ..Edits::default()
+    };
+    let definition = match from {
+        Some(from) => edits.copy(connection, from).await?,
+        None => {
+            let family = from_flags::one_off_family(&edits.images[0]);
+            edits
+                .create(connection, &family, &[], Size::default())
+                .await?
+        }
+    };
+    from_flags::register(connection, definition).await
+}
+
 /// The file says which cluster only where neither flag, environment nor context does.
 fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTaskRequest {
     let file = flags.placement.over(file);
@@ -134,7 +168,7 @@ fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTas
 pub(crate) fn command(line: Option<String>, given: Vec<String>) -> Result<Vec<String>, Error> {
     let Some(line) = line else { return Ok(given) };
     words::split(&line)
-        .ok_or_else(|| Error::Unfit(format!("--command: a quote has no end in `{line}`")))
+        .ok_or_else(|| Error::Unfit(format!("--command: unterminated quote in `{line}`")))
 }
 
 pub(crate) fn variable(
@@ -147,7 +181,7 @@ pub(crate) fn variable(
     };
     if value.is_none() {
         return Err(Error::Unfit(format!(
-            "--env {name}: it has no value here to pass on; give one with --env {name}=VALUE"
+            "--env: {name} is not set in your environment; use --env {name}=VALUE"
         )));
     }
     Ok(KeyValuePair {
@@ -167,14 +201,16 @@ pub(crate) fn only_essential<'a>(
         let found = names.iter().find(|name| **name == named);
         return found.copied().ok_or_else(|| {
             let names = names.join(", ");
-            Error::Unfit(format!("there is no container {named}; there are: {names}"))
+            Error::Unfit(format!(
+                "container {named} not found; the containers are: {names}"
+            ))
         });
     }
     let essential = containers.iter().filter(|one| one.essential != Some(false));
     match essential.map(name).collect::<Vec<_>>().as_slice() {
         [only] => Ok(only),
         _ => Err(Error::Unfit(format!(
-            "the task has several containers: say which with --container, one of {}",
+            "the task has several containers; choose one of these with --container: {}",
             names.join(", ")
         ))),
     }
@@ -250,7 +286,7 @@ mod tests {
         assert_eq!(only_essential(&containers, Some("log")).unwrap(), "log");
         let error = only_essential(&containers, Some("web")).unwrap_err();
         assert!(
-            error.to_string().ends_with("there are: log, app"),
+            error.to_string().ends_with("the containers are: log, app"),
             "{error}"
         );
 

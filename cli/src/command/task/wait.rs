@@ -26,7 +26,7 @@ enum Stage {
 ///
 /// # Errors
 /// Fails with the exit code of the container, unless that is 0.
-pub(super) async fn until_the_end(
+pub(crate) async fn until_the_end(
     connection: &Connection,
     task: &Task,
     container: &str,
@@ -37,7 +37,7 @@ pub(super) async fn until_the_end(
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(anyhow::Error::from)?;
             Err(Error::Interrupted(format!(
-                "stopped watching; task {id} goes on: end it with `ctl task stop {id}`"
+                "stopped watching; task {id} is still running; stop it with `ctl task stop {id}`"
             )))
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn check(containers: &[ContainerDefinition]) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::Unfit(format!(
-        "the file leaves images open; give them with {}",
+        "some containers have no image; set them with {}",
         missing.join(" ")
     )))
 }
@@ -48,7 +48,11 @@ fn named<'a>(
     containers
         .iter_mut()
         .find(|container| container.name.as_deref() == Some(name))
-        .ok_or_else(|| Error::Unfit(format!("there is no container {name}; there are: {names}")))
+        .ok_or_else(|| {
+            Error::Unfit(format!(
+                "container {name} not found; the containers are: {names}"
+            ))
+        })
 }
 
 fn only(containers: &mut [ContainerDefinition]) -> Result<&mut ContainerDefinition, Error> {
@@ -56,7 +60,7 @@ fn only(containers: &mut [ContainerDefinition]) -> Result<&mut ContainerDefiniti
     match containers {
         [only] => Ok(only),
         _ => Err(Error::Unfit(format!(
-            "the task definition has several containers: say --image CONTAINER=IMAGE for one of {names}"
+            "the task definition has several containers; use --image CONTAINER=IMAGE for one of {names}"
         ))),
     }
 }
@@ -95,7 +99,7 @@ mod tests {
         assert_eq!(containers[1].image.as_deref(), Some("fluent:v2"));
         let error = check(&containers).unwrap_err().to_string();
         assert!(
-            error.ends_with("give them with --image app=IMAGE"),
+            error.ends_with("set them with --image app=IMAGE"),
             "{error}"
         );
     }
@@ -110,7 +114,7 @@ mod tests {
         let error = set(&mut containers(&["app"]), &["web=web:v2".into()]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "there is no container web; there are: app"
+            "container web not found; the containers are: app"
         );
     }
 }

@@ -20,7 +20,7 @@ const LOG: &str = "log.redb";
 
 /// What a host says of the server that it becomes.
 #[derive(Debug, clap::Args)]
-pub(super) struct NewServer {
+pub(crate) struct NewServer {
     /// Address at which other hosts reach this server [default port: 7443].
     #[arg(long, value_name = "HOST[:PORT]")]
     address: String,

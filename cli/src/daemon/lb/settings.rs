@@ -14,7 +14,7 @@ pub(super) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/lb";
 /// The settings, as written.
 #[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     /// Servers of the control plane; on the command line --endpoint.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]

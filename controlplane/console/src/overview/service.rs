@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::action::why::Subject;
 use roadstead_core::deployment::passes_checks;
 use roadstead_core::state::service::{Failure, Service, ServiceStatus};
+use roadstead_core::wording;
 use roadstead_core::{ClusterState, Timestamp};
 
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
@@ -74,7 +75,9 @@ pub(super) fn row(
     let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let errors = error_percent(traffic);
     let troubles = [
-        lacks_balancer.then(|| "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()),
+        lacks_balancer.then(|| {
+            "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()
+        }),
         errors.map(|percent| format!("{percent:.0} % of its requests failed in the last minute.")),
         trouble_of_deployments(service, now),
         of_task,
@@ -106,8 +109,12 @@ pub(super) fn row(
             .newest_failure
             .as_ref()
             .filter(|_| has_failed_task && service.steady);
-        sentences
-            .extend(failure.map(|why| format!("A task has failed recently: {}", sentence(why))));
+        sentences.extend(failure.map(|why| {
+            format!(
+                "A task has failed recently: {}",
+                sentence(&wording::event(why))
+            )
+        }));
         sentences.join(" ")
     });
     let only_host = hosts

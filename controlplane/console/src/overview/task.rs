@@ -19,7 +19,7 @@ pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
             } else {
                 Health::Idle
             },
-            Some(sentence(&task.why_it_ended())),
+            Some(sentence(&task.reworded(&task.why_it_ended()))),
         )
     } else if let Some(trouble) = trouble(state, task, now) {
         (Health::Down, Some(trouble))
@@ -104,7 +104,7 @@ fn awaited(state: &ClusterState, task: &Task) -> Option<String> {
             .stopped_reason
             .as_deref()
             .unwrap_or("its containers end");
-        return Some(format!("It is stopping: {}", sentence(why)));
+        return Some(format!("It is stopping: {}", sentence(&task.reworded(why))));
     }
     let what = match (
         task.last_status,

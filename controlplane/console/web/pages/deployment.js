@@ -3,7 +3,7 @@
 import * as actions from "../actions.js";
 import { now } from "../connection.js";
 import { useLive, useTick } from "../data.js";
-import { capital, count, duration, lastPart, latency, percent, time } from "../format.js";
+import { capital, count, deploymentReason, duration, lastPart, latency, percent, time } from "../format.js";
 import { traffic } from "../metrics.js";
 import { Action } from "../parts/action.js";
 import { Charts } from "../parts/chart.js";
@@ -103,7 +103,7 @@ function Rollout({ of, view, deployment }) {
   };
   const isNewest = view.deployments[0].report.deployment === report.deployment && view.service.status === "ACTIVE";
   return html`
-    ${deployment.stoppedAt && html`<p class="note degraded">${deployment.statusReason}</p>`}
+    ${deployment.stoppedAt && html`<p class="note degraded">${deploymentReason(deployment.statusReason)}</p>`}
     ${verdict && html`<p class="note ${health}" role="status"><b>${verdict}</b></p>`}
     <${Reason} row=${failure} withLog />
     ${finishedAt && html`<${Receipt} deployment=${deployment} />`}

@@ -1,6 +1,6 @@
 // Deployments in lists.
 
-import { count, duration, lastPart, time } from "../format.js";
+import { count, deploymentReason, duration, lastPart, time } from "../format.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
 import { Badge } from "./health.js";
@@ -38,6 +38,6 @@ export function Deployments({ deployments, withService }) {
     Unanswered: ({ finishedAt, report: { served, failed } }) =>
       finishedAt && served + failed > 0 && `${count(failed)} of ${count(served + failed)}`,
   };
-  const why = (one) => one.finishedAt && one.stoppedAt && html`<p class="muted">${one.statusReason}</p>`;
+  const why = (one) => one.finishedAt && one.stoppedAt && html`<p class="muted">${deploymentReason(one.statusReason)}</p>`;
   return html`<div class="labelled"><${Table} rows=${deployments} columns=${columns} below=${why} empty="There is no deployment." /></div>`;
 }

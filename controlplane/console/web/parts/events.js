@@ -2,7 +2,7 @@
 
 import { call } from "../connection.js";
 import { useCall, useLive, useLoad } from "../data.js";
-import { sh, time } from "../format.js";
+import { caller, sh, time } from "../format.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
 import { Command } from "./action.js";
@@ -20,7 +20,7 @@ function List({ cluster, result, command }) {
     <li key=${action.position}>
       <time>${time(action.createdAt)}</time>
       <a href=${subject(cluster, action)}>${action.kind}</a>
-      <span>${action.message}${action.by && html` <span class="muted">By ${action.by}.</span>`}</span>
+      <span>${action.message}${action.by && html` <span class="muted">By ${caller(action.by)}.</span>`}</span>
     </li>
   `;
   const list = ({ actions, unreachableServers: away }) => html`

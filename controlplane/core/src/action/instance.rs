@@ -5,9 +5,6 @@ use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 
-/// What ECS calls error "AGENT".
-pub(super) const NO_AGENT: &str = "has no connected agent";
-
 pub(super) fn changed(
     origin: &Action,
     old: Option<&ContainerInstance>,

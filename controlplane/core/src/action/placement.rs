@@ -131,7 +131,7 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     for (reason, (first, more)) in by_reason {
         // ECS has only a code for this one.
         let reason = if *reason == Unfit::AgentDisconnected {
-            instance::NO_AGENT.to_owned()
+            crate::wording::NO_AGENT.to_owned()
         } else {
             reason.to_string()
         };

@@ -2,6 +2,7 @@
 
 use super::{Action, Kind};
 use crate::state::service::{Service, ServiceStatus};
+use crate::wording;
 
 pub(super) fn changed(origin: &Action, old: Option<&Service>, new: &Service) -> Vec<Action> {
     // A new service may take the name of a deleted one.
@@ -18,7 +19,7 @@ pub(super) fn changed(origin: &Action, old: Option<&Service>, new: &Service) -> 
     let known = old.and_then(|old| old.events.front());
     let added = new.events.iter().take_while(|event| Some(*event) != known);
     let mut actions: Vec<Action> = added
-        .map(|event| about.saying(kind, event.message.clone()))
+        .map(|event| about.saying(kind, wording::event(&event.message)))
         .collect();
     actions.reverse();
     let told = |(kind, step)| about.saying(kind, format!("Service {} {step}.", new.id.service));

@@ -75,12 +75,10 @@ fn checks(old: &Task, new: &Task) -> Vec<String> {
 
 fn stop(old: &Task, new: &Task) -> Option<String> {
     if new.stopped() && !old.stopped() {
-        Some(format!("stopped{}", because(Some(&new.why_it_ended()))))
+        let reason = new.reworded(&new.why_it_ended());
+        Some(format!("stopped{}", because(Some(&reason))))
     } else if old.desired_status != new.desired_status {
-        Some(format!(
-            "was asked to stop{}",
-            because(new.stopped_reason.as_deref())
-        ))
+        Some(format!("was asked to stop{}", because_stopped(new)))
     } else if old.draining_until.is_some() && new.draining_until.is_none() {
         let left = if new.target_health.is_empty() && new.assigned_address.is_some() {
             "the names of its service"
@@ -91,6 +89,12 @@ fn stop(old: &Task, new: &Task) -> Option<String> {
     } else {
         None
     }
+}
+
+/// Returns the end of a sentence, with the task's stop reason if it has one.
+pub(super) fn because_stopped(task: &Task) -> String {
+    let reason = task.stopped_reason.as_deref();
+    because(reason.map(|reason| task.reworded(reason)).as_deref())
 }
 
 /// Returns the end of a sentence, with the reason if there is one.

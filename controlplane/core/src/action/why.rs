@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::{Action, Kind, instance, status, task};
 use crate::deployment::{PROBATION, healthy_by_time};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
-use crate::scheduler::Unfit;
-use crate::state::service::{SEE_TROUBLESHOOTING, Service};
+use crate::state::service::Service;
 use crate::state::task::LastStatus;
-use crate::{ClusterState, Timestamp, arn};
+use crate::{ClusterState, Timestamp, arn, wording};
 
 /// A shorter text is not taken for the beginning of an id.
 const SHORTEST_ID: usize = 4;
@@ -53,7 +52,7 @@ impl Subject {
         let known = match self {
             Self::Task(id) => state.tasks.get(id).map(|task| {
                 let on = instance::name_in(state, &task.container_instance);
-                let why = task::because(task.stopped_reason.as_deref());
+                let why = task::because_stopped(task);
                 format!(
                     "Task {id} of {} is {} on {on}{why}",
                     task.task_definition,
@@ -125,7 +124,7 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
     {
         text.push_str(&format!(
             " Its last failure{}",
-            task::because(Some(failure))
+            task::because(Some(&wording::event(failure)))
         ));
     }
     Some(text)
@@ -143,9 +142,7 @@ fn is_unchecked(state: &ClusterState, service: &Service) -> bool {
 
 /// Rewords the problem of a service for people. It is stored as the event of ECS, which scripts look for.
 pub(crate) fn plain_problem(state: &ClusterState, problem: &str) -> String {
-    let text = problem
-        .replace(SEE_TROUBLESHOOTING, "")
-        .replace(&Unfit::AgentDisconnected.to_string(), instance::NO_AGENT);
+    let text = wording::event(problem);
     let named = text
         .split_once("(container-instance ")
         .and_then(|(before, rest)| {

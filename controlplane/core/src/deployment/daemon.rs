@@ -18,6 +18,7 @@ use crate::scheduler::{Kind, Scratch, Unfit};
 use crate::state::container_instance::ContainerInstance;
 use crate::state::service::{RolloutState, Scheduling};
 use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::wording::SCALING_ACTIVITY;
 use crate::{Command, Timestamp};
 
 /// The pause after failed starts holds for all instances, so one bad instance must not make it as long as a replica's.
@@ -168,10 +169,7 @@ impl Look<'_, '_> {
             }
             spare -= usize::from(serves(member));
             spare_healthy -= usize::from(member.healthy());
-            self.stop(
-                member.task,
-                &format!("Scaling activity initiated by (deployment {})", primary.id),
-            );
+            self.stop(member.task, &format!("{SCALING_ACTIVITY}{})", primary.id));
         }
     }
 

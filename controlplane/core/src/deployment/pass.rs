@@ -15,6 +15,7 @@ use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus, Stage};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
+use crate::wording::SCALING_ACTIVITY;
 
 /// A task that shall run, judged.
 pub(super) struct Member<'a> {
@@ -234,7 +235,7 @@ impl<'a> Pass<'a> {
     /// Returns ECS's reason for the stop of a task that has done nothing wrong.
     pub(super) fn scaling_reason(&self) -> String {
         let deployment = self.service.primary().id;
-        format!("Scaling activity initiated by (deployment {deployment})")
+        format!("{SCALING_ACTIVITY}{deployment})")
     }
 
     pub(super) fn healthy_home(&self) -> usize {

@@ -10,6 +10,14 @@ use crate::{ClusterState, Command, Timestamp, weights};
 
 /// How long a client may keep an answer.
 pub const TTL: Duration = Duration::from_secs(1);
+/// The zone of internal load balancers.
+pub const OF_LOAD_BALANCERS: &str = "elb.internal";
+
+/// Returns the name by which containers reach a load balancer.
+#[must_use]
+pub fn of_load_balancer(name: &crate::id::LoadBalancerName) -> String {
+    format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
+}
 /// For the answer that was on its way, and the request that follows it.
 const MARGIN: Duration = Duration::from_millis(500);
 /// A host that does not take new names holds up a stop for so long at most.

@@ -122,10 +122,7 @@ impl Schedule {
             let why = trouble.map_or("the control plane had no leader", String::as_str);
             return run(due, Err(format!("given up after an hour: {why}")), next);
         }
-        let mut earlier = self.last_tasks.iter().filter_map(|id| state.tasks.get(id));
-        if self.skip_if_running
-            && let Some(task) = earlier.find(|task| !task.stopped())
-        {
+        if let Some(task) = self.blocking_task(state) {
             return run(
                 due,
                 Err(format!(
@@ -140,6 +137,37 @@ impl Schedule {
             Err(why) if trouble == Some(&why) => None,
             Err(why) => run(due, Err(why), Some(due)),
         }
+    }
+
+    /// Returns an extra run that starts now and leaves the next scheduled run in place.
+    ///
+    /// # Errors
+    /// Fails if an earlier run blocks this one, or if `place` fails.
+    pub fn run_now(
+        &self,
+        state: &ClusterState,
+        now: Timestamp,
+        place: impl FnOnce() -> Result<Vec<NewTask>, Rejection>,
+    ) -> Result<ScheduledRun, Rejection> {
+        if let Some(task) = self.blocking_task(state) {
+            return Err(Rejection::invalid(format!(
+                "Task {} of an earlier run has not stopped, and the schedule has --skip-if-running. Wait for the task, or stop it.",
+                task.id
+            )));
+        }
+        Ok(ScheduledRun {
+            version: self.version,
+            due: now,
+            tasks: Ok(place()?),
+            next: self.next,
+            at: now,
+        })
+    }
+
+    /// Returns a task of an earlier run that prevents another run.
+    fn blocking_task<'a>(&self, state: &'a ClusterState) -> Option<&'a Arc<Task>> {
+        let mut earlier = self.last_tasks.iter().filter_map(|id| state.tasks.get(id));
+        earlier.find(|task| self.skip_if_running && !task.stopped())
     }
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod discovery;
 pub(crate) mod history;
 mod request;
 pub(crate) mod settings;
+mod url;
 mod view;
 
 use roadstead_core::ClusterState;

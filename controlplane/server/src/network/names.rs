@@ -4,16 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use roadstead_core::document::cloud_map::{self, DnsName};
-use roadstead_core::id::{ClusterName, LoadBalancerName};
+use roadstead_core::id::ClusterName;
 use roadstead_core::network::Member;
-use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
+use roadstead_core::network::names::{
+    OF_LOAD_BALANCERS, TTL, address, named_tasks, of_load_balancer, registered_port,
+};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::agent::{AliasScope, Names, Records, ServiceRecord};
 use tracing::warn;
 
-const OF_LOAD_BALANCERS: &str = "elb.internal";
 /// Unknown names below other clusters are passed on: `prod.internal` may be the operator's domain too.
 const OWN_ZONES: [&str; 2] = ["default.internal", OF_LOAD_BALANCERS];
 
@@ -52,11 +53,6 @@ pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) ->
         );
     }
     names
-}
-
-/// Returns the name by which containers reach a load balancer.
-pub(crate) fn of_load_balancer(name: &LoadBalancerName) -> String {
-    format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
 }
 
 fn zone(cluster: &ClusterName) -> String {

@@ -361,7 +361,7 @@ impl Service<'_> {
         let given = |name| value.member(name).is_some();
         match (self.container.image.is_some(), given("build")) {
             (true, true) => {
-                self.leave_out("build", "the image is pulled from its registry, not built")
+                self.leave_out("build", "the image is pulled from its registry, not built");
             }
             (false, true) => self.refuse("build", BUILD),
             // One that cannot be filled in is told already.

@@ -6,15 +6,15 @@ use roadstead_client::proto::ecs::{
 
 /// CPU and memory overrides, in CPU units and MiB.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, clap::Args)]
-pub(super) struct Size {
-    /// Override the container's CPU, in units (`512`) or vCPUs (`0.5vCPU`).
+pub(crate) struct Size {
+    /// CPU for the container, in units (`512`) or vCPUs (`0.5vCPU`).
     ///
     /// 1024 units are one vCPU.
     #[arg(long, value_name = "UNITS", value_parser = units)]
-    pub(super) cpu: Option<i32>,
-    /// Override the container's memory, in MiB (`512`) or with a unit (`2GB`).
+    pub(crate) cpu: Option<i32>,
+    /// Memory limit of the container, in MiB (`512`) or with a unit (`2GB`).
     #[arg(long, value_name = "MIB", value_parser = mebibytes)]
-    pub(super) memory: Option<i32>,
+    pub(crate) memory: Option<i32>,
 }
 
 fn units(text: &str) -> Result<i32, String> {
@@ -24,7 +24,8 @@ fn units(text: &str) -> Result<i32, String> {
         "vcpu" => Some(1024.0),
         _ => None,
     };
-    whole(number, size).ok_or_else(|| "give 512, or 0.5vCPU".to_owned())
+    whole(number, size)
+        .ok_or_else(|| "expected CPU units or vCPUs, such as 512 or 0.5vCPU".to_owned())
 }
 
 fn mebibytes(text: &str) -> Result<i32, String> {
@@ -34,7 +35,8 @@ fn mebibytes(text: &str) -> Result<i32, String> {
         "g" | "gb" | "gib" => Some(1024.0),
         _ => None,
     };
-    whole(number, size).ok_or_else(|| "give 512 for MiB, or 2GB".to_owned())
+    whole(number, size)
+        .ok_or_else(|| "expected MiB or a size with a unit, such as 512 or 2GB".to_owned())
 }
 
 fn split(text: &str) -> (&str, String) {

@@ -64,6 +64,13 @@ impl Task {
         format!("{reason} ({})", containers.join("; "))
     }
 
+    /// Rewords its stop reason, or [`Self::why_it_ended`], for `ctl` and the console.
+    #[must_use]
+    pub fn reworded(&self, reason: &str) -> String {
+        let deployment = self.service.as_ref().map(|of| of.deployment.to_string());
+        crate::wording::stop_reason(reason, deployment.as_deref())
+    }
+
     fn observe(&mut self, change: TaskStateChange, at: Timestamp) {
         self.last_status = self.last_status.max(change.last_status);
         self.health = change.health;

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use roadstead_core::wording;
 use roadstead_proto::console::{
     AuditEvent, AuditEvents, CopyAuditResponse, ReadAuditRequest, ReadAuditResponse,
     audit_copies_server,
@@ -123,7 +124,7 @@ fn matches(request: &ReadAuditRequest, event: &AuditEvent) -> bool {
     let has = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
     event.at() >= request.since()
         && request.until.is_none_or(|until| event.at() < until)
-        && has(event.who(), request.who())
+        && (has(event.who(), request.who()) || has(&wording::caller(event.who()), request.who()))
         && has(event.action(), request.action())
         && has(&event.resources.join(" "), request.resource())
 }

@@ -19,6 +19,7 @@ operations! {
     [grpc(console::schedules_rpc)] {
         PutSchedule: put, by_request(put_requirement);
         PauseSchedule: pause, write(InCluster(Operator)).on(&[on::clusters]);
+        RunSchedule: run_now, write(InCluster(Operator)).on(&[on::clusters]);
         GetSchedule: get, read(InCluster(Viewer)).on(&[on::clusters]);
         DeleteSchedule: delete, write(InCluster(Operator)).on(&[on::clusters]);
         ListSchedules: list, read(InCluster(Viewer)).on(&[on::clusters]);
@@ -107,6 +108,19 @@ async fn pause(api: &Api, request: wire::PauseScheduleRequest) -> Result<wire::S
         })
     });
     described(&*put.await?, &id)
+}
+
+async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::Schedule, Refusal> {
+    let id = id(request.cluster.as_deref(), request.name.as_deref())?;
+    let started = api.change(|state| {
+        let schedule = state.schedule(&id)?;
+        let place = || scheduled::place(state, &schedule.request);
+        Ok(Command::RunSchedule {
+            id: id.clone(),
+            run: schedule.run_now(state, clock::now(), place)?,
+        })
+    });
+    described(&*started.await?, &id)
 }
 
 async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Schedule, Refusal> {

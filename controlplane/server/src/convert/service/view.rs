@@ -60,6 +60,7 @@ pub(crate) fn view(
             .live_tasks_of(id)
             .map(|task| task_view(state, service, task, now))
             .collect(),
+        urls: super::url::urls(state, service),
         receipts: service.deployments.iter().map(receipt).collect(),
         rollback_deployment_arn: Some(match service.rollback() {
             Some(Rollback::StopDeployment { deployment, .. }) => {
@@ -79,6 +80,7 @@ fn task_view(
     task: &Task,
     now: Timestamp,
 ) -> console::TaskView {
+    let healthy = fitness(state, service, task, now) == Fitness::Healthy;
     let target = if service.spec.load_balancers.is_empty() {
         None
     } else if task.draining_until.is_some() {
@@ -92,7 +94,7 @@ fn task_view(
         .any(|one| matches!(one, TargetHealth::Unhealthy { .. }))
     {
         Some("unhealthy")
-    } else if fitness(state, service, task, now) == Fitness::Healthy {
+    } else if healthy {
         Some("healthy")
     } else {
         Some("initial")
@@ -103,5 +105,6 @@ fn task_view(
         last_status: Some(last_status(task.last_status).to_owned()),
         desired_status: Some(desired_status(task.desired_status).to_owned()),
         target_health: target.map(str::to_owned),
+        healthy: Some(healthy),
     }
 }

@@ -86,7 +86,7 @@ impl Service<'_> {
                 "restart_policy"
                     if value.member("condition").and_then(text).as_deref() != Some("none") => {}
                 "labels" => {
-                    self.leave_out(&member, "use the service's `labels` to label containers")
+                    self.leave_out(&member, "use the service's `labels` to label containers");
                 }
                 _ => self.leave_out(&member, "not supported"),
             }

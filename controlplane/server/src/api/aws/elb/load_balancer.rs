@@ -4,6 +4,7 @@ mod attribute;
 mod network;
 
 use roadstead_core::id::LoadBalancerName;
+use roadstead_core::network::names;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -21,7 +22,6 @@ use crate::convert::listener::load_balancer_to_proto;
 use crate::convert::name;
 use crate::convert::within;
 use crate::error::Refusal;
-use crate::network::names;
 
 operations! {
     [aws(ElasticLoadBalancing)] {

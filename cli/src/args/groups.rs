@@ -1,0 +1,113 @@
+//! The headings under which `ctl --help` and the reference list the commands.
+
+use std::fmt::Write as _;
+
+/// Everyday commands come first.
+pub(super) const GROUPS: [(&str, &[&str]); 8] = [
+    (
+        "Deploy",
+        &["apply", "service", "task", "task-definition", "plan"],
+    ),
+    (
+        "Inspect and debug",
+        &[
+            "status",
+            "logs",
+            "why",
+            "events",
+            "exec",
+            "cp",
+            "port-forward",
+            "top",
+            "console",
+        ],
+    ),
+    (
+        "Route traffic",
+        &[
+            "load-balancer",
+            "listener",
+            "rule",
+            "target-group",
+            "certificate",
+            "dns",
+            "network",
+        ],
+    ),
+    (
+        "Images and data",
+        &[
+            "image",
+            "registry",
+            "repository",
+            "secret",
+            "parameter",
+            "environment-file",
+            "volume",
+        ],
+    ),
+    (
+        "Scale and monitor",
+        &[
+            "scaling",
+            "schedule",
+            "daemon",
+            "alarm",
+            "metrics",
+            "log-group",
+            "cost",
+        ],
+    ),
+    (
+        "Operate hosts",
+        &[
+            "dev", "demo", "server", "agent", "instance", "cluster", "doctor", "drill", "upgrade",
+            "backup", "restore",
+        ],
+    ),
+    (
+        "Control access",
+        &["operator", "token", "access-key", "authority", "audit"],
+    ),
+    (
+        "Set up your shell",
+        &["context", "join", "login", "aws", "completions"],
+    ),
+];
+
+/// Replaces the flat list of commands in the help. clap has headings only for flags.
+pub(super) fn with_headings(root: clap::Command) -> clap::Command {
+    let styles = root.get_styles();
+    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n\n");
+    for (heading, names) in GROUPS {
+        let _infallible = writeln!(template, "{header}{heading}:{header:#}");
+        for name in names {
+            let command = root.find_subcommand(name);
+            let about = command.and_then(clap::Command::get_about);
+            let about = about.expect("a test checks that each listed command exists");
+            let _infallible = writeln!(template, "  {literal}{name:<16}{literal:#}  {about}");
+        }
+        template.push('\n');
+    }
+    let _infallible = write!(
+        template,
+        "Run `ctl COMMAND --help` for details and examples.\n\n{header}Options:{header:#}\n{{options}}{{after-help}}"
+    );
+    root.help_template(template)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_visible_command_is_in_exactly_one_group() {
+        let root = crate::args::visible_tree();
+        let mut visible = Vec::from_iter(root.get_subcommands().map(clap::Command::get_name));
+        let mut listed = GROUPS.map(|(_, names)| names).concat();
+        visible.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, visible);
+    }
+}

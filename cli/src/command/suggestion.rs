@@ -1,0 +1,90 @@
+//! Suggests an existing name after a command failed because a name was not found.
+
+use super::{load_balancer, service, target_group, task_definition};
+use crate::connection::Connection;
+use crate::error::{self, Error};
+use crate::output::arn::last_part;
+use crate::spelling;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Service,
+    TaskDefinition,
+    TargetGroup,
+    LoadBalancer,
+}
+
+/// Returns the error, with a suggestion if a similar name exists.
+pub(super) async fn add(error: Error, connection: &Connection) -> Error {
+    let Some((kind, typed)) = not_found(&error) else {
+        return error;
+    };
+    // The original error matters more than a failure to list the names.
+    let names = names(kind, connection).await.unwrap_or_default();
+    if names.iter().any(|name| name == typed) {
+        return error;
+    }
+    match spelling::closest(typed, names.iter().map(String::as_str)) {
+        Some(meant) => Error::Misspelt {
+            meant: meant.to_owned(),
+            error: Box::new(error),
+        },
+        None => error,
+    }
+}
+
+/// Returns what an error says was not found.
+fn not_found(error: &Error) -> Option<(Kind, &str)> {
+    match error {
+        Error::UnknownName { name, .. } => Some((Kind::Service, name)),
+        Error::Failures(failures) => match error::missing(failures.first()?)? {
+            ("service", name) => Some((Kind::Service, name)),
+            _ => None,
+        },
+        Error::Refused { message, exception } => {
+            let kind = match exception.as_str() {
+                "ServiceNotFoundException" => Kind::Service,
+                "TargetGroupNotFound" => Kind::TargetGroup,
+                "LoadBalancerNotFound" => Kind::LoadBalancer,
+                _ if message.starts_with("TaskDefinition not found")
+                    || message.starts_with("Unable to describe task definition") =>
+                {
+                    Kind::TaskDefinition
+                }
+                _ => return None,
+            };
+            let quoted = message.split('\'').nth(1);
+            let name = quoted.or_else(|| Some(message.rsplit_once(": ")?.1))?;
+            Some((kind, family(name)))
+        }
+        _ => None,
+    }
+}
+
+fn family(name: &str) -> &str {
+    name.split_once(':').map_or(name, |(family, _)| family)
+}
+
+async fn names(kind: Kind, connection: &Connection) -> Result<Vec<String>, Error> {
+    let of_arns = |arns: Vec<String>| {
+        arns.iter()
+            .map(|arn| family(last_part(arn)).to_owned())
+            .collect()
+    };
+    Ok(match kind {
+        Kind::Service => of_arns(service::arns(connection).await?),
+        Kind::TaskDefinition => of_arns(task_definition::list(connection, None, None).await?),
+        Kind::TargetGroup => {
+            let groups = target_group::all(connection).await?.into_iter();
+            groups.filter_map(|group| group.target_group_name).collect()
+        }
+        Kind::LoadBalancer => {
+            let all = load_balancer::list(connection, Vec::new())
+                .await?
+                .load_balancers;
+            all.into_iter()
+                .filter_map(|one| one.load_balancer_name)
+                .collect()
+        }
+    })
+}

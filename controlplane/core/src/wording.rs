@@ -1,0 +1,124 @@
+//! Rewords ECS's messages for `ctl` and the console.
+//!
+//! The state stores ECS's wording, and the AWS API and `ctl -o json` return it, because tools match on it.
+
+use crate::scheduler::Unfit;
+use crate::state::service::SEE_TROUBLESHOOTING;
+
+/// ECS's stop reason for a task that did nothing wrong. The ID of the service's newest deployment and `)` follow.
+pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";
+/// What ECS calls error "AGENT".
+pub(crate) const NO_AGENT: &str = "has no connected agent";
+const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
+const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";
+const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stopping.";
+
+/// Rewords a service event, or the reason for a deployment's state.
+#[must_use]
+pub fn event(message: &str) -> String {
+    let text = match message.strip_suffix(SEE_TROUBLESHOOTING) {
+        Some(text) if text.ends_with(UNABLE_TO_START) => format!("{text}{SEE_STOPS}"),
+        Some(text) => format!("{text}{SEE_PLACEMENT}"),
+        None => message.to_owned(),
+    };
+    shorten_target_groups(&text)
+        .replace(&Unfit::AgentDisconnected.to_string(), NO_AGENT)
+        .replace(
+            "No Container Instances were found in your cluster.",
+            "The cluster has no container instances. Add a host with `ctl agent join`.",
+        )
+        .replace(
+            "ECS deployment circuit breaker:",
+            "The circuit breaker tripped:",
+        )
+        .replace("ECS deployment ", "Deployment ")
+}
+
+/// Rewords a text that starts with a task's stop reason. `deployment` is the ID of the task's own deployment.
+#[must_use]
+pub fn stop_reason(reason: &str, deployment: Option<&str>) -> String {
+    let scaling = reason.strip_prefix(SCALING_ACTIVITY);
+    match scaling.and_then(|rest| rest.split_once(')')) {
+        Some((newest, rest)) if deployment == Some(newest) => {
+            format!("Scaled in, or moved to another host{rest}")
+        }
+        Some((newest, rest)) => format!("Replaced by deployment {newest}{rest}"),
+        None => shorten_target_groups(reason),
+    }
+}
+
+/// Rewords the name under which the action and audit logs record a caller on the server's Unix socket.
+#[must_use]
+pub fn caller(name: &str) -> String {
+    let uid = name
+        .strip_prefix("user ")
+        .and_then(|rest| rest.strip_suffix(" of this host"));
+    match uid {
+        Some("0") => "root (local)".to_owned(),
+        Some(uid) => format!("uid {uid} (local)"),
+        None => name.to_owned(),
+    }
+}
+
+/// Replaces each `(target-group ARN)` with `target group NAME`.
+fn shorten_target_groups(text: &str) -> String {
+    let (mut shortened, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once("(target-group ")
+        && let Some((arn, after)) = after.split_once(')')
+    {
+        let name = arn.split('/').nth(1).unwrap_or(arn);
+        shortened.extend([before, "target group ", name]);
+        rest = after;
+    }
+    shortened + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::ContainerInstanceId;
+    use crate::scheduler::Nowhere;
+
+    #[test]
+    fn a_scheduler_stop_says_whether_a_deployment_replaced_the_task() {
+        let reason = format!("{SCALING_ACTIVITY}ecs-svc/2) (web: exit code 0)");
+        assert_eq!(
+            stop_reason(&reason, Some("ecs-svc/1")),
+            "Replaced by deployment ecs-svc/2 (web: exit code 0)"
+        );
+        assert_eq!(
+            stop_reason(&reason, Some("ecs-svc/2")),
+            "Scaled in, or moved to another host (web: exit code 0)"
+        );
+    }
+
+    #[test]
+    fn target_groups_are_named_without_their_arns() {
+        let arn = "arn:aws:elasticloadbalancing:r:1:targetgroup/web/0af1";
+        let reason = format!("Task failed ELB health checks in (target-group {arn})");
+        assert_eq!(
+            stop_reason(&reason, None),
+            "Task failed ELB health checks in target group web"
+        );
+        assert_eq!(event("(target-group unclosed"), "(target-group unclosed");
+    }
+
+    #[test]
+    fn problems_point_to_the_troubleshooting_guide() {
+        let host = (ContainerInstanceId::new("a"), Unfit::AgentDisconnected);
+        let placement = event(&Nowhere(vec![host]).to_string());
+        assert!(
+            placement.ends_with(&format!("has no connected agent.{SEE_PLACEMENT}")),
+            "{placement}"
+        );
+        let starts = event(&format!("{UNABLE_TO_START}{SEE_TROUBLESHOOTING}"));
+        assert_eq!(starts, format!("{UNABLE_TO_START}{SEE_STOPS}"));
+    }
+
+    #[test]
+    fn only_local_callers_are_renamed() {
+        assert_eq!(caller("user 0 of this host"), "root (local)");
+        assert_eq!(caller("user 1000 of this host"), "uid 1000 (local)");
+        assert_eq!(caller("alice"), "alice");
+    }
+}
