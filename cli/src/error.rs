@@ -162,6 +162,9 @@ impl Error {
                     .to_owned(),
             ),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
+            Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
+                "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),
+            ),
             Self::Failures(failures) => {
                 let (kind, _) = failures.iter().find_map(missing)?;
                 Some(format!("see `ctl {} list`", kind.trim_start_matches("container-")))

@@ -5,7 +5,8 @@
 //! demo                                                 the rollout that a package shows
 //! rollout                                              how `service update` follows a deployment
 //! stream                                               what `exec`, `cp` and `port-forward` have in common
-//! top                                                  what `lb top` makes of the load balancers' counters
+//! top                                                  what `load-balancer top` makes of the load balancers' counters
+//! spelling                                             suggestions for misspelt names
 //! error                                                what is said, and the exit code, when it fails
 
 mod args;

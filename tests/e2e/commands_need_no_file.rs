@@ -21,6 +21,14 @@ async fn an_image_runs_once_and_on_a_schedule_that_is_started_by_hand() -> anyho
         "code 7",
     )?;
 
+    // The same image reuses its revision, and another image leaves the family that was named unchanged.
+    prints("ctl task run --image sample:v1", " run-sample:1 ")?;
+    prints(
+        "ctl task run run-sample --image sample:v2",
+        " run-run-sample:1 ",
+    )?;
+    prints("ctl task run run-sample", " run-sample:1 ")?;
+
     let set =
         format!("ctl schedule set job run-sample --when '0 3 1 1 *' --skip-if-running {exits}");
     let before = prints(&set, "cron(0 3 1 1 ? *)")?;

@@ -75,14 +75,14 @@ async fn a_task_is_explained_from_its_command_to_its_end_and_a_host_by_its_notic
     let chain = [
         "is STOPPED",
         "Service web was created",
-        "[CreateService by user",
+        "[CreateService by root (local)]",
         "was placed on",
         "wanted 1 and had none",
         "pull",
         "started its containers",
         "became healthy in target group web",
         "began to drain",
-        "from 1 to 0. [UpdateService by user",
+        "from 1 to 0. [UpdateService by root (local)]",
         "was asked to stop",
         "left the load balancers",
         "stopped: ",
@@ -147,7 +147,7 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
         create(server, name).await?;
     }
     let told = ["default", "second", "third", "after"]
-        .map(|name| format!("Cluster created: {name}. [CreateCluster by user"));
+        .map(|name| format!("Cluster created: {name}. [CreateCluster by root (local)]"));
     let told = told.each_ref().map(String::as_str);
     let members = Client::new(&directory.join("1.sock"))?.members().await?;
     let leader = 1 + members

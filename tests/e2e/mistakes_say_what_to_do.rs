@@ -56,6 +56,8 @@ service update web --container web
 service create web --image web:2
 service create api --task-definition web --port 80
 service create api --task-definition wbe
+service create api --image web:1 --load-balancer web:app:80
+task run web:v1
 service describe wbe
 service rollback wbe
 service delete wbe

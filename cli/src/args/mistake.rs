@@ -119,6 +119,9 @@ fn explain(mut error: clap::Error, line: &[OsString]) -> String {
             typed(ContextKind::InvalidSubcommand),
             line,
         ),
+        ErrorKind::UnknownArgument if has_unquoted_schedule(line) => {
+            Some("quote the expression, as in --when '0 3 * * *'".to_owned())
+        }
         ErrorKind::UnknownArgument => for_argument(command, typed(ContextKind::InvalidArg)),
         ErrorKind::MissingRequiredArgument => example(command),
         _ => None,
@@ -240,6 +243,18 @@ fn for_command(
         (!found.is_empty())
             .then(|| format!("name the resource first, as in {}", found.join(" or ")))
     })
+}
+
+/// Returns whether the value of `--when` is only the first field of a crontab expression.
+fn has_unquoted_schedule(line: &[OsString]) -> bool {
+    let value = line.iter().skip_while(|word| *word != "--when").nth(1);
+    let is_minutes = |text: &str| {
+        text.chars()
+            .all(|letter| letter.is_ascii_digit() || "*/,-".contains(letter))
+    };
+    value
+        .and_then(|value| value.to_str())
+        .is_some_and(is_minutes)
 }
 
 fn for_argument(command: &Command, typed: &str) -> Option<String> {

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::Timestamp;
+use roadstead_core::calendar::Calendar;
+
 use crate::error::Error;
 
 const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
@@ -43,7 +46,14 @@ pub(super) fn to_expression(when: &str) -> Result<String, Error> {
             ));
         }
     };
-    Ok(format!("cron({minute} {hour} {day} {month} {weekday} *)"))
+    let expression = format!("cron({minute} {hour} {day} {month} {weekday} *)");
+    // The control plane's error would quote the converted expression, which the user never typed.
+    match Calendar::parse(&expression, None, Timestamp(0)) {
+        Ok(_) => Ok(expression),
+        Err(_) => Err(invalid(
+            "expected minute 0-59, hour 0-23, day 1-31, month 1-12 and day of the week 0-7",
+        )),
+    }
 }
 
 /// Lists the days by name, because Sunday is 0 or 7 in a crontab but 1 in EventBridge.
@@ -72,9 +82,6 @@ fn weekdays(field: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use roadstead_core::Timestamp;
-    use roadstead_core::calendar::Calendar;
-
     use super::*;
 
     #[test]
@@ -90,7 +97,6 @@ mod tests {
             ("rate(1 day)", "rate(1 day)"),
         ] {
             assert_eq!(to_expression(crontab).unwrap(), expected);
-            Calendar::parse(expected, None, Timestamp(0)).unwrap();
         }
     }
 
@@ -100,6 +106,7 @@ mod tests {
             ("0 3 1 * 1", "use two schedules"),
             ("0 3 * * 8", "0 to 7"),
             ("0 3 * * */0", "0 to 7"),
+            ("0 25 * * *", "hour 0-23"),
             ("0 3 * *", "five fields"),
             ("@reboot", "five fields"),
         ] {

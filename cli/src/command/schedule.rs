@@ -91,7 +91,7 @@ pub(crate) struct Set {
     #[arg(long, allow_hyphen_values = true)]
     command: Option<String>,
     /// Command and arguments after `--`, as an alternative to --command.
-    #[arg(last = true, value_name = "WORD", conflicts_with = "command")]
+    #[arg(last = true, value_name = "COMMAND", conflicts_with = "command")]
     words: Vec<String>,
     /// Set an environment variable in the container (repeatable).
     ///

@@ -8,7 +8,12 @@ pub(super) fn about(message: &str, exception: &str) -> Option<&'static str> {
 }
 
 /// For exceptions that say little.
-const BY_WORDS: [(&str, &str); 10] = [
+const BY_WORDS: [(&str, &str); 12] = [
+    (
+        "Invalid revision number",
+        "a task definition is FAMILY or FAMILY:REVISION; for an image, use --image",
+    ),
+    ("has no schedule", "see `ctl schedule list`"),
     (
         "in use by a listener or a rule",
         "`ctl listener list` and `ctl rule list LISTENER` show what forwards to it",

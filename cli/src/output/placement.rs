@@ -141,7 +141,7 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
         ));
     }
     if unfinished(plan).is_none() {
-        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm stops it. Nothing was changed.".to_owned());
+        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm blocks it. Nothing was changed.".to_owned());
     }
     parts.join("\n\n")
 }

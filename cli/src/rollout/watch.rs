@@ -18,6 +18,7 @@ use super::receipt::Receipt;
 use super::standstill::Standstill;
 use crate::connection::{Connection, MOST_BYTES, is_final};
 use crate::error::Error;
+use crate::output::arn::target_group_name;
 
 /// How long the control plane may stay away before the watch gives up; the rollout does not need it.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -219,6 +220,11 @@ fn stands_still(rollout: &Rollout, service: &Service, patience: Duration) -> Err
     let ours = progress::find(service, &rollout.deployment);
     let failure = ours.and_then(progress::newest_failure);
     let failure = failure.map(|failure| format!("; newest failure: {}", wording::event(failure)));
+    let runs = ours.is_some_and(|ours| ours.running_count() > 0);
+    let failure = failure.or_else(|| {
+        let group = target_group_name(service.load_balancers.first().filter(|_| runs)?.target_group_arn());
+        Some(format!("; new tasks are running, and `ctl target-group health {group}` shows whether they pass their checks"))
+    });
     Error::Rollout {
         service: rollout.service.clone(),
         reason: format!(

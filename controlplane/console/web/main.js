@@ -2,7 +2,7 @@
 
 import { connection, logOut } from "./connection.js";
 import { useLive, usePermission, useStore } from "./data.js";
-import { time } from "./format.js";
+import { caller, time } from "./format.js";
 import { useKeys } from "./keys.js";
 import { Login } from "./pages/login.js";
 import { Hosts, Overview } from "./pages/overview.js";
@@ -109,7 +109,7 @@ function Footer({ name }) {
       <select aria-label="Theme" value=${theme} onChange=${(event) => setTheme(event.target.value)}>
         ${["system", "light", "dark"].map((one) => html`<option value=${one}>Theme: ${one}</option>`)}
       </select>
-      <span class="buttons">${name}<button class="quiet" onClick=${() => logOut().catch(setError)}>Log out</button></span>
+      <span class="buttons">${name && caller(name)}<button class="quiet" onClick=${() => logOut().catch(setError)}>Log out</button></span>
       <${Failure} error=${error} />
     </footer>
   `;

@@ -148,7 +148,10 @@ async function drain(page) {
   await look(page, "hosts");
   await region(page, "Health").getByRole("link").click();
   await see(region(page, "If it is drained"), "Service web then");
-  await see(region(page, "If it is lost"), /Service web then runs 0 of 2 tasks.* has no connected agent\.$/);
+  await see(
+    region(page, "If it is lost"),
+    /Service web then runs 0 of 2 tasks.* has no connected agent\. See docs\/guides\/troubleshooting/,
+  );
   await see(region(page, "Tasks"), "mailer");
   await look(page, "host");
   await press(page, "Drain");

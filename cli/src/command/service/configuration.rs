@@ -30,7 +30,7 @@ pub(crate) struct Rollout {
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     pub(super) health_check_grace_period: Option<i32>,
     /// Action to take when too many of a deployment's tasks fail [default: off].
-    #[arg(long, value_enum, value_name = "WHAT")]
+    #[arg(long, value_enum, value_name = "ACTION")]
     circuit_breaker: Option<CircuitBreaker>,
     /// Failed tasks that trip the circuit breaker, such as 5 or 20%.
     ///
@@ -92,7 +92,7 @@ pub(crate) struct Rollout {
     ///
     /// `report` records the verdict in the service's events and continues the deployment. The default is `rollback` for
     /// canary and linear deployments, and `report` otherwise.
-    #[arg(long, value_enum, value_name = "WHAT")]
+    #[arg(long, value_enum, value_name = "ACTION")]
     when_worse: Option<WhenWorse>,
     /// Error rate increase that counts as worse, in percentage points [default: 1].
     ///

@@ -38,7 +38,7 @@ pub(crate) struct Create {
     /// Port that the container listens on, with --image alone (repeatable).
     ///
     /// The port of --load-balancer is added automatically.
-    #[arg(long = "port", value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long = "port", value_name = "PORT", value_parser = container_port)]
     ports: Vec<u16>,
     #[command(flatten)]
     size: Size,
@@ -133,6 +133,12 @@ async fn definition(
     }
     let definition = if is_new {
         let balanced = request.load_balancers.iter();
+        if let Some(other) = balanced.clone().find(|one| one.container_name() != name) {
+            return Err(Error::Unfit(format!(
+                "--load-balancer names container {}, but with --image the container is named after the service: {name}",
+                other.container_name()
+            )));
+        }
         ports.extend(balanced.filter_map(|one| u16::try_from(one.container_port()).ok()));
         ports.sort_unstable();
         ports.dedup();
@@ -140,7 +146,9 @@ async fn definition(
     } else {
         edits.copy(connection, request.task_definition()).await?
     };
-    from_flags::register(connection, definition).await.map(Some)
+    from_flags::register_once(connection, definition)
+        .await
+        .map(Some)
 }
 
 /// The file says which cluster only where neither flag, environment nor context does.
@@ -172,6 +180,11 @@ fn overlaid(
             .or(file.health_check_grace_period_seconds),
         ..file
     })
+}
+
+fn container_port(text: &str) -> Result<u16, &'static str> {
+    let port = text.parse().ok().filter(|port| *port > 0);
+    port.ok_or("expected the container's port, from 1 to 65535; publish it with --load-balancer or `ctl service expose`")
 }
 
 /// Reads `TARGET_GROUP:CONTAINER:PORT`; the target group may be an ARN, which has colons of its own.

@@ -36,8 +36,8 @@ pub(crate) struct Run {
     task_definition: Option<String>,
     /// Image to run (repeatable).
     ///
-    /// Registers a task definition in the family `run-NAME`. If you also name a task definition, registers a new revision
-    /// of that one with this image instead.
+    /// Registers a task definition in the family `run-NAME`, where NAME is the image's. If you also name a task
+    /// definition, runs a copy of it with this image, in the family `run-FAMILY`.
     #[arg(long = "image", value_name = "[CONTAINER=]IMAGE")]
     images: Vec<String>,
     /// Override the container's command.
@@ -46,7 +46,7 @@ pub(crate) struct Run {
     #[arg(long, value_name = "COMMAND", allow_hyphen_values = true)]
     command: Option<String>,
     /// Command and arguments after `--`, as an alternative to --command.
-    #[arg(last = true, value_name = "WORD", conflicts_with = "command")]
+    #[arg(last = true, value_name = "COMMAND", conflicts_with = "command")]
     words: Vec<String>,
     /// Set an environment variable in the container (repeatable).
     ///
@@ -103,7 +103,7 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     }
     if !images.is_empty() {
         let from = request.task_definition.as_deref();
-        request.task_definition = Some(with_images(connection, from, images).await?);
+        request.task_definition = Some(with_images(connection, from, images, size).await?);
     }
     let mut container = None;
     if wait || overrides != ContainerOverride::default() || size != Size::default() {
@@ -135,21 +135,20 @@ async fn with_images(
     connection: &Connection,
     from: Option<&str>,
     images: Vec<String>,
+    size: Size,
 ) -> Result<String, Error> {
     let edits = Edits {
         images,
         ..Edits::default()
     };
     let definition = match from {
-        Some(from) => edits.copy(connection, from).await?,
+        Some(from) => edits.one_off_copy(connection, from).await?,
         None => {
             let family = from_flags::one_off_family(&edits.images[0]);
-            edits
-                .create(connection, &family, &[], Size::default())
-                .await?
+            edits.create(connection, &family, &[], size).await?
         }
     };
-    from_flags::register(connection, definition).await
+    from_flags::register_once(connection, definition).await
 }
 
 /// The file says which cluster only where neither flag, environment nor context does.

@@ -67,7 +67,7 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
             code: u8::try_from(code).unwrap_or(u8::MAX),
         }),
         Stage::Ended(None) | Stage::Runs | Stage::Waits => Err(Error::Unfit(format!(
-            "{container} in task {id} has not run to its end: {}",
+            "{container} in task {id} did not finish: {}",
             reason(&task, container)
         ))),
     }
@@ -118,6 +118,8 @@ fn has_started(task: &Task, container: &str) -> bool {
 
 fn reason(task: &Task, container: &str) -> String {
     let own = find(task, container).and_then(|one| one.reason.clone());
+    // A container that failed to start has the same reason as its task.
+    let own = own.filter(|own| !task.stopped_reason().contains(own.as_str()));
     let reasons = task.stopped_reason.clone().into_iter().chain(own);
     reasons.collect::<Vec<_>>().join(": ")
 }

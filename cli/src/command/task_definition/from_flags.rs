@@ -1,7 +1,8 @@
 //! Task definitions from `--image`, `--env` and related flags, for commands that are not given a file.
 
 use roadstead_client::proto::ecs::{
-    ContainerDefinition, PortMapping, RegisterTaskDefinitionRequest, Tag,
+    ContainerDefinition, DescribeTaskDefinitionResponse, PortMapping,
+    RegisterTaskDefinitionRequest, Tag,
 };
 
 use crate::command::service::revision;
@@ -70,20 +71,7 @@ impl Edits {
         ports: &[u16],
         size: Size,
     ) -> Result<RegisterTaskDefinitionRequest, Error> {
-        let tag = Tag {
-            key: Some(TAG.0.to_owned()),
-            value: Some(TAG.1.to_owned()),
-        };
-        match super::describe(connection, name).await {
-            Ok(existing) if !existing.tags.contains(&tag) => {
-                return Err(Error::Unfit(format!(
-                    "task definition {name} already exists; add `--task-definition {name}` to run a copy of it with this image"
-                )));
-            }
-            Ok(_) => {}
-            Err(Error::Refused { exception, .. }) if exception == "ClientException" => {}
-            Err(error) => return Err(error),
-        }
+        check_family(connection, name).await?;
         let mapping = |port: &u16| PortMapping {
             container_port: Some((*port).into()),
             ..PortMapping::default()
@@ -99,9 +87,27 @@ impl Edits {
         self.apply(RegisterTaskDefinitionRequest {
             family: Some(name.to_owned()),
             container_definitions: vec![container],
-            tags: vec![tag],
+            tags: vec![tag()],
             ..RegisterTaskDefinitionRequest::default()
         })
+    }
+
+    /// Returns the request for a changed copy in the family `run-FAMILY`, so that the original's newest revision stays the same.
+    ///
+    /// # Errors
+    /// As for [`Self::copy`] and [`Self::create`].
+    pub(crate) async fn one_off_copy(
+        &self,
+        connection: &Connection,
+        from: &str,
+    ) -> Result<RegisterTaskDefinitionRequest, Error> {
+        let mut copy = self.copy(connection, from).await?;
+        let family = one_off_family(copy.family());
+        check_family(connection, &family).await?;
+        copy.family = Some(family);
+        copy.tags.retain(|one| one.key != tag().key);
+        copy.tags.push(tag());
+        Ok(copy)
     }
 
     fn apply(
@@ -157,6 +163,56 @@ impl Edits {
         }
         Ok(())
     }
+}
+
+fn tag() -> Tag {
+    Tag {
+        key: Some(TAG.0.to_owned()),
+        value: Some(TAG.1.to_owned()),
+    }
+}
+
+/// Rejects a family that was not created from flags.
+async fn check_family(connection: &Connection, name: &str) -> Result<(), Error> {
+    match super::describe(connection, name).await {
+        Ok(existing) if !existing.tags.contains(&tag()) => Err(Error::Unfit(format!(
+            "task definition {name} already exists; add `--task-definition {name}` to run a copy of it with this image"
+        ))),
+        Err(Error::Refused { exception, .. }) if exception == "ClientException" => Ok(()),
+        described => described.map(drop),
+    }
+}
+
+/// Returns the ARN of the family's newest revision if it equals the request, and otherwise registers a new one.
+///
+/// # Errors
+/// As for [`register`].
+pub(crate) async fn register_once(
+    connection: &Connection,
+    request: RegisterTaskDefinitionRequest,
+) -> Result<String, Error> {
+    // The preview fills in the defaults that a registered revision has. If either call fails, registering reports why.
+    let preview = connection
+        .console(async |mut console| console.preview_task_definition(request.clone()).await)
+        .await;
+    if let (Ok(preview), Ok(newest)) =
+        (preview, super::describe(connection, request.family()).await)
+    {
+        let arn = newest
+            .task_definition
+            .as_ref()
+            .and_then(|one| one.task_definition_arn.clone());
+        let previewed = DescribeTaskDefinitionResponse {
+            task_definition: preview.task_definition,
+            tags: request.tags.clone(),
+        };
+        if revision::with_images(previewed, &[])? == revision::with_images(newest, &[])?
+            && let Some(arn) = arn
+        {
+            return Ok(arn);
+        }
+    }
+    register(connection, request).await
 }
 
 /// Registers a revision and returns its ARN.

@@ -52,14 +52,14 @@ fn every_placement_and_every_service_event_is_told_once_and_in_order() {
             .iter()
             .filter(|one| one.service.as_ref() == Some(&service.id.service));
         let told: Vec<_> = own
-            .map(|one| &one.message)
+            .map(|one| one.message.clone())
             .filter(|text| text.starts_with('('))
             .collect();
         let events: Vec<_> = service
             .events
             .iter()
             .rev()
-            .map(|event| &event.message)
+            .map(|event| roadstead_core::wording::event(&event.message))
             .collect();
         assert_eq!(told, events);
     }
