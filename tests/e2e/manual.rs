@@ -6,18 +6,18 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use roadstead_tests::{Cluster, binaries};
 
-/// Begins and ends what a file has.
+/// Delimits a code block.
 const FENCE: &str = "```";
-/// What any text may stand for.
+/// The wildcard in expected output.
 const ANYTHING: char = '…';
 
-/// A command of the guide, and what it says the command prints.
+/// A command and its expected output.
 pub(crate) struct Example {
     pub(crate) command: String,
     pub(crate) printed: Vec<String>,
 }
 
-/// Returns the examples: of what is indented, lines that begin with `$`, each with those behind it.
+/// Returns the examples: indented lines that start with `$`, each with the output lines below it.
 pub(crate) fn examples(guide: &str) -> Vec<Example> {
     let mut examples: Vec<Example> = Vec::new();
     let outside = guide.split(FENCE).step_by(2).flat_map(str::lines);
@@ -34,7 +34,7 @@ pub(crate) fn examples(guide: &str) -> Vec<Example> {
     examples
 }
 
-/// Returns the files: what stands between fences, each under the name behind the language.
+/// Returns the files: code blocks that have a file name after the language.
 pub(crate) fn files(guide: &str) -> impl Iterator<Item = (&str, &str)> {
     let fenced = guide.split(FENCE).skip(1).step_by(2);
     fenced.filter_map(|block| {
@@ -44,7 +44,7 @@ pub(crate) fn files(guide: &str) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// Returns whether a line is as the guide has it. How far columns are apart depends on what stands in them.
+/// Returns whether a line matches the expected one. Column widths are ignored.
 pub(crate) fn is_as_told(told: &str, line: &str) -> bool {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (told, mut rest) = (words(told), words(line));
