@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::error::{ClientWriteError, RaftError as OpenraftError};
 use openraft::raft::ClientWriteResponse;
-use openraft::{BasicNode, ChangeMembers, LogId, RaftMetrics};
+use openraft::{BasicNode, ChangeMembers, LogId, Membership, RaftMetrics};
 use roadstead_client::{Backoff, Endpoint, EndpointError};
 use roadstead_proto::raft::{AddMemberRequest, ProgressRequest};
 use tokio::sync::watch;
@@ -170,8 +170,11 @@ impl Node {
     }
 
     /// Asks every member how far it has applied the log; who does not answer within a second has an error instead.
+    ///
+    /// Operators and scripts take a voter to mean that the join is complete, so a server counts as one only after its promotion.
     pub(crate) async fn survey(&self) -> Vec<(Member, Result<u64, String>)> {
-        let asked = self.members().into_iter().map(async |member| {
+        let asked = self.members().into_iter().map(async |mut member| {
+            member.votes &= !self.is_being_promoted(member.id);
             let progress = if member.id == self.id() {
                 Ok(self.progress().1)
             } else {
@@ -180,6 +183,14 @@ impl Node {
             (member, progress)
         });
         futures_util::future::join_all(asked).await
+    }
+
+    /// A promotion is two entries: a joint membership, then the final one. Until a second server has the final one, an election
+    /// still needs a majority of the old voters. The leader knows that this has happened when it applies the entry.
+    fn is_being_promoted(&self, id: MemberId) -> bool {
+        let newest = Arc::clone(&self.raft.metrics().borrow().membership_config);
+        let applied = self.applied_membership.borrow();
+        adds_voter(newest.membership(), id) || adds_voter(applied.membership(), id)
     }
 
     async fn ask_progress(&self, endpoint: &str) -> Result<u64, String> {
@@ -197,6 +208,11 @@ impl Node {
         let mut members = self.members().into_iter();
         members.any(|member| member.id == self.id() && member.votes)
     }
+}
+
+/// Returns whether this is a joint membership in which only the new set of voters contains `id`.
+fn adds_voter(membership: &Membership<MemberId, BasicNode>, id: MemberId) -> bool {
+    matches!(membership.get_joint_config().as_slice(), [old, new] if !old.contains(&id) && new.contains(&id))
 }
 
 /// Returns a receiver of every server's endpoint. Metrics change with each entry of the log, this with the membership alone.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::error::{ForwardToLeader, InitializeError};
-use openraft::{BasicNode, LogId, Raft};
+use openraft::{BasicNode, LogId, Raft, StoredMembership};
 use roadstead_client::{Backoff, Endpoint};
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -59,6 +59,7 @@ pub(crate) struct Node {
     trust: watch::Receiver<Arc<Trust>>,
     newest: watch::Receiver<Arc<ClusterState>>,
     servers: watch::Receiver<Endpoints>,
+    pub(super) applied_membership: watch::Receiver<StoredMembership<MemberId, BasicNode>>,
     /// Where the log ended when this process started.
     pub(super) end_at_start: Option<LogId<MemberId>>,
     patience: Duration,
@@ -84,6 +85,7 @@ impl Node {
         let (machine, newest) = StateMachine::open(directory.clone(), actions.clone())
             .map_err(|error: SnapshotError| log_error(directory, error))?;
         let trust = machine.trust();
+        let applied_membership = machine.membership();
         let settings = Arc::new(settings::of(config)?);
         let thread = Thread::start().map_err(|error| RaftError::Start(error.into()))?;
         let peers = Peers::on(thread.handle.clone());
@@ -123,6 +125,7 @@ impl Node {
             trust,
             newest,
             servers,
+            applied_membership,
             end_at_start,
             patience,
         };

@@ -26,7 +26,7 @@ use crate::blocking::blocking;
 pub(crate) struct StateMachine {
     directory: PathBuf,
     applied: Option<LogId<MemberId>>,
-    membership: StoredMembership<MemberId, BasicNode>,
+    membership: watch::Sender<StoredMembership<MemberId, BasicNode>>,
     state: ClusterState,
     published: watch::Sender<Arc<ClusterState>>,
     trust: watch::Sender<Arc<Trust>>,
@@ -44,7 +44,7 @@ impl StateMachine {
         let (published, newest) = watch::channel(Arc::default());
         let mut machine = Self {
             applied: None,
-            membership: StoredMembership::default(),
+            membership: watch::Sender::new(StoredMembership::default()),
             state: ClusterState::default(),
             published,
             trust: watch::Sender::default(),
@@ -62,12 +62,17 @@ impl StateMachine {
     fn restore(&mut self, state: ClusterState, meta: &SnapshotMeta<MemberId, BasicNode>) {
         self.state = state;
         self.applied = meta.last_log_id;
-        self.membership = meta.last_membership.clone();
+        self.membership.send_replace(meta.last_membership.clone());
         self.publish();
     }
 
     pub(crate) fn trust(&self) -> watch::Receiver<Arc<Trust>> {
         self.trust.subscribe()
+    }
+
+    /// Returns a receiver of the applied membership. Raft's metrics have the newest one in the log, which may not be committed.
+    pub(super) fn membership(&self) -> watch::Receiver<StoredMembership<MemberId, BasicNode>> {
+        self.membership.subscribe()
     }
 
     fn publish(&self) {
@@ -142,7 +147,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         ),
         StorageError<MemberId>,
     > {
-        Ok((self.applied, self.membership.clone()))
+        Ok((self.applied, self.membership.borrow().clone()))
     }
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<Outcome>, StorageError<MemberId>>
@@ -154,7 +159,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         for entry in &entries {
             self.applied = Some(entry.log_id);
             if let EntryPayload::Membership(membership) = &entry.payload {
-                self.membership = StoredMembership::new(self.applied, membership.clone());
+                self.membership
+                    .send_replace(StoredMembership::new(self.applied, membership.clone()));
             }
         }
         let (mut state, actions) = (self.state.clone(), self.actions.clone());
@@ -177,7 +183,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let meta = SnapshotMeta {
             last_log_id: self.applied,
-            last_membership: self.membership.clone(),
+            last_membership: self.membership.borrow().clone(),
             snapshot_id: self
                 .applied
                 .map_or_else(|| "empty".to_owned(), |id| id.to_string()),

@@ -1,8 +1,10 @@
-//! openraft's own suite for stores, on ours.
+//! Tests of the stores and of a single node on a real disk, including openraft's own suite for stores.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
+use openraft::raft::AppendEntriesRequest;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::testing::{StoreBuilder, Suite};
 use openraft::{
@@ -16,9 +18,22 @@ use tempfile::TempDir;
 use super::log_store::LogStore;
 use super::node::Node;
 use super::state_machine::StateMachine;
-use super::{MAX_MESSAGE, MemberId, Proposal, TypeConfig, decode, encode};
+use super::{MAX_MESSAGE, MemberId, Proposal, RaftError, TypeConfig, decode, encode};
 use crate::Config;
 use crate::actions::ActionLog;
+
+const DEADLINE: Duration = Duration::from_secs(20);
+
+fn log_id(index: u64) -> LogId<MemberId> {
+    LogId::new(CommittedLeaderId::new(1, 1), index)
+}
+
+/// Starts server 2 as a joining server. The test acts as its leader, server 1.
+async fn start_follower(directory: &Path) -> Result<Node, RaftError> {
+    let mut config = Config::new(2, directory.to_owned(), directory.join("s"));
+    config.members.clear();
+    Box::pin(Node::start(&config)).await
+}
 
 struct OnDisk;
 
@@ -81,8 +96,49 @@ async fn a_change_of_the_membership_that_was_left_half_done_is_finished() {
         let membership = metrics.membership_config.membership();
         membership.get_joint_config().len() == 1
     };
-    let wait = node.raft.wait(Some(Duration::from_secs(20)));
+    let wait = node.raft.wait(Some(DEADLINE));
     wait.metrics(finished, "finished").await.unwrap();
+    node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_new_server_is_reported_as_a_voter_only_when_its_promotion_is_committed() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_follower(directory.path()).await.unwrap();
+    let socket = |id: MemberId| format!("unix:{}/{id}", directory.path().display());
+    let nodes = BTreeMap::from([1, 2, 3].map(|id| (id, BasicNode::new(socket(id)))));
+    let (old, new) = (BTreeSet::from([1, 2]), BTreeSet::from([1, 2, 3]));
+    let membership = |voters: Vec<BTreeSet<MemberId>>| {
+        EntryPayload::<TypeConfig>::Membership(Membership::new(voters, nodes.clone()))
+    };
+    // Each entry commits the one before it.
+    let steps = [
+        (membership(vec![old.clone()]), false),
+        (membership(vec![old, new.clone()]), false),
+        (membership(vec![new]), false),
+        (EntryPayload::Blank, true),
+    ];
+    for (index, (payload, is_voter)) in (0_u64..).zip(steps) {
+        let previous = index.checked_sub(1).map(log_id);
+        let request = AppendEntriesRequest::<TypeConfig> {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: previous,
+            entries: vec![Entry {
+                log_id: log_id(index),
+                payload,
+            }],
+            leader_commit: previous,
+        };
+        node.raft.append_entries(request).await.unwrap();
+        let processed = |metrics: &RaftMetrics<MemberId, BasicNode>| {
+            metrics.last_log_index == Some(index) && metrics.last_applied == previous
+        };
+        let wait = node.raft.wait(Some(DEADLINE));
+        wait.metrics(processed, "processed").await.unwrap();
+        let members = node.survey().await;
+        let votes = Vec::from_iter(members.iter().map(|(member, _)| member.votes));
+        assert_eq!(votes, [true, true, is_voter], "after entry {index}");
+    }
     node.shutdown().await;
 }
 
