@@ -93,6 +93,7 @@ impl Credentials {
         ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
             .ca_certificate(Certificate::from_pem(&self.authority))
+            .timeout(crate::endpoint::HANDSHAKE_TIMEOUT)
     }
 
     /// Returns the certificate with its key.

@@ -23,6 +23,9 @@ pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 /// time to find the next leader before that gives it up.
 const KEEPALIVE: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// tonic's connect timeout covers only TCP, and pings start after the TLS handshake. A server may be silent during the handshake
+/// for as long as on an established connection.
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = KEEPALIVE.saturating_add(KEEPALIVE_TIMEOUT);
 
 /// Where a server listens, written `unix:/path/to/socket` or `https://host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -215,6 +218,23 @@ mod tests {
         let endpoint: Endpoint = "https://127.0.0.1:1".parse().unwrap();
         let error = endpoint.connect(None).await.unwrap_err();
         assert!(error.to_string().contains("ctl token create"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_server_that_never_completes_the_handshake_times_out() {
+        // The kernel accepts the connection, as it does for a frozen process.
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let endpoint: Endpoint = format!("https://{address}").parse().unwrap();
+        let credentials = Credentials {
+            authority: String::new(),
+            certificate: String::new(),
+            key: String::new(),
+        };
+        let connecting = Box::pin(endpoint.connect_as_nobody(&credentials));
+        let connected = tokio::time::timeout(HANDSHAKE_TIMEOUT * 4, connecting).await;
+        let error = crate::with_causes(&connected.unwrap().unwrap_err());
+        assert!(error.contains("handshake timeout"), "{error}");
     }
 
     #[test]
