@@ -28,6 +28,8 @@ pub async fn eventually<T>(
             Ok(Ok(Some(value))) => return Ok(value),
             Ok(Ok(None)) => last = None,
             Ok(Err(error)) => last = Some(error),
+            // The deadline usually interrupts a check, and the error of the previous check is still the reason.
+            Err(_) if last.is_some() => break,
             Err(_) => {
                 bail!("gave up on {what}: one look took longer than was left of {deadline:?}")
             }
