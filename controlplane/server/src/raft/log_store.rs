@@ -14,6 +14,7 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{
     Entry, LogId, LogState, OptionalSend, RaftLogReader, StorageError, StorageIOError, Vote,
 };
+use tokio::sync::watch;
 
 use super::proposer::ENTRY;
 use super::{MemberId, TypeConfig, decode, encode};
@@ -27,38 +28,95 @@ const PURGED: &str = "purged";
 
 /// The log. Clones share one file.
 #[derive(Debug, Clone)]
-pub(crate) struct LogStore(Arc<LogFile>);
+pub(crate) struct LogStore {
+    file: Arc<LogFile>,
+    /// The last entry of the snapshot on disk. `None` where no state machine runs beside the log.
+    snapshot_end: Option<watch::Receiver<Option<LogId<MemberId>>>>,
+}
 
 impl LogStore {
     /// Opens the log in `directory`, or makes an empty one.
     pub(crate) fn open(directory: &Path) -> Result<Self, LogError> {
-        Ok(Self(Arc::new(LogFile::open(directory)?)))
+        Ok(Self::from_file(Arc::new(LogFile::open(directory)?)))
+    }
+
+    fn from_file(file: Arc<LogFile>) -> Self {
+        Self {
+            file,
+            snapshot_end: None,
+        }
+    }
+
+    /// Checks that the log continues the snapshot on disk, and makes every purge wait for a snapshot that covers it.
+    pub(super) fn with_snapshot(
+        mut self,
+        snapshot_end: watch::Receiver<Option<LogId<MemberId>>>,
+    ) -> Result<Self, LogError> {
+        let end = *snapshot_end.borrow();
+        self.check_continues(end)?;
+        self.snapshot_end = Some(snapshot_end);
+        Ok(self)
+    }
+
+    /// Fails if an entry after the snapshot was purged or is missing. A log that ends before the snapshot is valid.
+    pub(super) fn check_continues(
+        &self,
+        snapshot_end: Option<LogId<MemberId>>,
+    ) -> Result<(), LogError> {
+        let first = snapshot_end.map_or(0, |id| id.index + 1);
+        let purged: Option<LogId<MemberId>> = self.file.cell(PURGED)?;
+        if let Some(purged) = purged.filter(|purged| purged.index >= first) {
+            return Err(LogError::Gap {
+                first,
+                last: purged.index,
+            });
+        }
+        match self.file.first_gap(first)? {
+            Some(gap) => Err(LogError::Gap {
+                first: gap.start,
+                last: gap.end - 1,
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// openraft hands a received snapshot to the state machine's task and purges at once, so a crash could lose both copies of
+    /// the entries. That task never waits for the one that purges, so this cannot deadlock.
+    async fn wait_for_snapshot(&mut self, index: u64) -> Result<(), LogError> {
+        let Some(snapshot_end) = &mut self.snapshot_end else {
+            return Ok(());
+        };
+        let covered = snapshot_end.wait_for(|end| end.is_some_and(|end| end.index >= index));
+        covered
+            .await
+            .map(|_| ())
+            .map_err(|_| LogError::SnapshotNotStored)
     }
 
     pub(super) fn entries(
         &self,
         range: impl RangeBounds<u64>,
     ) -> Result<Vec<Entry<TypeConfig>>, LogError> {
-        decoded(&self.0.entries(range)?)
+        decoded(&self.file.entries(range)?)
     }
 
     /// Votes for a server in a term after `above` and after every term that this log has seen, and returns that term.
     pub(super) fn begin_term(&self, above: u64, id: MemberId) -> Result<u64, LogError> {
-        let vote: Option<Vote<MemberId>> = self.0.cell(VOTE)?;
+        let vote: Option<Vote<MemberId>> = self.file.cell(VOTE)?;
         let term = vote.map_or(0, |vote| vote.leader_id.term).max(above) + 1;
         let value = encode(&Vote::new(term, id))?;
-        self.0.commit(&[Change::Set { cell: VOTE, value }])?;
+        self.file.commit(&[Change::Set { cell: VOTE, value }])?;
         Ok(term)
     }
 
     /// Returns a view of where the log ends, that does not hold the file open when raft has stopped.
     pub(super) fn end(&self) -> LogEnd {
-        LogEnd(Arc::downgrade(&self.0))
+        LogEnd(Arc::downgrade(&self.file))
     }
 
     fn state(&self) -> Result<LogState<TypeConfig>, LogError> {
-        let purged: Option<LogId<MemberId>> = self.0.cell(PURGED)?;
-        let last = self.0.last()?;
+        let purged: Option<LogId<MemberId>> = self.file.cell(PURGED)?;
+        let last = self.file.last()?;
         let last = last
             .map(|bytes| decode::<Entry<TypeConfig>>(&bytes))
             .transpose()?;
@@ -71,7 +129,7 @@ impl LogStore {
 
     /// Makes the changes in one transaction; they are on disk when this returns.
     async fn commit(&self, changes: Vec<Change>) -> Result<(), LogError> {
-        let file = Arc::clone(&self.0);
+        let file = Arc::clone(&self.file);
         blocking(move || file.commit(&changes)).await
     }
 }
@@ -88,7 +146,7 @@ impl LogEnd {
     /// Returns the id of the last entry; fails also when the log is closed.
     pub(super) fn last_log_id(&self) -> Result<Option<LogId<MemberId>>, LogError> {
         let file = self.0.upgrade().ok_or(LogError::Closed)?;
-        Ok(LogStore(file).state()?.last_log_id)
+        Ok(LogStore::from_file(file).state()?.last_log_id)
     }
 }
 
@@ -107,7 +165,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry<TypeConfig>>, StorageError<MemberId>> {
-        let first = self.0.first_entries(start..end, ENTRY);
+        let first = self.file.first_entries(start..end, ENTRY);
         first
             .and_then(|entries| decoded(&entries))
             .map_err(|error| StorageIOError::read_logs(&error).into())
@@ -133,7 +191,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote<MemberId>>, StorageError<MemberId>> {
-        self.0
+        self.file
             .cell(VOTE)
             .map_err(|error| StorageIOError::read_vote(&error).into())
     }
@@ -166,6 +224,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, log_id: LogId<MemberId>) -> Result<(), StorageError<MemberId>> {
+        let stored = self.wait_for_snapshot(log_id.index).await;
+        stored.map_err(|error| StorageIOError::write_logs(&error))?;
         let value = encode(&log_id).map_err(|error| StorageIOError::write_logs(&error))?;
         let mark = Change::Set {
             cell: PURGED,

@@ -84,6 +84,8 @@ impl Node {
         let actions = ActionLog::open(directory);
         let (machine, newest) = StateMachine::open(directory.clone(), actions.clone())
             .map_err(|error: SnapshotError| log_error(directory, error))?;
+        let log = log.with_snapshot(machine.snapshot_end());
+        let log = log.map_err(|error| log_error(directory, error))?;
         let trust = machine.trust();
         let applied_membership = machine.membership();
         let settings = Arc::new(settings::of(config)?);

@@ -30,7 +30,7 @@ pub(crate) struct Stored {
     pub(crate) written_at: Option<Timestamp>,
 }
 
-/// Reads a data directory.
+/// Reads a data directory. Fails if entries are missing between the snapshot and the end of the log.
 pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
     let mut stored = Stored::default();
     let (mut last, mut membership) = (None, Membership::default());
@@ -42,8 +42,10 @@ pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
         membership = snapshot.meta.last_membership.membership().clone();
         last = snapshot.meta.last_log_id;
     }
-    let log =
-        LogStore::open(directory).and_then(|log| log.entries(last.map_or(0, |id| id.index + 1)..));
+    let log = LogStore::open(directory).and_then(|log| {
+        log.check_continues(last)?;
+        log.entries(last.map_or(0, |id| id.index + 1)..)
+    });
     for entry in log.map_err(|error| log_error(directory, error))? {
         last = Some(entry.log_id);
         match entry.payload {

@@ -21,6 +21,9 @@ use super::{MemberId, Outcome, Proposal, TypeConfig, decode, encode};
 use crate::actions::ActionLog;
 use crate::blocking::blocking;
 
+/// The last entry of the snapshot on disk. The lock is held while a snapshot is stored.
+type SnapshotEnd = Mutex<watch::Sender<Option<LogId<MemberId>>>>;
+
 /// The applied state. Readers see it through the `watch` channel, whole and immutable.
 #[derive(Debug)]
 pub(crate) struct StateMachine {
@@ -31,8 +34,7 @@ pub(crate) struct StateMachine {
     published: watch::Sender<Arc<ClusterState>>,
     trust: watch::Sender<Arc<Trust>>,
     actions: ActionLog,
-    /// Held while a snapshot is stored: the log index of the newest one on disk.
-    stored: Arc<Mutex<Option<LogId<MemberId>>>>,
+    stored: Arc<SnapshotEnd>,
 }
 
 impl StateMachine {
@@ -53,7 +55,7 @@ impl StateMachine {
             directory,
         };
         if let Some(stored) = snapshot::load(&machine.directory)? {
-            machine.stored = Arc::new(Mutex::new(stored.meta.last_log_id));
+            machine.stored.lock().send_replace(stored.meta.last_log_id);
             machine.restore(decode_state(&stored)?, &stored.meta);
         }
         Ok((machine, newest))
@@ -73,6 +75,11 @@ impl StateMachine {
     /// Returns a receiver of the applied membership. Raft's metrics have the newest one in the log, which may not be committed.
     pub(super) fn membership(&self) -> watch::Receiver<StoredMembership<MemberId, BasicNode>> {
         self.membership.subscribe()
+    }
+
+    /// Returns a receiver of the last entry of the snapshot on disk. It closes when raft drops the state machine after an error.
+    pub(super) fn snapshot_end(&self) -> watch::Receiver<Option<LogId<MemberId>>> {
+        self.stored.lock().subscribe()
     }
 
     fn publish(&self) {
@@ -240,7 +247,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 #[derive(Debug)]
 pub(crate) struct SnapshotBuilder {
     directory: PathBuf,
-    stored: Arc<Mutex<Option<LogId<MemberId>>>>,
+    stored: Arc<SnapshotEnd>,
     state: ClusterState,
     meta: SnapshotMeta<MemberId, BasicNode>,
 }
@@ -271,13 +278,14 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 /// Stores a snapshot unless a newer one is there already: one may be built while another is received.
 fn store_newest(
     directory: &Path,
-    newest: &Mutex<Option<LogId<MemberId>>>,
+    newest: &SnapshotEnd,
     snapshot: &StoredSnapshot,
 ) -> Result<(), SnapshotError> {
-    let mut newest = newest.lock();
-    if snapshot.meta.last_log_id >= *newest {
+    let newest = newest.lock();
+    let on_disk = *newest.borrow();
+    if snapshot.meta.last_log_id >= on_disk {
         snapshot::store(directory, snapshot)?;
-        *newest = snapshot.meta.last_log_id;
+        newest.send_replace(snapshot.meta.last_log_id);
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Tests of the stores and of a single node on a real disk, including openraft's own suite for stores.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Cursor;
 use std::path::Path;
 use std::time::Duration;
 
@@ -8,19 +9,22 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use openraft::testing::{StoreBuilder, Suite};
 use openraft::{
-    BasicNode, CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftMetrics,
-    StorageError, Vote,
+    BasicNode, CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftMetrics, Snapshot,
+    SnapshotMeta, StorageError, Vote,
 };
-use roadstead_core::Command;
+use roadstead_client::with_causes;
 use roadstead_core::id::ClusterName;
+use roadstead_core::{ClusterState, Command};
 use tempfile::TempDir;
 
 use super::log_store::LogStore;
 use super::node::Node;
+use super::snapshot::{self, StoredSnapshot};
 use super::state_machine::StateMachine;
 use super::{MAX_MESSAGE, MemberId, Proposal, RaftError, TypeConfig, decode, encode};
 use crate::Config;
 use crate::actions::ActionLog;
+use crate::backup::Recovery;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
@@ -140,6 +144,108 @@ async fn a_new_server_is_reported_as_a_voter_only_when_its_promotion_is_committe
         assert_eq!(votes, [true, true, is_voter], "after entry {index}");
     }
     node.shutdown().await;
+}
+
+async fn write_log(directory: &Path, indexes: &[u64]) -> LogStore {
+    let mut log = LogStore::open(directory).unwrap();
+    let entries = Vec::from_iter(indexes.iter().map(|index| Entry::<TypeConfig> {
+        log_id: log_id(*index),
+        payload: EntryPayload::Blank,
+    }));
+    log.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
+    log.blocking_append(entries).await.unwrap();
+    log
+}
+
+fn snapshot_at(index: u64) -> StoredSnapshot {
+    StoredSnapshot {
+        meta: SnapshotMeta {
+            last_log_id: Some(log_id(index)),
+            ..SnapshotMeta::default()
+        },
+        state: encode(&ClusterState::default()).unwrap(),
+    }
+}
+
+/// Starts a follower, sends it a snapshot and stops it. Returns whether the snapshot was installed.
+async fn install_snapshot(directory: &Path, index: u64) -> bool {
+    let node = start_follower(directory).await.unwrap();
+    let stored = snapshot_at(index);
+    let snapshot = Snapshot::<TypeConfig> {
+        meta: stored.meta,
+        snapshot: Box::new(Cursor::new(stored.state)),
+    };
+    let install = node
+        .raft
+        .install_full_snapshot(Vote::new_committed(1, 1), snapshot);
+    let installed = tokio::time::timeout(DEADLINE, install).await;
+    let installed = installed.expect("the purge does not deadlock").is_ok();
+    node.shutdown().await;
+    installed
+}
+
+async fn last_purged(directory: &Path) -> Option<LogId<MemberId>> {
+    let mut log = LogStore::open(directory).unwrap();
+    log.get_log_state().await.unwrap().last_purged_log_id
+}
+
+/// Checks that both the start and `ctl server recover` fail with the problem and the next step.
+async fn assert_rejected(directory: &Path, problem: &str) {
+    let at_start = with_causes(&start_follower(directory).await.unwrap_err());
+    let at_recovery = with_causes(&Recovery::read(directory, 2).unwrap_err());
+    for error in [at_start, at_recovery] {
+        for expected in [problem, "ctl server delete", "restore a backup"] {
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_log_is_purged_only_after_a_received_snapshot_is_on_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path();
+    drop(write_log(data, &[0, 1, 2]).await);
+    // The snapshot cannot be written, which leaves the disk as a crash before the rename would.
+    let draft = data.join("snapshot.new");
+    std::fs::create_dir(&draft).unwrap();
+    assert!(!install_snapshot(data, 10).await);
+    assert_eq!(last_purged(data).await, None);
+    assert_eq!(super::offline::read(data).unwrap().index, 2);
+
+    std::fs::remove_dir(&draft).unwrap();
+    assert!(install_snapshot(data, 10).await);
+    assert_eq!(last_purged(data).await, Some(log_id(10)));
+    assert_eq!(super::offline::read(data).unwrap().index, 10);
+}
+
+#[tokio::test]
+async fn a_server_starts_after_a_crash_between_the_snapshot_and_the_purge() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path();
+    drop(write_log(data, &[0, 1, 2]).await);
+    snapshot::store(data, &snapshot_at(10)).unwrap();
+    let started = tokio::time::timeout(DEADLINE, start_follower(data)).await;
+    started.unwrap().unwrap().shutdown().await;
+    assert_eq!(last_purged(data).await, Some(log_id(10)));
+}
+
+#[tokio::test]
+async fn a_log_that_was_purged_beyond_its_snapshot_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path();
+    let mut log = write_log(data, &[0, 1, 2]).await;
+    log.purge(log_id(10)).await.unwrap();
+    drop(log);
+    assert_rejected(data, "entries 0 to 10").await;
+    snapshot::store(data, &snapshot_at(9)).unwrap();
+    assert_rejected(data, "entries 10 to 10").await;
+}
+
+#[tokio::test]
+async fn a_log_with_missing_entries_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    drop(write_log(directory.path(), &[0, 1, 5]).await);
+    assert_rejected(directory.path(), "entries 2 to 4").await;
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! file that is damaged inside.
 
 use std::collections::BTreeMap;
-use std::ops::RangeBounds;
+use std::ops::{Range, RangeBounds};
 use std::path::Path;
 
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
@@ -16,6 +16,9 @@ const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries")
 const CELLS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("cells");
 /// The log is read once at start and appended to from then on: a small cache is enough.
 const CACHE_BYTES: usize = 2 << 20;
+/// What the operator can do about a log that cannot be used.
+const NEXT_STEP: &str = "if the other servers have a majority, remove this one with `ctl server delete` and join it again with an \
+    empty data directory; otherwise run `ctl server recover` on another server, or restore a backup";
 
 /// Why the log cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +27,15 @@ pub(crate) enum LogError {
     File(#[from] redb::Error),
     #[error("a log entry cannot be read: the file is damaged or of a newer version")]
     Decode(#[from] rmp_serde::decode::Error),
+    #[error(
+        "log entries {first} to {last} are in neither the snapshot nor the log; {}",
+        NEXT_STEP
+    )]
+    Gap { first: u64, last: u64 },
+    #[error(
+        "the log was not purged because the snapshot could not be stored; the previous error has the cause"
+    )]
+    SnapshotNotStored,
     #[error("the log is closed")]
     Closed,
     #[error("a log entry cannot be written")]
@@ -93,6 +105,18 @@ impl LogFile {
             return Ok(None);
         };
         Ok(Some(decode(bytes.value())?))
+    }
+
+    /// Returns the first range of indexes, from `start` on, that is missing before a later entry.
+    pub(super) fn first_gap(&self, start: u64) -> Result<Option<Range<u64>>, LogError> {
+        let entries = self.0.begin_read()?.open_table(ENTRIES)?;
+        for (expected, row) in (start..).zip(entries.range(start..)?) {
+            let (index, _) = row?;
+            if index.value() != expected {
+                return Ok(Some(expected..index.value()));
+            }
+        }
+        Ok(None)
     }
 
     pub(super) fn last(&self) -> Result<Option<Vec<u8>>, LogError> {
