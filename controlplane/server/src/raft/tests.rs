@@ -248,6 +248,32 @@ async fn a_log_with_missing_entries_is_rejected() {
     assert_rejected(directory.path(), "entries 2 to 4").await;
 }
 
+#[tokio::test]
+async fn a_log_with_a_flipped_bit_is_rejected() {
+    const NAME: &str = "a-cluster-name-to-damage";
+    let directory = tempfile::tempdir().unwrap();
+    let mut log = LogStore::open(directory.path()).unwrap();
+    let entry = Entry::<TypeConfig> {
+        log_id: log_id(0),
+        payload: EntryPayload::Normal(Proposal {
+            commands: vec![Command::DeleteCluster {
+                cluster: ClusterName::new(NAME.to_owned()),
+            }],
+            ..Proposal::default()
+        }),
+    };
+    log.blocking_append([entry]).await.unwrap();
+    drop(log);
+    let path = directory.path().join("log.redb");
+    let mut bytes = std::fs::read(&path).unwrap();
+    let at = bytes
+        .windows(NAME.len())
+        .position(|window| window == NAME.as_bytes());
+    bytes[at.unwrap()] ^= 2;
+    std::fs::write(&path, bytes).unwrap();
+    assert_rejected(directory.path(), "log.redb is damaged").await;
+}
+
 #[test]
 fn a_proposal_without_time_and_authors_can_be_read() {
     let commands = vec![Command::DismissServer { id: 2 }];

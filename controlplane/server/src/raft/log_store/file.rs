@@ -1,13 +1,15 @@
 //! The log's file: a table of entries and a few cells, in redb.
 //!
-//! Every commit is one transaction with one fsync. redb undoes a torn tail by itself and refuses a
-//! file that is damaged inside.
+//! Every commit is one transaction with one fsync. redb undoes a torn tail by itself. It verifies
+//! the checksum of every page when it opens the file.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeBounds};
 use std::path::Path;
 
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
+use redb::{
+    Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition,
+};
 use serde::de::DeserializeOwned;
 
 use crate::raft::decode;
@@ -32,6 +34,8 @@ pub(crate) enum LogError {
         NEXT_STEP
     )]
     Gap { first: u64, last: u64 },
+    #[error("log.redb is damaged ({detail}); {}", NEXT_STEP)]
+    Damaged { detail: String },
     #[error(
         "the log was not purged because the snapshot could not be stored; the previous error has the cause"
     )]
@@ -53,10 +57,10 @@ macro_rules! from_redb {
 }
 
 from_redb!(
-    redb::DatabaseError,
+    DatabaseError,
     redb::TransactionError,
     redb::TableError,
-    redb::StorageError,
+    StorageError,
     redb::CommitError
 );
 
@@ -91,7 +95,14 @@ impl LogFile {
         let path = directory.join("log.redb");
         let database = Database::builder()
             .set_cache_size(CACHE_BYTES)
-            .create(path)?;
+            .set_check_integrity_on_open(true)
+            .create(path)
+            .map_err(|error| match error {
+                DatabaseError::Storage(StorageError::Corrupted(detail)) => {
+                    LogError::Damaged { detail }
+                }
+                other => LogError::from(other),
+            })?;
         let write = database.begin_write()?;
         write.open_table(ENTRIES)?;
         write.open_table(CELLS)?;
