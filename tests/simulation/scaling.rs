@@ -49,6 +49,7 @@ fn service(name: &str) -> ServiceId {
 
 fn alarm(policy: &str, comparison: Comparison, threshold: f64) -> (String, Alarm) {
     let metric = Metric {
+        namespace: "AWS/ECS".to_owned(),
         name: "CPUUtilization".to_owned(),
         dimensions: [("ServiceName".to_owned(), "worker".to_owned())].into(),
         ..Metric::default()

@@ -1,7 +1,11 @@
 //! What an alarm makes of its datapoints: it is in ALARM when M of the last N periods breach its threshold.
 //!
 //! The periods slide: they end at the last multiple of ten seconds, where samples are taken.
+//!
+//! Custom metrics can arrive late. As in CloudWatch's evaluation range, older datapoints then replace the missing ones. The control
+//! plane's own samples are never late, so a gap in them counts at once.
 
+pub mod builtin;
 mod expression;
 mod statistic;
 
@@ -14,6 +18,9 @@ use crate::state::alarm::{AlarmChange, AlarmState, Transition};
 use crate::{Command, Timestamp};
 pub use expression::Expression;
 pub use statistic::Statistic;
+
+/// How many extra periods are read for a custom metric. A publisher that reports each period after its end needs both.
+const LATE_PERIODS: u32 = 2;
 
 /// A statistic of a metric, by CloudWatch's names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -101,7 +108,7 @@ pub struct Condition {
 pub struct Evaluation {
     pub state: AlarmState,
     pub reason: String,
-    /// The datapoint of the newest period.
+    /// The datapoint of the newest period that has been reported.
     pub value: Option<f64>,
     /// When that period began.
     pub since: Timestamp,
@@ -203,30 +210,37 @@ impl Condition {
             threshold,
             ..
         } = *self;
-        let series = self.watched.series(
-            Window {
-                period_seconds,
-                periods,
-                end,
-            },
-            read,
-        )?;
-        let present = series.iter().flatten();
-        let breaching = present
+        let late_periods = if self.watched.has_custom_metric() {
+            LATE_PERIODS
+        } else {
+            0
+        };
+        let range = Window {
+            period_seconds,
+            periods: periods + late_periods,
+            end,
+        };
+        let series = self.watched.series(range, read)?;
+        let datapoints = series.iter().rev().flatten().take(periods as usize);
+        let breaching = datapoints
             .clone()
             .filter(|value| comparison.holds(**value, threshold))
             .count();
-        let missing = series.len() - present.count();
+        let present = datapoints.count();
+        let missing = periods as usize - present;
         let needed = self.datapoints_to_alarm as usize;
         let state = match self.missing {
             _ if breaching >= needed => AlarmState::Alarm,
             _ if breaching + missing < needed => AlarmState::Ok,
             MissingData::Breaching => AlarmState::Alarm,
             MissingData::Ignore => before,
-            MissingData::Missing if missing == series.len() => AlarmState::InsufficientData,
+            MissingData::Missing if present == 0 => AlarmState::InsufficientData,
             MissingData::Missing | MissingData::NotBreaching => AlarmState::Ok,
         };
-        let value = series.last().copied().flatten();
+        let (age, value) = (0..=late_periods)
+            .zip(series.iter().rev().copied())
+            .find(|(_, value)| value.is_some())
+            .unwrap_or((0, None));
         let mut reason = format!(
             "{breaching} of {periods} periods of {period_seconds} s were {comparison} {threshold}"
         );
@@ -236,7 +250,7 @@ impl Condition {
         if let Some(value) = value {
             reason += &format!(", the newest was {}", (value * 1000.0).round() / 1000.0);
         }
-        let since = Timestamp(end.0 - i64::from(period_seconds) * 1000);
+        let since = Timestamp(end.0 - i64::from(age + 1) * i64::from(period_seconds) * 1000);
         Ok(Evaluation {
             state,
             reason,
@@ -283,5 +297,65 @@ mod tests {
                 condition.evaluate(before, Timestamp(0), &|_, _| Result::Ok(series.clone()));
             assert_eq!(found.unwrap().state, expected, "{digits} {missing:?}");
         }
+    }
+
+    /// Evaluates "above 5 for `periods` minutes" at minute 10. Each digit is a minute's datapoint, and the last is the newest.
+    fn evaluate(namespace: &str, periods: u32, missing: MissingData, digits: &str) -> Evaluation {
+        let condition = Condition {
+            watched: Expression::Metric(Metric {
+                namespace: namespace.to_owned(),
+                ..Metric::default()
+            }),
+            period_seconds: 60,
+            periods,
+            datapoints_to_alarm: periods,
+            comparison: Comparison::Greater,
+            threshold: 5.0,
+            missing,
+        };
+        let evaluation = condition.evaluate(AlarmState::Ok, Timestamp(600_000), &|_, window| {
+            let digits = digits.chars().skip(digits.len() - window.periods as usize);
+            Ok(digits
+                .map(|digit| digit.to_digit(10).map(f64::from))
+                .collect())
+        });
+        evaluation.unwrap()
+    }
+
+    #[test]
+    fn older_datapoints_replace_those_that_have_not_arrived_yet() {
+        use MissingData::{Breaching, Missing, NotBreaching};
+        for (periods, missing, digits, expected) in [
+            (1, Missing, "9--", AlarmState::Alarm),
+            (1, Missing, "91-", AlarmState::Ok),
+            (1, Missing, "9---", AlarmState::InsufficientData),
+            (1, Breaching, "1--", AlarmState::Ok),
+            (1, Breaching, "1---", AlarmState::Alarm),
+            (3, Missing, "999--", AlarmState::Alarm),
+            (3, NotBreaching, "199-9", AlarmState::Alarm),
+            (3, Breaching, "1-9-9", AlarmState::Ok),
+            (3, Missing, "99991", AlarmState::Ok),
+        ] {
+            let state = evaluate("shop", periods, missing, digits).state;
+            assert_eq!(state, expected, "{digits} {missing:?}");
+        }
+    }
+
+    #[test]
+    fn a_late_datapoint_is_reported_with_its_own_period() {
+        let evaluation = evaluate("shop", 3, MissingData::Missing, "789--");
+        assert_eq!(
+            evaluation.reason,
+            "3 of 3 periods of 60 s were greater than 5, the newest was 9"
+        );
+        assert_eq!(evaluation.value, Some(9.0));
+        assert_eq!(evaluation.since, Timestamp(420_000));
+    }
+
+    #[test]
+    fn a_gap_in_a_built_in_metric_counts_at_once() {
+        let evaluation = evaluate("AWS/ECS", 1, MissingData::Breaching, "11-");
+        assert_eq!(evaluation.state, AlarmState::Alarm);
+        assert_eq!(evaluation.value, None);
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use super::{Metric, Read, Series, Window};
+use super::{Metric, Read, Series, Window, builtin};
 
 /// With those of the expressions that it names. It bounds the stack and the reads, and ends a circle of names.
 const MOST_TERMS: usize = 50;
@@ -69,6 +69,14 @@ impl Expression {
             value.is_finite().then_some(value)
         });
         Ok(combined.collect())
+    }
+
+    pub(super) fn has_custom_metric(&self) -> bool {
+        match self {
+            Self::Metric(metric) => !builtin::is_reserved(&metric.namespace),
+            Self::Number(_) => false,
+            Self::Binary(_, left, right) => left.has_custom_metric() || right.has_custom_metric(),
+        }
     }
 
     fn has_metric(&self) -> bool {

@@ -15,7 +15,6 @@ use roadstead_store::promql::quantile;
 
 use super::{INTERVAL, now};
 use names::Kind;
-pub(crate) use names::is_own;
 
 pub(crate) type Dimensions = BTreeMap<String, String>;
 

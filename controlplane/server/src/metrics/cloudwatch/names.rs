@@ -193,11 +193,6 @@ const SCOPES: &[Scope] = &[
     scope(ELB, &[BALANCER], "listener", REQUESTS),
 ];
 
-/// Tells whether only the control plane writes to a namespace.
-pub(crate) fn is_own(namespace: &str) -> bool {
-    namespace.starts_with("AWS/") || namespace == INSIGHTS
-}
-
 pub(super) fn all() -> impl Iterator<Item = (&'static Scope, &'static Name)> {
     SCOPES
         .iter()

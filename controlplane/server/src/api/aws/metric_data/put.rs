@@ -1,5 +1,6 @@
 //! `PutMetricData`: samples of clients' own metrics. A request is kept whole or refused whole.
 
+use roadstead_core::alarm::builtin;
 use roadstead_store::metrics::{Point, Tier};
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +8,7 @@ use super::{Dimension, at_most, invalid, named, text, time};
 use crate::api::Api;
 use crate::error::Refusal;
 use crate::metrics;
-use crate::metrics::cloudwatch::{custom, is_own};
+use crate::metrics::cloudwatch::custom;
 
 /// CloudWatch's limits.
 const MOST_DATA: usize = 1000;
@@ -55,7 +56,7 @@ pub(super) async fn put(
     api: &Api,
     request: PutMetricDataRequest,
 ) -> Result<PutMetricDataResponse, Refusal> {
-    if is_own(&request.namespace) {
+    if builtin::is_reserved(&request.namespace) {
         return Err(invalid(
             "The control plane writes the namespaces AWS/* and ECS/ContainerInsights; choose another Namespace.",
         ));
