@@ -120,7 +120,14 @@ impl<'a> Search<'a> {
                 Action::Fixed(response) => return Err(rule::fixed(response, rule.priority)),
             };
             tried.rule = Some(rule.priority);
+            let is_available = |target: &Arc<Target>| {
+                target.is_healthy()
+                    && !target.is_ejected(now)
+                    && !target.is_draining()
+                    && !tried.excludes(target)
+            };
             let mut group = stickiness::group(asked.headers, forward)
+                .or_else(|| stickiness::group_of_target(asked.headers, forward, is_available))
                 .or_else(|| forward.choose(self.draw))
                 .ok_or(Refusal::NoTarget)?;
             if group.remote || group.failover.is_some() {

@@ -35,6 +35,22 @@ pub(super) fn group<'a>(headers: &HeaderMap, forward: &'a Shares) -> Option<&'a 
     found.map(|choice| &choice.group)
 }
 
+/// Returns the group of the client's target, if the rule has several groups, the group has a weight and the target `is_available`.
+/// A deployment splits a rule between two groups without turning on the rule's own stickiness.
+pub(super) fn group_of_target<'a>(
+    headers: &HeaderMap,
+    forward: &'a Shares,
+    is_available: impl Fn(&Arc<Target>) -> bool,
+) -> Option<&'a Arc<TargetGroup>> {
+    if forward.groups.len() < 2 {
+        return None;
+    }
+    let choices = forward.groups.iter().filter(|choice| choice.weight > 0);
+    choices.map(|choice| &choice.group).find(|group| {
+        target(headers, group).is_some_and(|index| is_available(&group.targets[index]))
+    })
+}
+
 /// Returns the index of the target that the client remembers; the caller checks whether it is fit.
 pub(super) fn target(headers: &HeaderMap, group: &TargetGroup) -> Option<usize> {
     let mark = match group.stickiness.as_ref()? {

@@ -288,6 +288,38 @@ async fn a_client_stays_with_its_target_until_that_one_drains() {
 }
 
 #[tokio::test]
+async fn a_sticky_client_stays_with_its_target_while_a_canary_splits_the_rule() {
+    let (old, new) = (Backend::text("old").await, Backend::text("new").await);
+    let mut lb = Lb::start(&[target("o", old.address)]).await;
+    let revision = lb.change(|table| {
+        let green = group("green", &[target("n", new.address)]);
+        table.target_groups.push(green);
+        for target_group in &mut table.target_groups {
+            target_group.stickiness = Some(lb::Stickiness {
+                seconds: 60,
+                application_cookie: String::new(),
+            });
+        }
+    });
+    lb.until(|report| report.table_revision == revision).await;
+    let mut connection = lb.connect().await;
+    let first = connection.get("/").await;
+    let cookie = first.header("set-cookie").unwrap();
+    let cookie = cookie.split(';').next().unwrap();
+    let sticky = format!("GET / HTTP/1.1\r\nHost: h\r\nCookie: {cookie}\r\n\r\n");
+    for (weight, expected) in [(1, "old"), (0, "new")] {
+        let revision = lb.change(|table| {
+            table.listeners[0].rules = vec![rule(&[], &[], &[("web", weight), ("green", 99)])];
+        });
+        lb.until(|report| report.table_revision == revision).await;
+        for _ in 0..20 {
+            connection.send(&sticky).await;
+            assert_eq!(connection.answer().await.text(), expected);
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_session_of_the_application_stays_with_its_target() {
     let session = |name: &'static str| {
         Backend::http(move |request| async move {
