@@ -177,6 +177,10 @@ impl Registry {
             self.targets.insert(key, entry);
         }
         let mark = mark(&group.arn);
+        let deployment_traffic = (!group.deployment.is_empty()).then(|| {
+            self.deployments
+                .of(&group.arn, &group.deployment, number, workers)
+        });
         Arc::new(TargetGroup {
             arn: group.arn,
             mark,
@@ -193,6 +197,7 @@ impl Registry {
             waiting: group.waiting,
             room,
             traffic,
+            deployment_traffic,
         })
     }
 

@@ -75,6 +75,8 @@ pub(crate) struct TargetGroup {
     /// Where requests wait for a target.
     pub(crate) room: Arc<Room>,
     pub(crate) traffic: Arc<Traffic>,
+    /// The counters of its service's primary deployment, for requests that reach no target.
+    pub(crate) deployment_traffic: Option<Arc<Traffic>>,
 }
 
 /// Which requests wait for a target, and for how long.
@@ -133,6 +135,14 @@ impl TargetGroup {
         lb::Traffic {
             waiting: u32::try_from(self.room.waiting()).unwrap_or(u32::MAX),
             ..self.traffic.report(&self.arn, self.name())
+        }
+    }
+
+    /// Counts the load balancer's error response to a request that reached no target.
+    pub(crate) fn count_gateway_error(&self, worker: usize) {
+        self.traffic.gateway_error(worker);
+        if let Some(deployment) = &self.deployment_traffic {
+            deployment.gateway_error(worker);
         }
     }
 

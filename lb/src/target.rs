@@ -126,6 +126,14 @@ impl Target {
         }
     }
 
+    /// Counts the load balancer's error response to a request that failed here, for its group and its deployment.
+    pub(crate) fn count_gateway_error(&self, worker: usize) {
+        self.group_context.traffic.gateway_error(worker);
+        if let Some(deployment) = &*self.deployment.load() {
+            deployment.gateway_error(worker);
+        }
+    }
+
     /// Says where the answers of its deployment are counted from now on.
     pub(crate) fn set_deployment(&self, traffic: Arc<Traffic>) {
         self.deployment.store(Some(traffic));

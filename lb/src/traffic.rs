@@ -120,6 +120,12 @@ impl Traffic {
         }
     }
 
+    /// Counts a 502, 503 or 504 that the load balancer sent because no target answered.
+    pub(crate) fn gateway_error(&self, worker: usize) {
+        let [.., server_errors] = &self.shards[worker].by_load_balancer;
+        server_errors.add(1);
+    }
+
     pub(crate) fn failed(&self, worker: usize) {
         self.shards[worker].failed.add(1);
     }

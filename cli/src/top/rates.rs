@@ -122,8 +122,9 @@ impl Rates {
             row: sum.row(sum.own_errors, bounds),
             sent_bytes: sum.sent_bytes,
         });
+        // Most failures are in both counts. A 503 is only an own error, and an incomplete response is only a failure.
         let groups = groups.into_values().map(|sum: Sum| GroupRow {
-            row: sum.row(sum.failed, bounds),
+            row: sum.row(sum.failed.max(sum.own_errors), bounds),
             retried: sum.retried,
             waiting: sum.waiting,
         });
@@ -353,6 +354,21 @@ mod tests {
         let row = &rates.listeners[0].row;
         assert_eq!((rates.load_balancer_nodes, row.requests), (2, 50.0));
         assert_eq!(row.p50, Some(1.375), "30 of the 80 between one and two");
+    }
+
+    #[test]
+    fn a_target_group_without_targets_shows_its_requests_as_failed() {
+        let report = |errors: u64| NodeReport {
+            target_groups: vec![Traffic {
+                arn: "web".to_owned(),
+                by_load_balancer: vec![0, 0, 0, 0, errors],
+                ..Traffic::default()
+            }],
+            ..node("a", "1", 0, &[0, 0, 0])
+        };
+        let rates = between(vec![report(0)], vec![report(20)]);
+        let row = &rates.target_groups[0].row;
+        assert_eq!((row.requests, row.failed), (10.0, 10.0));
     }
 
     #[test]

@@ -275,11 +275,12 @@ pub(super) async fn connected<T>(
 
 fn fail(mut ticket: Ticket, why: Failure) -> Refusal {
     ticket.failed();
+    ticket.target().count_gateway_error(ticket.worker());
     Refusal::Target(why)
 }
 
 /// Returns the answer to a request whose time with a target was interrupted.
-pub(super) fn interrupt(ticket: Ticket, interrupted: Interrupted) -> Refusal {
+fn interrupt(ticket: Ticket, interrupted: Interrupted) -> Refusal {
     let why = match interrupted {
         // The ticket itself recognizes that this is a cut, and not a failure.
         Interrupted::Cut => Failure::Cut,

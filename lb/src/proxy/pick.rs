@@ -29,6 +29,8 @@ enum Decision {
     Go(Picked),
     /// There is no target yet. The number is how many calls the waiting room had had at the time of the look.
     Wait(Arc<TargetGroup>, u64),
+    /// The group has no target for the request.
+    Refuse(Arc<TargetGroup>, Refusal),
 }
 
 /// The search for a target of one request.
@@ -78,16 +80,37 @@ impl<'a> Search<'a> {
                     // Gives back the last ticket, so that its target can drain meanwhile.
                     self.tried.passed_on();
                     let (clock, again_at) = (&self.responder.progress.clock, self.tried.again_at());
-                    self.turn.wait(clock, &group, calls, again_at).await?;
+                    if let Err(refusal) = self.turn.wait(clock, &group, calls, again_at).await {
+                        self.count_gateway_error(&group);
+                        return Err(refusal.into());
+                    }
                     self.tried.forget_unreachable(self.turn.now());
                 }
                 // The request's own last ticket may be what fills the target.
-                Err(OwnAnswer::Refusal(Refusal::Overload)) if self.tried.may_fill_a_target() => {
+                Ok(Decision::Refuse(_, Refusal::Overload)) if self.tried.may_fill_a_target() => {
                     self.tried.passed_on();
+                }
+                Ok(Decision::Refuse(group, refusal)) => {
+                    self.count_gateway_error(&group);
+                    return Err(self.tried.in_vain(refusal).into());
                 }
                 Err(OwnAnswer::Refusal(refusal)) => return Err(self.tried.in_vain(refusal).into()),
                 Err(answer) => return Err(answer),
             }
+        }
+    }
+
+    /// Counts the error response against the last target that was tried, or else against the group.
+    #[cold]
+    fn count_gateway_error(&self, group: &TargetGroup) {
+        // A TCP connection gets no response.
+        if matches!(self.kind, Kind::Connection) {
+            return;
+        }
+        let worker = self.responder.client.worker;
+        match &self.tried.last {
+            Some(ticket) => ticket.target().count_gateway_error(worker),
+            None => group.count_gateway_error(worker),
         }
     }
 
@@ -162,7 +185,7 @@ impl<'a> Search<'a> {
             let chosen = chosen.filter(|index| !may_wait || seen.is_ready(*index));
             match chosen {
                 Some(_) if tried.spares_the_last() && seen.untouched() < 2 => {
-                    return Err(Refusal::NoTarget.into());
+                    return Ok(Decision::Refuse(Arc::clone(group), Refusal::NoTarget));
                 }
                 Some(index) if !enough => {
                     let target = &group.targets[index];
@@ -193,7 +216,7 @@ impl<'a> Search<'a> {
                     } else {
                         Refusal::NoTarget
                     };
-                    return Err(refusal.into());
+                    return Ok(Decision::Refuse(Arc::clone(group), refusal));
                 }
             }
         }

@@ -12,7 +12,7 @@ use rustls::server::Acceptor;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tracing::debug;
 
-use super::attempt::{connected, interrupt};
+use super::attempt::connected;
 use super::kind::Kind;
 use super::pick::Search;
 use super::tunnel::{Side, Tunnel};
@@ -100,7 +100,7 @@ async fn connect(
     let begun = responder.progress.begin();
     let mut search = Search::new(responder, asked, Kind::Connection, begun);
     loop {
-        let ticket = match search.next().await {
+        let mut ticket = match search.next().await {
             Ok(picked) => picked.ticket,
             Err(OwnAnswer::Refusal(refusal)) => {
                 debug!(client = %client.address, ?refusal, "no target for a connection");
@@ -117,8 +117,8 @@ async fn connect(
                 return Some((connection, ticket));
             }
             Ok(Err(why)) => drop(search.tried.unreachable(ticket, why)),
-            Err(interrupted) => {
-                interrupt(ticket, interrupted);
+            Err(_interrupted) => {
+                ticket.failed();
                 return None;
             }
         }

@@ -17,12 +17,12 @@ pub(super) struct Deployments(BTreeMap<(String, String), Kept>);
 #[derive(Debug)]
 struct Kept {
     traffic: Arc<Traffic>,
-    /// The number of the last table in which it has a target.
+    /// The number of the last table in which it has a target or is the primary deployment.
     table: u64,
 }
 
 impl Deployments {
-    /// Returns the counters of a deployment that has a target in the table with this number.
+    /// Returns the counters of a deployment that the table with this number names.
     pub(super) fn of(
         &mut self,
         group: &str,
@@ -39,7 +39,7 @@ impl Deployments {
         Arc::clone(&kept.traffic)
     }
 
-    /// Forgets the deployments that have no target in the table with this number, except the last `MOST_RETIRED`.
+    /// Forgets the deployments that the table with this number does not name, except the last `MOST_RETIRED`.
     pub(super) fn retire(&mut self, table: u64) {
         let retired = self.0.iter().filter(|(_, kept)| kept.table != table);
         let mut retired: Vec<_> = retired

@@ -1,8 +1,8 @@
 //! Answers are counted for the deployment of the target that gave them.
 
-use roadstead_proto::lb::{NodeReport, Target};
+use roadstead_proto::lb::{NodeReport, Target, Traffic};
 
-use crate::harness::{Backend, Lb, free_address, target, text};
+use crate::harness::{Backend, Lb, free_address, get, target, text};
 
 fn of(deployment: &str, backend: std::net::SocketAddr) -> Target {
     Target {
@@ -65,4 +65,28 @@ async fn a_failed_attempt_counts_against_its_deployment_although_another_one_ans
     assert!(retried > 0, "no request met the target that is gone");
     assert_eq!(counted(&report, "new"), [0, 0, 0, retried]);
     assert_eq!(counted(&report, "old"), [4, 0, 4, 0]);
+}
+
+/// Returns the load balancer's own 5xx responses for a target group or a deployment.
+fn gateway_errors(all: &[Traffic], name: &str) -> Option<u64> {
+    let traffic = all.iter().find(|traffic| traffic.name == name)?;
+    Some(traffic.by_load_balancer[4])
+}
+
+#[tokio::test]
+async fn errors_during_an_outage_count_against_the_target_group_and_its_deployments() {
+    let mut lb = Lb::start(&[]).await;
+    for _ in 0..3 {
+        assert_eq!(get(lb.address, "/").await.status, 503);
+    }
+    lb.retarget(&[of("old", free_address())]).await;
+    for _ in 0..2 {
+        assert_eq!(get(lb.address, "/").await.status, 502);
+    }
+    lb.until(|report| {
+        gateway_errors(&report.target_groups, "web") == Some(5)
+            && gateway_errors(&report.deployments, "d1") == Some(3)
+            && gateway_errors(&report.deployments, "old") == Some(2)
+    })
+    .await;
 }

@@ -40,11 +40,8 @@ pub(super) fn sample(
     });
     let pairs: Vec<Pair<'_>> = pairs.collect();
     for ((listener, port), counted) in count(&pairs, |report| &report.listeners) {
-        counted.record(
-            round,
-            "listener",
-            &[("load_balancer", part(listener, 2)), ("port", port)],
-        );
+        let labels = [("load_balancer", part(listener, 2)), ("port", port)];
+        counted.record(round, "listener", &labels, counted.requests());
     }
     target_groups(round, state, &pairs);
     deployments(round, state, &pairs);
@@ -71,14 +68,16 @@ fn target_groups(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]
     for ((group, _), counted) in count(pairs, |report| &report.target_groups) {
         let name = part(group, 1);
         let labels = [("target_group", name)];
-        counted.record(round, "target_group", &labels);
+        // These are AWS's RequestCount and RequestCountPerTarget, which omit requests that reached no target.
+        let requests: f64 = counted.by_target.iter().sum();
+        counted.record(round, "target_group", &labels, requests);
         let healthy = targets
             .get(name)
             .map_or(1.0, |(healthy, _)| healthy.max(1.0));
         round.counter(
             "target_group_requests_per_target_total",
             &labels,
-            counted.requests() / healthy,
+            requests / healthy,
             1,
         );
     }
@@ -111,7 +110,7 @@ fn deployments(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]) 
             ("deployment", deployment),
             ("target_group", part(group, 1)),
         ];
-        counted.record(round, "deployment", &labels);
+        counted.record(round, "deployment", &labels, counted.requests());
     }
 }
 
@@ -165,8 +164,8 @@ impl Counted {
     }
 
     /// Series of classes and times begin with their first answer, so that an idle group has few. Those of 5xx are always there.
-    fn record(&self, round: &mut Round<'_>, of: &str, labels: &Labels<'_>) {
-        round.counter(&format!("{of}_requests_total"), labels, self.requests(), 1);
+    fn record(&self, round: &mut Round<'_>, of: &str, labels: &Labels<'_>, requests: f64) {
+        round.counter(&format!("{of}_requests_total"), labels, requests, 1);
         round.counter(
             &format!("{of}_failed_requests_total"),
             labels,
@@ -247,5 +246,32 @@ mod tests {
             round(40, &[("new a", 14, 4), ("b", 530, 110)]),
             Some((9.0, 19.0))
         );
+    }
+
+    #[test]
+    fn the_load_balancers_errors_do_not_change_a_target_groups_request_count() {
+        let web = Traffic {
+            arn: "web".to_owned(),
+            by_target: vec![0, 2],
+            by_load_balancer: vec![0, 0, 0, 0, 7],
+            ..Traffic::default()
+        };
+        let reports = vec![Arc::new(NodeReport {
+            target_groups: vec![web],
+            ..NodeReport::default()
+        })];
+        let points =
+            Sampler::default().sample(10, &ClusterState::default(), BTreeMap::new(), reports);
+        let sum = |name: &str, by: &str| -> f64 {
+            let name = format!("roadstead_target_group_{name}");
+            points
+                .iter()
+                .filter(|(series, _)| series.name() == name && series.label("by") == by)
+                .map(|(_, point)| point.sum)
+                .sum()
+        };
+        assert_eq!(sum("answers_total", "load_balancer"), 7.0);
+        assert_eq!(sum("requests_total", ""), 2.0);
+        assert_eq!(sum("requests_per_target_total", ""), 2.0);
     }
 }
