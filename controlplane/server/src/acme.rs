@@ -25,7 +25,7 @@ use crate::sealing::{self, Sealing};
 use crate::store::Store;
 use crate::store::document;
 use crate::{certificate, clock};
-use client::{Client, encode, list, member};
+use client::{Client, RequestError, encode, list, member};
 
 const TICK: Duration = Duration::from_secs(1);
 const AT_ONCE: usize = 4;
@@ -33,6 +33,8 @@ const LONGEST_ATTEMPT: Duration = Duration::from_secs(120);
 /// How long load balancers are waited for. One that is gone must not keep a certificate from being renewed.
 const SPREADING: Duration = Duration::from_secs(5);
 const LONGEST_TOKEN: usize = 128;
+/// Comes before the authority's own words in a failure, because a long failure is truncated.
+const REGISTER: &str = "run `ctl certificate register` to create a new account";
 
 /// Only its text is used: it is kept in the order.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -98,14 +100,10 @@ impl Orders {
         let account = Account::of(&state)?;
         let key = self.sealing.open(Account::NAME, &account.key).await?;
         let ca_bundle = account.ca_bundle.as_deref();
-        let mut client =
-            Client::connect(&account.directory, ca_bundle, &key, Some(account.url)).await?;
+        let account_url = Some(account.url.clone());
+        let mut client = Client::connect(&account.directory, ca_bundle, &key, account_url).await?;
 
-        let identifier = |name: &String| json!({"type": "dns", "value": name});
-        let identifiers: Vec<_> = order.domains.iter().map(identifier).collect();
-        let url = client
-            .create("newOrder", json!({"identifiers": identifiers}))
-            .await?;
+        let url = Box::pin(self.place(&mut client, &account, order)).await?;
         let proven = self.prove(&mut client, &url, order, method, reign).await;
         proven.map_err(|why| format!("{}: {why}", method.name()))?;
 
@@ -121,6 +119,44 @@ impl Orders {
         let chain = client.download(member(&valid, "certificate")?).await?;
         self.keep(order, &chain, key.serialize_pem().as_bytes())
             .await
+    }
+
+    /// Places the order and returns its URL. Registers again first if the authority has lost the account.
+    async fn place(
+        &self,
+        client: &mut Client,
+        account: &Account,
+        order: &Order,
+    ) -> Result<String, Failure> {
+        let identifier = |name: &String| json!({"type": "dns", "value": name});
+        let identifiers: Vec<_> = order.domains.iter().map(identifier).collect();
+        let payload = json!({"identifiers": identifiers});
+        let mut placed = client.create("newOrder", payload.clone()).await;
+        if matches!(placed, Err(RequestError::UnknownAccount(_))) {
+            Box::pin(self.register_again(client, account)).await?;
+            placed = client.create("newOrder", payload).await;
+        }
+        Ok(placed.map_err(order_failure)?)
+    }
+
+    async fn register_again(&self, client: &mut Client, lost: &Account) -> Result<(), Failure> {
+        let url = client.register_again().await.map_err(|error| {
+            format!("the authority has lost the account, and registering again failed; {REGISTER}: {error}")
+        })?;
+        warn!(
+            account = url.as_str(),
+            "the certificate authority lost the account; registered again, without a contact address"
+        );
+        let stored = document::change(&self.store, Account::NAME, |_, known: Option<Account>| {
+            Ok(known.map(|mut known| {
+                // An account that the operator has registered meanwhile has another key.
+                if known.key == lost.key {
+                    known.url.clone_from(&url);
+                }
+                known
+            }))
+        });
+        stored.await.map(drop).map_err(told)
     }
 
     /// Proves those names of the order at `url` that the authority does not remember as proven.
@@ -238,6 +274,16 @@ async fn in_force(reign: &Reign, revision: u64) {
     while oldest() < Some(revision) && reported.changed().await.is_ok() {}
 }
 
+/// Explains why the authority did not accept an order.
+fn order_failure(error: RequestError) -> String {
+    match error {
+        RequestError::UnknownAccount(message) | RequestError::Unauthorized(message) => {
+            format!("the authority rejects the account; {REGISTER}: {message}")
+        }
+        RequestError::Other(message) => message,
+    }
+}
+
 fn is_token(text: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     (1..=LONGEST_TOKEN).contains(&text.len()) && text.bytes().all(allowed)
@@ -245,4 +291,34 @@ fn is_token(text: &str) -> bool {
 
 fn told(refusal: Refusal) -> Failure {
     Status::from(refusal).message().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use reqwest::StatusCode;
+
+    use super::*;
+
+    fn problem(kind: &str) -> RequestError {
+        let kind = format!("urn:ietf:params:acme:error:{kind}");
+        let problem = json!({"type": kind, "detail": "no"});
+        RequestError::from_problem(StatusCode::BAD_REQUEST, &problem)
+    }
+
+    #[test]
+    fn only_an_unknown_account_is_registered_again() {
+        let is_unknown = |kind: &str| matches!(problem(kind), RequestError::UnknownAccount(_));
+        assert!(is_unknown("accountDoesNotExist"));
+        assert!(!is_unknown("unauthorized"));
+        assert!(!is_unknown("rateLimited"));
+    }
+
+    #[test]
+    fn a_rejected_account_names_the_command_that_replaces_it() {
+        assert!(order_failure(problem("unauthorized")).contains("`ctl certificate register`"));
+        assert_eq!(
+            order_failure(problem("rateLimited")),
+            "the authority answers 400 Bad Request: no"
+        );
+    }
 }

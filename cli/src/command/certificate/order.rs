@@ -171,11 +171,21 @@ pub(in crate::command) async fn until_issued(
                 order.failure.as_deref().unwrap_or("no answer"),
             );
             return Err(Error::Unfit(format!(
-                "the certificate for {name} was not issued: {why}\nhint: the name must resolve to the load balancers, on port 80 or \
-                 443; the request is retried automatically, or run this command again to retry now"
+                "the certificate for {name} was not issued: {why}\nhint: {}",
+                hint(why)
             )));
         }
         tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// Mentions DNS only if a challenge failed. The control plane starts such a failure with the challenge type.
+fn hint(failure: &str) -> String {
+    let retry = "the request is retried automatically, or run this command again to retry now";
+    if failure.starts_with("http-01:") || failure.starts_with("tls-alpn-01:") {
+        format!("the name must resolve to the load balancers, on port 80 or 443; {retry}")
+    } else {
+        retry.to_owned()
     }
 }
 
@@ -183,4 +193,15 @@ async fn show(connection: &Connection, arn: &str) -> Result<(), Error> {
     connection.show(&describe(connection, arn).await?, |response| {
         output::certificate::detail(response.certificate.as_ref())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failed_challenge_is_blamed_on_dns() {
+        assert!(hint("http-01: the authority says: connection refused").contains("must resolve"));
+        assert!(!hint("the authority rejects the account").contains("must resolve"));
+    }
 }

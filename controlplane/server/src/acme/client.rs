@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{CONTENT_TYPE, LOCATION};
-use reqwest::{Response, Url};
+use reqwest::{Response, StatusCode, Url};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use serde_json::{Value, json};
@@ -18,6 +18,44 @@ const DEADLINE: Duration = Duration::from_secs(10);
 const MOST_NONCES: usize = 10;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+
+/// Why a signed request failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RequestError {
+    /// The authority has no record of the account, for example because it was reinstalled.
+    #[error("{0}")]
+    UnknownAccount(String),
+    /// The account may not make the request, for example because it was deactivated.
+    #[error("{0}")]
+    Unauthorized(String),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl RequestError {
+    /// Reads a problem document (6.7).
+    pub(super) fn from_problem(status: StatusCode, problem: &Value) -> Self {
+        let detail = problem["detail"].as_str().unwrap_or("no reason");
+        let message = format!("the authority answers {status}: {detail}");
+        match problem["type"].as_str() {
+            Some("urn:ietf:params:acme:error:accountDoesNotExist") => Self::UnknownAccount(message),
+            Some("urn:ietf:params:acme:error:unauthorized") => Self::Unauthorized(message),
+            _ => Self::Other(message),
+        }
+    }
+}
+
+impl From<String> for RequestError {
+    fn from(message: String) -> Self {
+        Self::Other(message)
+    }
+}
+
+impl From<RequestError> for String {
+    fn from(error: RequestError) -> Self {
+        error.to_string()
+    }
+}
 
 /// One conversation with an authority.
 pub(crate) struct Client {
@@ -71,11 +109,25 @@ impl Client {
     }
 
     /// Creates an account or an order, by its name in the directory; returns its URL.
-    pub(crate) async fn create(&mut self, what: &str, payload: Value) -> Result<String, String> {
+    pub(crate) async fn create(
+        &mut self,
+        what: &str,
+        payload: Value,
+    ) -> Result<String, RequestError> {
         let url = member(&self.directory, what)?.to_owned();
         let response = self.post(&url, Some(payload)).await?;
         header(&response, LOCATION.as_str())
-            .ok_or_else(|| format!("the answer to {what} has no Location"))
+            .ok_or_else(|| RequestError::Other(format!("the answer to {what} has no Location")))
+    }
+
+    /// Registers the same key again, and returns the URL of its account. If the key has an account by now, that one is returned (7.3.1).
+    pub(super) async fn register_again(&mut self) -> Result<String, RequestError> {
+        self.account = None;
+        // The first registration failed unless the operator agreed to the terms, or there were none.
+        let payload = json!({"termsOfServiceAgreed": true});
+        let url = self.create("newAccount", payload).await?;
+        self.account = Some(url.clone());
+        Ok(url)
     }
 
     pub(super) async fn download(&mut self, url: &str) -> Result<Vec<u8>, String> {
@@ -109,7 +161,7 @@ impl Client {
         &mut self,
         url: &str,
         payload: Option<Value>,
-    ) -> Result<Response, String> {
+    ) -> Result<Response, RequestError> {
         for _ in 0..MOST_NONCES {
             let nonce = self.take_nonce().await?;
             let request = self.http.post(self.own(url)?);
@@ -124,11 +176,12 @@ impl Client {
             // A proxy before the authority sends no JSON, and then the status is all there is.
             let problem = parse(&body_of(response).await?).unwrap_or_default();
             if problem["type"] != "urn:ietf:params:acme:error:badNonce" {
-                let detail = problem["detail"].as_str().unwrap_or("no reason");
-                return Err(format!("the authority answers {status}: {detail}"));
+                return Err(RequestError::from_problem(status, &problem));
             }
         }
-        Err(format!("the authority has refused {MOST_NONCES} nonces"))
+        Err(RequestError::Other(format!(
+            "the authority has refused {MOST_NONCES} nonces"
+        )))
     }
 
     /// Returns what proves that this account has the token (8.1).

@@ -50,10 +50,11 @@ pub(super) async fn register(
     }
     let contact = Vec::from_iter(request.email.as_ref().map(|to| format!("mailto:{to}")));
     let wanted = json!({"termsOfServiceAgreed": agrees, "contact": contact});
+    let url = client.create("newAccount", wanted).await;
     let new = Account {
         directory: directory.to_owned(),
         ca_bundle: request.ca_bundle.clone(),
-        url: client.create("newAccount", wanted).await.map_err(refused)?,
+        url: url.map_err(|error| refused(error.to_string()))?,
         key: api.services.sealing.seal(Account::NAME, &key).await?,
     };
     document::change(api, Account::NAME, |_, _| Ok(Some(new.clone()))).await?;
