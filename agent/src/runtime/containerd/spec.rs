@@ -148,13 +148,10 @@ fn linux(of: &Ingredients) -> Result<Linux, SpecError> {
         )
         .sysctl(sysctls(of));
     if !of.privileged() {
-        let capabilities = of.definition.linux_parameters.as_ref();
-        let capabilities = capabilities.and_then(|linux| linux.capabilities.as_ref());
-        let added = capabilities.map_or(&[][..], |capabilities| capabilities.add.as_slice());
         linux = linux
             .masked_paths(MASKED_PATHS.map(str::to_owned).to_vec())
             .readonly_paths(READONLY_PATHS.map(str::to_owned).to_vec())
-            .seccomp(seccomp::filter(added)?);
+            .seccomp(seccomp::filter(&process::allowed(of))?);
     }
     Ok(linux.build()?)
 }

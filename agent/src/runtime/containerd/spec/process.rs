@@ -163,7 +163,7 @@ fn capabilities(of: &Ingredients) -> Result<LinuxCapabilities, SpecError> {
 }
 
 /// Docker's set, with what the definition drops and adds.
-fn allowed(of: &Ingredients) -> Capabilities {
+pub(super) fn allowed(of: &Ingredients) -> Capabilities {
     if of.privileged() {
         return of.machine_capabilities.iter().copied().collect();
     }
