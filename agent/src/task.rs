@@ -110,6 +110,11 @@ pub struct Image {
     pub digest: String,
     /// The signal that asks its process to stop.
     pub stop_signal: i32,
+    /// The absolute paths that it declares with `VOLUME`. A path's position names its directory.
+    ///
+    /// Empty for a task that an older agent started, whose containers have those files in their writable layers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
 }
 
 /// How far the stop of a container has come. Not kept: the next agent begins anew.

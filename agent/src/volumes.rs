@@ -3,6 +3,7 @@
 //! ```text
 //! DATA_DIR/volumes/shared/NAME/GENERATION    outlives its tasks
 //! DATA_DIR/volumes/tasks/TASK/NAME           goes with its task
+//! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
 //! ```
 
 use std::fs;
@@ -22,6 +23,8 @@ pub struct VolumeMount {
     pub container_path: String,
     pub source: Source,
     pub read_only: bool,
+    /// The container has it by `volumesFrom`.
+    pub inherited: bool,
 }
 
 /// Where the content of a volume is.
@@ -37,6 +40,14 @@ pub enum Source {
         device: String,
         options: Vec<String>,
     },
+}
+
+/// A container whose volumes are mounted in the one that starts: that container itself, or one named by `volumesFrom`.
+#[derive(Debug, Clone, Copy)]
+struct Owner {
+    container: usize,
+    read_only: bool,
+    inherited: bool,
 }
 
 /// The extension of a directory that is not complete yet.
@@ -126,25 +137,33 @@ impl Volumes {
         names
     }
 
-    /// Returns the volumes of a container: its own, and those of others that it has by `volumesFrom`.
+    /// Returns the volumes of a container: its own, those of its image, and those of others that it has by `volumesFrom`.
     #[must_use]
     pub(crate) fn mounts(&self, task: &Task, container: usize) -> Vec<VolumeMount> {
         let mut mounts = Vec::new();
-        self.collect(task, container, false, &mut vec![container], &mut mounts);
+        let own = Owner {
+            container,
+            read_only: false,
+            inherited: false,
+        };
+        for owner in self.collect(task, own, &mut vec![container], &mut mounts) {
+            self.add_image_volumes(task, owner, &mut mounts);
+        }
         // What lies in another volume comes after it.
         mounts.sort_by_key(|mount| mount.container_path.matches('/').count());
         mounts
     }
 
+    /// Adds the mount points of `owner` and of its `volumesFrom` containers. Returns all those containers, each after the
+    /// ones that it inherits from, because an inherited volume takes precedence over a container's own image.
     fn collect(
         &self,
         task: &Task,
-        container: usize,
-        read_only: bool,
+        owner: Owner,
         seen: &mut Vec<usize>,
         mounts: &mut Vec<VolumeMount>,
-    ) {
-        let definition = &task.containers[container].definition;
+    ) -> Vec<Owner> {
+        let definition = &task.containers[owner.container].definition;
         for point in &definition.mount_points {
             let path = point.container_path.clone().unwrap_or_default();
             let mut volumes = task.definition.volumes.iter();
@@ -154,19 +173,65 @@ impl Volumes {
                 mounts.push(VolumeMount {
                     container_path: path,
                     source: self.source(&task.definition, volume),
-                    read_only: read_only
+                    read_only: owner.read_only
                         || point.read_only == Some(true)
                         || options(volume).any(|option| option == "ro"),
+                    inherited: owner.inherited,
                 });
             }
         }
+        let mut owners = Vec::new();
         for from in &definition.volumes_from {
             let name = from.source_container.as_deref().unwrap_or_default();
             let other = task.containers.iter().position(|one| one.name() == name);
-            if let Some(other) = other.filter(|other| !seen.contains(other)) {
-                seen.push(other);
-                let read_only = read_only || from.read_only == Some(true);
-                self.collect(task, other, read_only, seen, mounts);
+            if let Some(container) = other.filter(|other| !seen.contains(other)) {
+                let other = Owner {
+                    container,
+                    read_only: owner.read_only || from.read_only == Some(true),
+                    inherited: true,
+                };
+                seen.push(container);
+                owners.extend(self.collect(task, other, seen, mounts));
+            }
+        }
+        owners.push(owner);
+        owners
+    }
+
+    /// Adds an anonymous volume for each `VOLUME` of a container's image, unless something is already mounted there.
+    ///
+    /// Unlike Docker, this also skips a path inside a volume that outlives the task. An anonymous volume would hide the
+    /// files that are stored there, and delete new ones with the task.
+    fn add_image_volumes(&self, task: &Task, owner: Owner, mounts: &mut Vec<VolumeMount>) {
+        let container = &task.containers[owner.container];
+        let Some(image) = &container.image else {
+            return;
+        };
+        let of_task = self.of_task(&task.definition.id);
+        // A volume's name has no dot, so this cannot collide with one.
+        let directory = of_task.join(format!("image.{}", owner.container));
+        let linux = container.definition.linux_parameters.as_ref();
+        for (index, declared) in image.volumes.iter().enumerate() {
+            let path = Path::new(declared);
+            let is_mounted = mounts.iter().any(|mount| match &mount.source {
+                Source::Own(source) if source.starts_with(&of_task) => {
+                    path == Path::new(&mount.container_path)
+                }
+                Source::Own(_) | Source::Host(_) | Source::FileSystem { .. } => {
+                    path.starts_with(&mount.container_path)
+                }
+            });
+            let is_tmpfs = linux
+                .into_iter()
+                .flat_map(|linux| &linux.tmpfs)
+                .any(|tmpfs| tmpfs.container_path.as_deref().map(Path::new) == Some(path));
+            if !is_mounted && !is_tmpfs {
+                mounts.push(VolumeMount {
+                    container_path: declared.clone(),
+                    source: Source::Own(directory.join(index.to_string())),
+                    read_only: owner.read_only,
+                    inherited: owner.inherited,
+                });
             }
         }
     }
@@ -235,100 +300,4 @@ fn file_system(docker: &DockerVolumeConfiguration) -> Option<Source> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::task::fixture::{desired, now};
-    use roadstead_client::proto::ecs::{HostVolumeProperties, MountPoint, VolumeFrom};
-
-    fn volume(name: &str) -> Volume {
-        Volume {
-            name: Some(name.into()),
-            ..Volume::default()
-        }
-    }
-
-    fn docker(name: &str, scope: Option<&str>, options: &[(&str, &str)]) -> Volume {
-        let options = options.iter();
-        let options = options.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        Volume {
-            docker_volume_configuration: Some(DockerVolumeConfiguration {
-                scope: scope.map(str::to_owned),
-                driver_opts: options.collect(),
-                ..DockerVolumeConfiguration::default()
-            }),
-            ..volume(name)
-        }
-    }
-
-    fn point(volume: &str, path: &str, read_only: Option<bool>) -> MountPoint {
-        MountPoint {
-            source_volume: Some(volume.into()),
-            container_path: Some(path.into()),
-            read_only,
-        }
-    }
-
-    #[test]
-    fn each_kind_of_volume_has_its_place() {
-        let mut desired = desired("a1", &["db"]);
-        let mut host = volume("host");
-        host.host = Some(HostVolumeProperties {
-            source_path: Some("/srv".into()),
-        });
-        desired.volumes = vec![
-            volume("scratch"),
-            host,
-            docker("data", Some("shared"), &[]),
-            docker(
-                "nfs",
-                None,
-                &[("type", "nfs"), ("device", ":/x"), ("o", "addr=1.2.3.4,ro")],
-            ),
-            docker(
-                "bind",
-                None,
-                &[("type", "none"), ("device", "/mnt"), ("o", "bind")],
-            ),
-        ];
-        desired.containers[0].mount_points = ["scratch", "host", "data", "nfs", "bind"]
-            .map(|name| point(name, &format!("/{name}"), None))
-            .to_vec();
-        desired.volume_generations = [("data".to_owned(), 7)].into();
-        let task = Task::admit(&desired, now()).unwrap();
-        let mounts = Volumes::new("/v".into()).mounts(&task, 0);
-        let sources: Vec<Source> = mounts.into_iter().map(|mount| mount.source).collect();
-        assert_eq!(
-            sources,
-            [
-                Source::Own("/v/tasks/a1/scratch".into()),
-                Source::Host("/srv".into()),
-                Source::Own("/v/shared/data/7".into()),
-                Source::FileSystem {
-                    kind: "nfs".into(),
-                    device: ":/x".into(),
-                    options: vec!["addr=1.2.3.4".into(), "ro".into()],
-                },
-                Source::Host("/mnt".into()),
-            ]
-        );
-    }
-
-    #[test]
-    fn a_container_has_the_volumes_of_another_where_that_one_has_them() {
-        let mut desired = desired("a1", &["db", "backup"]);
-        desired.volumes = vec![volume("data"), volume("own")];
-        desired.containers[0].mount_points = vec![point("data", "/data", None)];
-        desired.containers[1].mount_points = vec![point("own", "/data/below", None)];
-        desired.containers[1].volumes_from = vec![VolumeFrom {
-            source_container: Some("db".into()),
-            read_only: Some(true),
-        }];
-        let task = Task::admit(&desired, now()).unwrap();
-        let mounts = Volumes::new("/v".into()).mounts(&task, 1);
-        let seen: Vec<_> = mounts
-            .iter()
-            .map(|mount| (mount.container_path.as_str(), mount.read_only))
-            .collect();
-        assert_eq!(seen, [("/data", true), ("/data/below", false)]);
-    }
-}
+mod tests;

@@ -14,6 +14,7 @@ fn image() -> Image {
     Image {
         digest: "sha256:x".into(),
         stop_signal: 3,
+        volumes: Vec::new(),
     }
 }
 

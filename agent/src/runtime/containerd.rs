@@ -199,9 +199,11 @@ impl Runtime for Containerd {
             Ok(ready) => {
                 let config = ready.config.config().as_ref();
                 let signal = config.and_then(|config| config.stop_signal().clone());
+                let volumes = config.and_then(|config| config.volumes().as_deref());
                 Ok(Image {
                     digest: ready.digest.clone(),
                     stop_signal: image::stop_signal(signal.as_deref()),
+                    volumes: volume::declared(volumes.unwrap_or_default()),
                 })
             }
             Err(error) if error.is_absence() => Err(RuntimeError::Unavailable(error.into())),

@@ -195,6 +195,7 @@ mod tests {
         Image {
             digest: "sha256:1".into(),
             stop_signal: 15,
+            volumes: Vec::new(),
         }
     }
 

@@ -8,10 +8,10 @@ use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 
 const BUSYBOX: &str = "/bin/busybox";
-const APPLETS: [&str; 26] = [
+const APPLETS: [&str; 27] = [
     "sh", "httpd", "sleep", "echo", "cat", "id", "true", "false", "hostname", "nc", "kill", "tail",
     "dd", "rm", "grep", "touch", "awk", "ls", "wc", "df", "tr", "cut", "unshare", "mkdir", "wget",
-    "usleep",
+    "usleep", "stat",
 ];
 
 /// Writes an archive with one image.
@@ -21,13 +21,23 @@ pub(crate) fn archive(path: &Path, name: &str) {
 
 /// Writes an archive with one image, which consists of so many times the same layer.
 pub(crate) fn archive_with(path: &Path, name: &str, layers: usize) {
+    write_archive(path, name, layers, "");
+}
+
+/// Writes an archive with one image that declares `/srv` as a volume.
+pub(crate) fn archive_with_volume(path: &Path, name: &str) {
+    write_archive(path, name, 2, r#""Volumes":{"/srv":{}},"#);
+}
+
+/// `fields` is JSON for the image's configuration, with a trailing comma.
+fn write_archive(path: &Path, name: &str, layers: usize, fields: &str) {
     let layer = layer(name);
     let diff_id = digest(&layer);
     let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
     gzip.write_all(&layer).unwrap();
     let layer = gzip.finish().unwrap();
     let config = format!(
-        r#"{{"architecture":"{}","os":"linux","config":{{"Env":["FROM_IMAGE=yes"],"Cmd":["sleep","600"]}},"rootfs":{{"type":"layers","diff_ids":[{}]}}}}"#,
+        r#"{{"architecture":"{}","os":"linux","config":{{{fields}"Env":["FROM_IMAGE=yes"],"Cmd":["sleep","600"]}},"rootfs":{{"type":"layers","diff_ids":[{}]}}}}"#,
         if cfg!(target_arch = "aarch64") {
             "arm64"
         } else {
@@ -93,6 +103,17 @@ fn layer(name: &str) -> Vec<u8> {
             .append_data(&mut header, directory, std::io::empty())
             .unwrap();
     }
+    // A directory that only the user `web` can write to.
+    let mut header = tar::Header::new_gnu();
+    header.set_entry_type(tar::EntryType::Directory);
+    header.set_size(0);
+    header.set_mode(0o750);
+    header.set_uid(33);
+    header.set_gid(44);
+    layer
+        .append_data(&mut header, "srv/", std::io::empty())
+        .unwrap();
+    add(&mut layer, "srv/page", b"page\n", 0o644);
     add(&mut layer, "bin/busybox", &busybox, 0o755);
     for applet in APPLETS {
         let mut header = tar::Header::new_gnu();

@@ -8,6 +8,7 @@
 mod adoption;
 mod awsvpc;
 mod control_plane;
+mod docker;
 mod health;
 mod image;
 mod instance;

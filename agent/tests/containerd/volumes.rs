@@ -12,7 +12,7 @@ use roadstead_client::proto::ecs::{
 use crate::instance::{Instance, until};
 use crate::tasks::{container, id, stopped, task, web};
 
-fn docker_volume(name: &str, scope: &str) -> Volume {
+pub(crate) fn docker_volume(name: &str, scope: &str) -> Volume {
     Volume {
         name: Some(name.into()),
         docker_volume_configuration: Some(DockerVolumeConfiguration {
@@ -23,7 +23,7 @@ fn docker_volume(name: &str, scope: &str) -> Volume {
     }
 }
 
-fn mount(volume: &str, path: &str) -> MountPoint {
+pub(crate) fn mount(volume: &str, path: &str) -> MountPoint {
     MountPoint {
         source_volume: Some(volume.into()),
         container_path: Some(path.into()),
@@ -32,7 +32,7 @@ fn mount(volume: &str, path: &str) -> MountPoint {
 }
 
 /// Runs a task to its end; returns the exit codes of its containers.
-async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option<i32>> {
+pub(crate) async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option<i32>> {
     let id = desired.task_id.clone();
     instance.control_plane.desire(vec![desired]);
     let ended = instance.control_plane.status(&id, "STOPPED").await;

@@ -145,7 +145,7 @@ impl Containerd {
                 self.client.prepare_rootfs(&key, &ready.chain_id).await
             };
             let mounts = mounts.map_err(|error| at(Step::Create)(error.into()))?;
-            volume::prepare(&launch.volumes, &mounts)
+            volume::prepare(launch, &mounts)
                 .await
                 .map_err(|error| at(Step::Create)(error.into()))?;
             if let Some(wanted) = &wanted_user {

@@ -1,10 +1,12 @@
-//! Makes the directories of volumes. A new one begins with what the image has at its path, with owners and modes, as in
+//! Makes the directories of volumes. A new or empty one gets the image's files at its path, with owners and modes, as in
 //! Docker: a database that is not root can write there.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
-use std::path::{Path, PathBuf};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::path::{Component, Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -17,10 +19,14 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::snapshot::lower_directories;
-use crate::volumes::{Source, VolumeMount};
+use crate::runtime::Launch;
+use crate::volumes::Source;
 
 /// A path of the host is there within so long, or its server is away.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The mode of a volume at a path that the image does not have.
+const DEFAULT_MODE: u32 = 0o755;
 
 /// A volume cannot be made.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +38,10 @@ pub(super) struct VolumeError {
     cause: io::Error,
 }
 
-fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> VolumeError + use<> {
+pub(super) fn failed(
+    operation: &'static str,
+    path: &Path,
+) -> impl FnOnce(io::Error) -> VolumeError + use<> {
     let path = path.to_owned();
     move |cause| VolumeError {
         operation,
@@ -41,9 +50,32 @@ fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Vol
     }
 }
 
-/// Makes those volumes that are not there yet; `rootfs` is how the container's root is mounted.
-pub(super) async fn prepare(volumes: &[VolumeMount], rootfs: &[Mount]) -> Result<(), VolumeError> {
-    for volume in volumes {
+/// Returns the paths of an image's `VOLUME` instructions: absolute, normalised and sorted, without `/`.
+pub(super) fn declared(paths: &[String]) -> Vec<String> {
+    let mut declared = BTreeSet::new();
+    for path in paths {
+        let mut normal = PathBuf::from("/");
+        for component in Path::new(path).components() {
+            match component {
+                Component::Normal(name) => normal.push(name),
+                Component::ParentDir => {
+                    normal.pop();
+                }
+                Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
+            }
+        }
+        declared.insert(normal.display().to_string());
+    }
+    declared.remove("/");
+    declared.into_iter().collect()
+}
+
+/// Creates the volumes of a container that do not exist yet, and fills the empty ones. `rootfs` is how the container's
+/// root is mounted.
+pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), VolumeError> {
+    for volume in &launch.volumes {
+        // Docker fills a volume when it creates the container, and never through `volumesFrom`.
+        let fills = !launch.container.restarts && !volume.inherited;
         match &volume.source {
             Source::Host(path) => {
                 let there = path.clone();
@@ -58,7 +90,7 @@ pub(super) async fn prepare(volumes: &[VolumeMount], rootfs: &[Mount]) -> Result
                     Err(elapsed) => return Err(failed("reach", path)(elapsed.into())),
                 }
             }
-            Source::Own(path) if !path.exists() => {
+            Source::Own(path) if !path.exists() || (fills && is_empty(path)) => {
                 let (path, rootfs) = (path.clone(), rootfs.to_vec());
                 let inside = volume.container_path.clone();
                 make(path, inside, rootfs).await?;
@@ -77,10 +109,10 @@ async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), V
 }
 
 /// Works on a thread of its own: on a file system whose server is away that may take for ever.
-async fn apart(
+async fn apart<T: Send + 'static>(
     path: &Path,
-    work: impl FnOnce() -> Result<(), VolumeError> + Send + 'static,
-) -> Result<(), VolumeError> {
+    work: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
+) -> Result<T, VolumeError> {
     let (send, receive) = oneshot::channel();
     std::thread::Builder::new()
         .name("volume".to_owned())
@@ -100,16 +132,9 @@ fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), VolumeError> 
         fs::create_dir_all(parent).map_err(failed("create", parent))?;
     }
     let errno = |operation| move |errno: Errno| failed(operation, path)(errno.into());
-    unshare(CloneFlags::CLONE_NEWNS).map_err(errno("unshare the mounts for"))?;
-    let none: Option<&str> = None;
-    mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none)
-        .map_err(errno("keep the mounts apart for"))?;
     let root = mount_root(&draft.with_extension("root"), rootfs)
         .map_err(failed("mount the image for", path))?;
-    let how = OpenHow::new()
-        .flags(OFlag::O_PATH | OFlag::O_DIRECTORY)
-        .resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    match openat2(root.as_fd(), inside, how) {
+    match open_directory(&root, inside) {
         Ok(source) => {
             let source = format!("/proc/{}/fd/{}/.", std::process::id(), source.as_raw_fd());
             let copied = Command::new("cp")
@@ -130,25 +155,69 @@ fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), VolumeError> 
         }
         Err(Errno::ENOENT | Errno::ENOTDIR) => {
             fs::create_dir(&draft).map_err(failed("create", &draft))?;
+            fs::set_permissions(&draft, fs::Permissions::from_mode(DEFAULT_MODE))
+                .map_err(failed("set the mode of", &draft))?;
         }
         Err(other) => return Err(errno("look into the image for")(other)),
     }
-    match renameat2(
-        AT_FDCWD,
-        &draft,
-        AT_FDCWD,
-        path,
-        RenameFlags::RENAME_NOREPLACE,
-    ) {
+    match rename_new(&draft, path) {
         Ok(()) => Ok(()),
-        // Another container made it meanwhile.
-        Err(Errno::EEXIST) => fs::remove_dir_all(&draft).map_err(failed("remove", &draft)),
+        Err(Errno::EEXIST) => {
+            let filled = fill(path, &draft).map_err(failed("copy the image's files to", path));
+            let removed = fs::remove_dir_all(&draft).map_err(failed("remove", &draft));
+            filled.and(removed)
+        }
         Err(other) => Err(errno("name")(other)),
     }
 }
 
-/// Mounts an image's files read-only where only this thread sees them, and opens their root.
+/// Moves the files of `draft` into a volume that is still empty. The directory stays, because another container may have
+/// mounted it.
+fn fill(volume: &Path, draft: &Path) -> io::Result<()> {
+    if !is_empty(volume) {
+        return Ok(());
+    }
+    let (current, wanted) = (fs::metadata(volume)?, fs::metadata(draft)?);
+    let is_default =
+        (current.uid(), current.gid(), current.mode() & 0o7777) == (0, 0, DEFAULT_MODE);
+    // An empty directory in the image must not undo the work of an init container that set the volume's owner.
+    if is_default || !is_empty(draft) {
+        chown(volume, Some(wanted.uid()), Some(wanted.gid()))?;
+        fs::set_permissions(volume, wanted.permissions())?;
+    }
+    for entry in fs::read_dir(draft)? {
+        let entry = entry?;
+        match rename_new(&entry.path(), &volume.join(entry.file_name())) {
+            Ok(()) | Err(Errno::EEXIST) => {}
+            Err(other) => return Err(other.into()),
+        }
+    }
+    Ok(())
+}
+
+fn is_empty(directory: &Path) -> bool {
+    fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_none())
+}
+
+/// Renames a file, or fails with EEXIST if the new name is taken.
+fn rename_new(from: &Path, to: &Path) -> Result<(), Errno> {
+    renameat2(AT_FDCWD, from, AT_FDCWD, to, RenameFlags::RENAME_NOREPLACE)
+}
+
+/// Opens a directory of an image. Symbolic links are resolved inside `root`.
+fn open_directory(root: &fs::File, path: &str) -> Result<OwnedFd, Errno> {
+    let how = OpenHow::new()
+        .flags(OFlag::O_PATH | OFlag::O_DIRECTORY)
+        .resolve(ResolveFlag::RESOLVE_IN_ROOT);
+    openat2(root.as_fd(), path, how)
+}
+
+/// Mounts an image's files read-only where only this thread sees them, and opens their root. The thread moves to a
+/// new mount namespace, so call this only through [`apart`].
 fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File> {
+    unshare(CloneFlags::CLONE_NEWNS)?;
+    let none: Option<&str> = None;
+    mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none)?;
     let (directory, layers) = lower_directories(rootfs);
     match layers.as_slice() {
         [] => Err(io::Error::other("it has no layers")),
@@ -172,5 +241,39 @@ fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File> {
             fs::remove_dir(point)?;
             Ok(root)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn declared_paths_are_normalised_and_sorted() {
+        let paths = ["/var/lib/db/", "data", "/", "/a/../data", "/../b/./c"].map(str::to_owned);
+        assert_eq!(declared(&paths), ["/b/c", "/data", "/var/lib/db"]);
+    }
+
+    #[test]
+    fn only_an_empty_volume_is_filled() {
+        let (volume, draft) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (volume, draft) = (volume.path(), draft.path());
+        let set_mode = |path: &Path, mode: u32| {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        };
+        let mode = || fs::metadata(volume).unwrap().mode() & 0o7777;
+        set_mode(volume, 0o770);
+        set_mode(draft, 0o750);
+        fill(volume, draft).unwrap();
+        assert_eq!(mode(), 0o770);
+
+        fs::write(draft.join("first"), "").unwrap();
+        fill(volume, draft).unwrap();
+        assert!(volume.join("first").exists());
+        assert_eq!(mode(), 0o750);
+
+        fs::write(draft.join("second"), "").unwrap();
+        fill(volume, draft).unwrap();
+        assert!(!volume.join("second").exists());
     }
 }

@@ -13,6 +13,7 @@ fn image() -> Result<Image, String> {
     Ok(Image {
         digest: "sha256:x".into(),
         stop_signal: 15,
+        volumes: Vec::new(),
     })
 }
 

@@ -81,6 +81,7 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
         }
         mounts.push(mount(destination, kind, Path::new(source), options)?);
     }
+    let system = mounts.len();
     for file in FILES {
         let options = owned(&["rbind", "rprivate", "rw"]);
         let source = of.files.join(file);
@@ -98,6 +99,8 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
         options.push(format!("size={}m", tmpfs.size.unwrap_or(0)));
         mounts.push(mount(destination, "tmpfs", Path::new("tmpfs"), options)?);
     }
+    // A mount comes after those that contain it. The sort is stable, so the last mount at a path still wins.
+    mounts[system..].sort_by_key(|mount| mount.destination().components().count());
     if of.has_init() {
         let options = owned(&["bind", "ro"]);
         mounts.push(mount(INIT, "bind", of.init, options)?);
