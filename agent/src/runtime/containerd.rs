@@ -21,6 +21,7 @@ mod shims;
 mod snapshot;
 mod spec;
 mod sweep;
+mod tmpfs;
 mod user;
 mod volume;
 

@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::task::Image;
 use crate::task::fixture::{desired, now};

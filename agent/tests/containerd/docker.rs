@@ -1,6 +1,8 @@
 //! Containers behave as they do under Docker.
 
-use roadstead_client::proto::ecs::{ContainerDefinition, ContainerRestartPolicy, VolumeFrom};
+use roadstead_client::proto::ecs::{
+    ContainerDefinition, ContainerRestartPolicy, LinuxParameters, Tmpfs, VolumeFrom,
+};
 
 use crate::image;
 use crate::instance::{Instance, until};
@@ -96,5 +98,31 @@ async fn an_empty_volume_gets_the_files_of_a_later_container() {
     let mut desired = task(1, vec![first, second]);
     desired.volumes = vec![docker_volume("files", "task")];
     assert_eq!(run(&instance, desired).await[0], Some(0));
+    instance.remove().await;
+}
+
+#[tokio::test]
+async fn a_tmpfs_has_the_same_mode_before_and_after_a_restart() {
+    let instance = Instance::start().await;
+    let tmpfs = |path: &str, options: &[&str]| Tmpfs {
+        container_path: Some(path.to_owned()),
+        size: Some(1),
+        mount_options: options.iter().map(|option| (*option).to_owned()).collect(),
+    };
+    let script = "test \"$(echo $(stat -c %a /tmp /private /scratch /srv))\" = '1777 700 1777 750' || exit 9; \
+                  test -e /first && exit 0; touch /first; exit 1";
+    let mut one = container("one", script);
+    one.restart_policy = Some(restart_policy());
+    one.linux_parameters = Some(LinuxParameters {
+        // The image has `/tmp` and `/srv`.
+        tmpfs: vec![
+            tmpfs("/tmp", &["mode=1777"]),
+            tmpfs("/private", &["mode=700"]),
+            tmpfs("/scratch", &[]),
+            tmpfs("/srv", &[]),
+        ],
+        ..LinuxParameters::default()
+    });
+    assert_eq!(run(&instance, task(1, vec![one])).await, [Some(0)]);
     instance.remove().await;
 }

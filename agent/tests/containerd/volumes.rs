@@ -189,7 +189,7 @@ async fn a_container_has_the_advanced_parameters_of_its_definition() {
     };
     let script = "hostname; grep other /etc/hosts; grep nameserver /etc/resolv.conf; ulimit -n; \
                   cat /proc/sys/net/core/somaxconn; grep CapEff /proc/self/status; \
-                  df -m /dev/shm /fast | awk 'NR > 1 {print $2}'; \
+                  df -Pm /dev/shm /fast | awk 'NR > 1 {print $2}'; \
                   tr '\\0' ' ' < /proc/1/cmdline | cut -d ' ' -f 1; echo; unshare -U true || echo refused";
     let lines = printed(&instance, 1, change, script).await;
     let text = lines.join("|");

@@ -30,6 +30,7 @@ use super::files::{self, Names};
 use super::image::Ready;
 use super::snapshot::{SNAPSHOTTER, layers};
 use super::spec::{Ingredients, Network, Shared, spec};
+use super::tmpfs::{self, Underlay};
 use super::user::{self, User};
 use super::volume;
 use crate::runtime::{Cause, ContainerId, Found, Launch, RuntimeError};
@@ -101,6 +102,7 @@ impl Containerd {
             (Sharing::Task, Some(pid)) => Shared::With(pid),
             (Sharing::Own, _) | (Sharing::Task, None) => Shared::Own,
         };
+        let underlays = self.underlays(launch).await.map_err(at(Step::Create))?;
         let wanted_user = wanted_user(launch, &ready);
         let ingredients = |user: &User| {
             spec(&Ingredients {
@@ -112,6 +114,7 @@ impl Containerd {
                 processes: shared(launch.task.pid_mode),
                 memory: shared(launch.task.ipc_mode),
                 volumes: &launch.volumes,
+                underlays: &underlays,
                 devices: &devices,
                 machine_capabilities: &capability::of_machine(),
                 init: &self.logger,
@@ -175,6 +178,20 @@ impl Containerd {
         let mounts = mounts?;
         attached?;
         self.start_task(attempt, launch, mounts).await
+    }
+
+    /// Creates the directories that give the container's tmpfs mounts their modes.
+    async fn underlays(&self, launch: &Launch) -> Result<Vec<Underlay>, Cause> {
+        let linux = launch.container.definition.linux_parameters.as_ref();
+        let Some(linux) = linux.filter(|linux| !linux.tmpfs.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let restarted = if launch.container.restarts {
+            Some(self.client.rootfs(&launch.id.to_string()).await?)
+        } else {
+            None
+        };
+        Ok(tmpfs::underlays(&linux.tmpfs, &launch.directory, restarted.as_deref()).await?)
     }
 
     /// Creates the container's record; returns `false` when its process has begun already.

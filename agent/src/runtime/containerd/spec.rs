@@ -20,6 +20,7 @@ use oci_spec::runtime::{
 use roadstead_client::proto::ecs::ContainerDefinition;
 
 use super::device::Granted;
+use super::tmpfs::Underlay;
 use super::user::User;
 use crate::volumes::VolumeMount;
 
@@ -87,6 +88,7 @@ pub(super) struct Ingredients<'a> {
     pub(super) processes: Shared,
     pub(super) memory: Shared,
     pub(super) volumes: &'a [VolumeMount],
+    pub(super) underlays: &'a [Underlay],
     pub(super) devices: &'a [Granted],
     /// All that the machine can give.
     pub(super) machine_capabilities: &'a [Capability],

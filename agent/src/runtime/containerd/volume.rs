@@ -101,6 +101,26 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
     Ok(())
 }
 
+/// Tells whether the image has a directory at `path`. The image is briefly mounted below `scratch`.
+pub(super) async fn is_in_image(
+    path: &str,
+    scratch: &Path,
+    rootfs: &[Mount],
+) -> Result<bool, VolumeError> {
+    let point = scratch.join(format!("{:08x}.root", rand::random::<u32>()));
+    let (path, rootfs) = (path.to_owned(), rootfs.to_vec());
+    apart(scratch, move || {
+        let inside = Path::new(&path);
+        let root = mount_root(&point, &rootfs).map_err(failed("mount the image for", inside))?;
+        match open_directory(&root, &path) {
+            Ok(_) => Ok(true),
+            Err(Errno::ENOENT | Errno::ENOTDIR) => Ok(false),
+            Err(other) => Err(failed("look into the image for", inside)(other.into())),
+        }
+    })
+    .await
+}
+
 /// Makes a directory by a copy. The root is mounted in a namespace of a thread's own, so nothing is left of it whatever
 /// happens.
 async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), VolumeError> {

@@ -90,6 +90,15 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
     for volume in of.volumes {
         mounts.push(of_volume(volume)?);
     }
+    for underlay in of.underlays {
+        let (destination, source) = (&underlay.container_path, &underlay.source);
+        mounts.push(mount(
+            destination,
+            "bind",
+            source,
+            owned(&["bind", "rprivate"]),
+        )?);
+    }
     let tmpfs = of.definition.linux_parameters.iter();
     for tmpfs in tmpfs.flat_map(|linux| &linux.tmpfs) {
         let destination = tmpfs.container_path.as_deref().unwrap_or_default();

@@ -30,6 +30,7 @@ fn build(
         processes: Shared::Own,
         memory: Shared::Own,
         volumes: &[],
+        underlays: &[],
         devices: &[],
         machine_capabilities: &[Capability::SysAdmin, Capability::Chown],
         init: Path::new("/bin/ctl"),
