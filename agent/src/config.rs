@@ -16,6 +16,9 @@ use crate::subnet::Subnet;
 /// The kernel takes 15 bytes for an interface's name, and the bridge adds one digit.
 const LONGEST_NAME: usize = 14;
 
+/// The highest process limit that the kernel accepts (`PID_MAX_LIMIT`).
+pub(crate) const MAX_PROCESS_LIMIT: u32 = 4_194_304;
+
 /// Which containerd runs the containers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Containerd {
@@ -53,6 +56,8 @@ pub struct Config {
     pub cpu_units: Option<u32>,
     /// What the machine has when absent.
     pub memory_mib: Option<u32>,
+    /// The maximum number of processes and threads in each container, unless its `nproc` ulimit is higher.
+    pub process_limit: u32,
     /// Host ports that no task may have.
     pub reserved_ports: Vec<u16>,
     pub attributes: BTreeMap<String, String>,
@@ -88,6 +93,8 @@ pub enum ConfigError {
     Relative { key: &'static str, path: String },
     #[error("dynamic_ports is an empty range")]
     NoPorts,
+    #[error("process_limit: `{0}` must be between 1 and {MAX_PROCESS_LIMIT}")]
+    ProcessLimit(u32),
     #[error("insecure_registries: `{0}` must be HOST or HOST:PORT, as in the names of its images")]
     Registry(String),
 }
@@ -109,6 +116,7 @@ impl Config {
             insecure_registries: Vec::new(),
             cpu_units: None,
             memory_mib: None,
+            process_limit: 16_384,
             reserved_ports: vec![22, 2375, 2376, 51678, 51679],
             attributes: BTreeMap::new(),
             stop_timeout: Duration::from_secs(30),
@@ -144,6 +152,9 @@ impl Config {
         }
         if self.dynamic_ports.is_empty() {
             return Err(ConfigError::NoPorts);
+        }
+        if !(1..=MAX_PROCESS_LIMIT).contains(&self.process_limit) {
+            return Err(ConfigError::ProcessLimit(self.process_limit));
         }
         let mut registries = self.insecure_registries.iter();
         if let Some(wrong) = registries.find(|name| !is_registry(name)) {

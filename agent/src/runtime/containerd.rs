@@ -35,6 +35,7 @@ use containerd_client::types::v1::Status;
 use roadstead_client::proto::ecs::ContainerDefinition;
 use roadstead_client::proto::stream::{End, Execute};
 use tokio_util::sync::CancellationToken;
+use tracing::warn;
 
 use crate::cluster_registry::ClusterRegistry;
 use crate::config::{self, Config};
@@ -64,6 +65,8 @@ pub struct Containerd {
     images: Arc<Images>,
     network: Arc<Network>,
     cgroups: Cgroups,
+    /// Absent if the kernel cannot enforce one.
+    process_limit: Option<u32>,
     shims: Shims,
     /// Where the output of health checks comes in.
     probes: PathBuf,
@@ -86,11 +89,17 @@ impl Containerd {
     ) -> Result<Self, ContainerdError> {
         let client = connect(config).await?;
         let images = Images::new(client.clone(), registries(config), registry);
+        let cgroups = Cgroups::new(&config.name);
+        let process_limit = cgroups.limits_processes().then_some(config.process_limit);
+        if process_limit.is_none() {
+            warn!("process_limit is not enforced, because this host has no pids cgroup controller");
+        }
         Ok(Self {
             client,
             images: Arc::new(images),
             network,
-            cgroups: Cgroups::new(&config.name),
+            cgroups,
+            process_limit,
             shims: Shims::new(&socket(config), &config.name),
             probes: config.run_dir().join("probes"),
             commands: config.run_dir().join("commands"),

@@ -126,3 +126,13 @@ async fn a_tmpfs_has_the_same_mode_before_and_after_a_restart() {
     assert_eq!(run(&instance, task(1, vec![one])).await, [Some(0)]);
     instance.remove().await;
 }
+
+#[tokio::test]
+async fn a_container_has_a_process_limit() {
+    let instance = Instance::start().await;
+    // The file's place depends on the cgroup version.
+    let script = "cat /sys/fs/cgroup/pids/pids.max /sys/fs/cgroup/pids.max | grep -qx 16384";
+    let desired = task(1, vec![container("one", script)]);
+    assert_eq!(run(&instance, desired).await, [Some(0)]);
+    instance.remove().await;
+}

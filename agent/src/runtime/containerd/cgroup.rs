@@ -85,6 +85,16 @@ impl Cgroups {
         file.exists()
     }
 
+    /// Tells whether the kernel can limit the number of processes. The OCI runtime enables the controller for each group.
+    #[must_use]
+    pub(super) fn limits_processes(&self) -> bool {
+        if !self.unified {
+            return self.root.join("pids").exists();
+        }
+        let controllers = fs::read_to_string(self.root.join("cgroup.controllers"));
+        controllers.is_ok_and(|names| names.split_whitespace().any(|name| name == "pids"))
+    }
+
     /// Tells whether the kernel has killed a process of a container for memory.
     #[must_use]
     pub(super) fn was_out_of_memory(&self, id: &ContainerId) -> bool {
@@ -306,5 +316,19 @@ mod tests {
             1
         );
         assert_eq!(oom_kills(""), 0);
+    }
+
+    #[test]
+    fn the_pids_controller_is_detected_in_both_versions() {
+        let root = tempfile::tempdir().unwrap();
+        let detected = || Cgroups::below(root.path(), "rs").limits_processes();
+        assert!(!detected());
+        fs::create_dir(root.path().join("pids")).unwrap();
+        assert!(detected());
+        let controllers = root.path().join("cgroup.controllers");
+        fs::write(&controllers, "cpu memory\n").unwrap();
+        assert!(!detected());
+        fs::write(&controllers, "cpu memory pids\n").unwrap();
+        assert!(detected());
     }
 }

@@ -122,6 +122,7 @@ impl Containerd {
                 unified: self.cgroups.is_unified(),
                 counts_swap: self.cgroups.counts_swap(id.task()),
                 open_files: open_files(),
+                process_limit: self.process_limit,
                 files: &launch.directory,
             })
         };

@@ -101,6 +101,8 @@ pub(super) struct Ingredients<'a> {
     pub(super) counts_swap: bool,
     /// The limit of open files.
     pub(super) open_files: u64,
+    /// The agent's limit of processes and threads, if the machine can enforce one.
+    pub(super) process_limit: Option<u32>,
     /// Has `hosts`, `hostname` and `resolv.conf`.
     pub(super) files: &'a Path,
 }

@@ -83,6 +83,11 @@ pub(crate) struct Settings {
     /// Memory to offer to tasks, such as 4GiB [default: all memory].
     #[arg(long, env = "ROADSTEAD_MEMORY", value_name = "SIZE")]
     pub(crate) memory: Option<String>,
+    /// Maximum number of processes and threads in each container [default: 16384].
+    ///
+    /// A container with a higher `nproc` ulimit gets that limit instead.
+    #[arg(long, env = "ROADSTEAD_PROCESS_LIMIT", value_name = "COUNT")]
+    pub(crate) process_limit: Option<u32>,
     /// Host port that tasks cannot use [default: 22, 2375, 2376, 51678, 51679].
     ///
     /// Can be repeated. Your list replaces the default.
@@ -196,6 +201,9 @@ impl Settings {
         }
         if let Some(text) = &self.memory {
             config.memory_mib = Some(mebibytes(text)?);
+        }
+        if let Some(limit) = self.process_limit {
+            config.process_limit = limit;
         }
         if let Some(text) = &self.stop_timeout {
             config.stop_timeout = config::duration("stop_timeout", text)?;
@@ -325,6 +333,7 @@ mod tests {
             containerd: Some("/run/containerd/containerd.sock".into()),
             dynamic_ports: Some("30000-32767".into()),
             memory: Some("2GiB".into()),
+            process_limit: Some(50_000),
             attributes: vec!["zone=a".into()],
             stop_timeout: Some("5s".into()),
             stopped_task_retention: Some("10m".into()),
@@ -337,6 +346,7 @@ mod tests {
         );
         assert_eq!(config.dynamic_ports, 30000..=32767);
         assert_eq!(config.memory_mib, Some(2048));
+        assert_eq!(config.process_limit, 50_000);
         assert_eq!(config.attributes["zone"], "a");
         assert_eq!(config.stop_timeout, Duration::from_secs(5));
         assert_eq!(config.stopped_task_retention, Duration::from_secs(600));
@@ -373,6 +383,13 @@ mod tests {
                     ..base()
                 },
                 "memory: `1KiB` is not valid",
+            ),
+            (
+                Settings {
+                    process_limit: Some(0),
+                    ..base()
+                },
+                "process_limit: `0` must be between 1 and 4194304",
             ),
             (
                 Settings {

@@ -2,10 +2,11 @@
 
 use oci_spec::runtime::{
     LinuxCpuBuilder, LinuxDeviceCgroup, LinuxDeviceCgroupBuilder, LinuxMemory, LinuxMemoryBuilder,
-    LinuxResources, LinuxResourcesBuilder,
+    LinuxPidsBuilder, LinuxResources, LinuxResourcesBuilder,
 };
 
 use super::{Ingredients, SpecError};
+use crate::config::MAX_PROCESS_LIMIT;
 
 /// The least that the kernel takes (ECS sends it for 0 and 1).
 const LEAST_SHARES: u64 = 2;
@@ -13,11 +14,25 @@ const LEAST_SHARES: u64 = 2;
 pub(super) fn resources(of: &Ingredients) -> Result<LinuxResources, SpecError> {
     let shares = of.definition.cpu.and_then(|cpu| u64::try_from(cpu).ok());
     let cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(LEAST_SHARES));
-    let resources = LinuxResourcesBuilder::default()
+    let mut resources = LinuxResourcesBuilder::default()
         .devices(devices(of)?)
         .cpu(cpu.build()?)
         .memory(memory(of)?);
+    if let Some(limit) = process_limit(of) {
+        let pids = LinuxPidsBuilder::default().limit(i64::from(limit));
+        resources = resources.pids(pids.build()?);
+    }
     Ok(resources.build()?)
+}
+
+/// Returns the agent's limit, or the hard `nproc` ulimit if that is higher. A negative ulimit means unlimited.
+fn process_limit(of: &Ingredients) -> Option<u32> {
+    let default = of.process_limit?;
+    let mut ulimits = of.definition.ulimits.iter();
+    let nproc = ulimits.find(|limit| limit.name.as_deref() == Some("nproc"));
+    let requested = nproc.and_then(|limit| limit.hard_limit).unwrap_or(0);
+    let requested = u32::try_from(requested).unwrap_or(MAX_PROCESS_LIMIT);
+    Some(requested.min(MAX_PROCESS_LIMIT).max(default))
 }
 
 /// Only those that are asked for; runc adds the ones that every container has.

@@ -1,5 +1,5 @@
 use super::*;
-use roadstead_client::proto::ecs::KeyValuePair;
+use roadstead_client::proto::ecs::{KeyValuePair, Ulimit};
 
 fn image(config: &str) -> ImageConfiguration {
     let json = format!(
@@ -38,6 +38,7 @@ fn build(
         cgroup: "/rs/a1/a1-0",
         unified: false,
         open_files: 1024,
+        process_limit: Some(1000),
         files: Path::new("/data/a1/0"),
     })
 }
@@ -149,4 +150,28 @@ fn the_host_s_network_brings_the_host_s_name() {
     let kinds: Vec<_> = kinds.iter().map(LinuxNamespace::typ).collect();
     assert!(!kinds.contains(&LinuxNamespaceType::Network));
     assert!(!kinds.contains(&LinuxNamespaceType::Uts));
+}
+
+#[test]
+fn an_nproc_ulimit_raises_the_process_limit_but_does_not_lower_it() {
+    let limit = |nproc: Option<i32>| {
+        let ulimit = nproc.map(|nproc| Ulimit {
+            name: Some("nproc".into()),
+            soft_limit: Some(1),
+            hard_limit: Some(nproc),
+        });
+        let definition = ContainerDefinition {
+            command: words("x"),
+            ulimits: ulimit.into_iter().collect(),
+            ..ContainerDefinition::default()
+        };
+        let spec = build(&definition, &image("{}"), 0, true).unwrap();
+        let json = serde_json::to_value(spec).unwrap();
+        json["linux"]["resources"]["pids"]["limit"].as_i64()
+    };
+    assert_eq!(limit(None), Some(1000));
+    assert_eq!(limit(Some(10)), Some(1000));
+    assert_eq!(limit(Some(65_535)), Some(65_535));
+    assert_eq!(limit(Some(-1)), Some(4_194_304));
+    assert_eq!(limit(Some(i32::MAX)), Some(4_194_304));
 }
