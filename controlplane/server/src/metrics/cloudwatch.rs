@@ -226,7 +226,8 @@ mod tests {
     /// Returns statistics of a minute in which each series has the same sample every ten seconds.
     fn minute<const N: usize>(
         samples: &[(Series, f64)],
-        [namespace, name, dimension, value]: [&str; 4],
+        [namespace, name]: [&str; 2],
+        dimensions: &[(&str, &str)],
         statistics: [&str; N],
     ) -> [Option<f64>; N] {
         let directory = tempfile::tempdir().unwrap();
@@ -244,7 +245,10 @@ mod tests {
             let query = MetricQuery {
                 namespace: namespace.to_owned(),
                 name: name.to_owned(),
-                dimensions: [(dimension.to_owned(), value.to_owned())].into(),
+                dimensions: dimensions
+                    .iter()
+                    .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+                    .collect(),
                 statistic: statistic.parse().unwrap(),
                 period: 60,
                 range: start..start + 60,
@@ -273,19 +277,44 @@ mod tests {
             memory("prod", "", 10.0),
             memory("test", "web", 99.0),
         ];
-        let metric = [
-            "ECS/ContainerInsights",
-            "MemoryUtilized",
-            "ClusterName",
-            "prod",
-        ];
         assert_eq!(
             minute(
                 &samples,
-                metric,
+                ["ECS/ContainerInsights", "MemoryUtilized"],
+                &[("ClusterName", "prod")],
                 ["Sum", "SampleCount", "Average", "Maximum", "p50"]
             ),
             [Some(40.0), Some(2.0), Some(20.0), Some(30.0), None]
+        );
+    }
+
+    #[test]
+    fn a_services_errors_include_those_of_the_load_balancer() {
+        let answers = |(by, code, count): (&str, &str, f64)| {
+            let labels = [
+                ("cluster", "prod"),
+                ("service", "web"),
+                ("by", by),
+                ("code", code),
+            ];
+            let series = Series::new("roadstead_deployment_answers_total", &labels);
+            (series, count)
+        };
+        let samples = [
+            ("target", "2xx", 100.0),
+            ("target", "5xx", 1.0),
+            ("load_balancer", "5xx", 10.0),
+        ]
+        .map(answers);
+        let dimensions = [("ClusterName", "prod"), ("ServiceName", "web")];
+        assert_eq!(
+            minute(
+                &samples,
+                ["Roadstead/Service", "ErrorCount"],
+                &dimensions,
+                ["Sum"]
+            ),
+            [Some(66.0)]
         );
     }
 
@@ -301,16 +330,11 @@ mod tests {
             )
         };
         let samples = [("1", 0.0), ("2", 2.0), ("10", 4.0), ("+Inf", 4.0)].map(bucket);
-        let metric = [
-            "AWS/ApplicationELB",
-            "TargetResponseTime",
-            "TargetGroup",
-            "targetgroup/web/1",
-        ];
         assert_eq!(
             minute(
                 &samples,
-                metric,
+                ["AWS/ApplicationELB", "TargetResponseTime"],
+                &[("TargetGroup", "targetgroup/web/1")],
                 ["p75", "Average", "Minimum", "SampleCount"]
             ),
             [6.0, 3.75, 1.0, 24.0].map(Some)

@@ -1,5 +1,6 @@
 //! AWS's names of metrics and dimensions, and the series and labels that stand behind them.
 
+use roadstead_core::alarm::builtin::{self, ECS, ELB, INSIGHTS};
 use roadstead_core::arn::name_id;
 use roadstead_store::metrics::Series;
 
@@ -34,7 +35,7 @@ pub(super) struct Name {
     own: &'static str,
     unit: Unit,
     kind: Kind,
-    /// The labels `by` and `code`.
+    /// The labels `by` and `code`. An empty one matches any value.
     answers: [&'static str; 2],
 }
 
@@ -141,6 +142,8 @@ const TARGETS: &[Name] = &[
     level("HealthyHostCount", "healthy_targets", COUNT),
     level("UnHealthyHostCount", "unhealthy_targets", COUNT),
 ];
+/// The 5xx responses of a service's tasks and of the load balancer, in all of the service's target groups.
+const ERRORS: &[Name] = &[answers("ErrorCount", "", "5xx")];
 
 /// AWS's name and the label.
 type Dimension = (&'static str, &'static str);
@@ -174,9 +177,6 @@ const fn scope(
     }
 }
 
-const ECS: &str = "AWS/ECS";
-const INSIGHTS: &str = "ECS/ContainerInsights";
-const ELB: &str = "AWS/ApplicationELB";
 const SCOPES: &[Scope] = &[
     scope(ECS, &[CLUSTER, SERVICE], "service", UTILIZATION),
     scope(ECS, &[CLUSTER], "cluster", UTILIZATION),
@@ -191,6 +191,7 @@ const SCOPES: &[Scope] = &[
     scope(ELB, &[GROUP], "target_group", REQUESTS),
     scope(ELB, &[GROUP], "target_group", TARGETS),
     scope(ELB, &[BALANCER], "listener", REQUESTS),
+    scope(builtin::SERVICE, &[CLUSTER, SERVICE], "deployment", ERRORS),
 ];
 
 pub(super) fn all() -> impl Iterator<Item = (&'static Scope, &'static Name)> {
@@ -223,7 +224,7 @@ pub(super) fn source(query: &MetricQuery) -> Option<Source> {
         .clone()
         .take_while(|(label, _)| *label != FAMILY.1)
         .collect();
-    let labels = labels.chain(["by", "code"].into_iter().zip(name.answers));
+    let labels = labels.chain(name.labels());
     Some(Source {
         prefix: Series::new(&scope.series(name), &first),
         labels: labels
@@ -235,6 +236,14 @@ pub(super) fn source(query: &MetricQuery) -> Option<Source> {
     })
 }
 
+impl Name {
+    /// Returns the labels that select this metric's series among those with the same name.
+    fn labels(&self) -> Vec<(&'static str, &'static str)> {
+        let labels = ["by", "code"].into_iter().zip(self.answers);
+        labels.filter(|(_, value)| !value.is_empty()).collect()
+    }
+}
+
 impl Scope {
     pub(super) fn series(&self, name: &Name) -> String {
         format!("roadstead_{}_{}", self.of, name.own)
@@ -242,7 +251,11 @@ impl Scope {
 
     /// Returns the metric of this name that a series belongs to.
     pub(super) fn metric(&self, name: &Name, series: &Series) -> Option<Metric> {
-        if [series.label("by"), series.label("code")] != name.answers {
+        if name
+            .labels()
+            .into_iter()
+            .any(|(label, value)| series.label(label) != value)
+        {
             return None;
         }
         let dimensions = self.dimensions.iter().map(|dimension| {
@@ -259,5 +272,28 @@ impl Scope {
             name: name.aws.to_owned(),
             dimensions: dimensions.collect::<Option<_>>()?,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn ctl_knows_exactly_the_metrics_that_have_series() {
+        let mut served = BTreeSet::new();
+        for (scope, name) in all() {
+            let dimensions: Vec<&str> = scope.dimensions.iter().map(|(aws, _)| *aws).collect();
+            served.insert((scope.namespace, name.aws, dimensions));
+        }
+        let mut listed = BTreeSet::new();
+        for scope in builtin::SCOPES {
+            for name in scope.names {
+                listed.insert((scope.namespace, *name, scope.dimensions.to_vec()));
+            }
+        }
+        assert_eq!(served, listed);
     }
 }

@@ -58,7 +58,7 @@ pub(super) async fn put(
 ) -> Result<PutMetricDataResponse, Refusal> {
     if builtin::is_reserved(&request.namespace) {
         return Err(invalid(
-            "The control plane writes the namespaces AWS/* and ECS/ContainerInsights; choose another Namespace.",
+            "The control plane writes the namespaces AWS/*, ECS/ContainerInsights and Roadstead/Service; choose another Namespace.",
         ));
     }
     if request.metric_data.is_empty() {
