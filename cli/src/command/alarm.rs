@@ -1,5 +1,6 @@
 //! `ctl alarm`
 
+pub(super) mod metric;
 pub(super) mod threshold;
 
 use clap::Subcommand;
@@ -73,7 +74,7 @@ pub(crate) struct Set {
     when: Threshold,
     /// Service to watch.
     ///
-    /// Required unless the metric is written as NAMESPACE/NAME.
+    /// Required unless the metric is written as NAMESPACE/NAME. For a built-in NAMESPACE/NAME metric, it replaces --dimension.
     #[arg(long)]
     service: Option<String>,
     /// Post JSON to this URL when the alarm enters ALARM or OK.
@@ -141,7 +142,13 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
         Some(name) => Some(threshold::service(connection, name).await?),
         None => None,
     };
+    set.reading.check_dimensions([&set.when])?;
     let mut request = set.when.alarm(&set.name, &set.reading, service.as_ref())?;
+    if let Some(service) = &service
+        && !set.roll_back
+    {
+        set.when.check_service(&set.reading, service)?;
+    }
     let mut actions = set.call.clone();
     if let Some(service) = service.filter(|_| set.roll_back) {
         let resource = threshold::resource(service.service_arn());
@@ -151,6 +158,7 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
     request["OKActions"] = set.call.into();
     request["TreatMissingData"] = set.treat_missing_data.into();
     connection.alarms("PutMetricAlarm", request).await?;
+    Box::pin(metric::warn_if_unpublished(connection, &set.when.metric)).await;
     connection.show(&find(connection, &set.name).await?, output::alarm::alarms)
 }
 

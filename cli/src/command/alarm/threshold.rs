@@ -6,21 +6,11 @@ use std::time::Duration;
 use roadstead_client::proto::ecs::{DescribeServicesRequest, Service};
 use serde_json::{Value, json};
 
+use super::metric;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::alarm::COMPARISONS;
-use crate::output::arn::last_part;
 
-const ECS: &str = "AWS/ECS";
-const ELB: &str = "AWS/ApplicationELB";
-/// The metrics of a service that have a short name: namespace, name and statistic.
-const SHORT: [(&str, [&str; 3]); 5] = [
-    ("cpu", [ECS, "CPUUtilization", "Average"]),
-    ("memory", [ECS, "MemoryUtilization", "Average"]),
-    ("requests", [ELB, "RequestCountPerTarget", "Sum"]),
-    ("errors", [ELB, "HTTPCode_Target_5XX_Count", "Sum"]),
-    ("latency", [ELB, "TargetResponseTime", "p95"]),
-];
 const LONGEST_METRIC: usize = 128;
 /// The control plane's limits, checked here too so that a command of several calls does not fail halfway.
 const MOST_PERIODS: u64 = 1440;
@@ -111,8 +101,22 @@ impl Threshold {
                 "`for {duration}s` must be 1 to {MOST_PERIODS} whole periods of {period}s, and at most 7 days; use --period to change the period"
             )));
         }
-        let ([namespace, metric, statistic], dimensions) = self.metric(reading, service)?;
-        let statistic = reading.statistic.as_deref().unwrap_or(statistic);
+        let metric = metric::resolve(&self.metric, &reading.dimensions, service)?;
+        let statistic = reading
+            .statistic
+            .as_deref()
+            .unwrap_or(metric.default_statistic);
+        if statistic.starts_with('p') && !metric.has_percentiles() {
+            return Err(Error::Unfit(format!(
+                "{} has no percentiles; use --statistic Average or Maximum",
+                self.metric
+            )));
+        }
+        let dimensions: Vec<Value> = metric
+            .dimensions
+            .iter()
+            .map(|(name, value)| json!({"Name": name, "Value": value}))
+            .collect();
         let member = if statistic.starts_with('p') {
             "ExtendedStatistic"
         } else {
@@ -120,8 +124,8 @@ impl Threshold {
         };
         Ok(json!({
             "AlarmName": name,
-            "Namespace": namespace,
-            "MetricName": metric,
+            "Namespace": metric.namespace,
+            "MetricName": metric.name,
             "Dimensions": dimensions,
             member: statistic,
             "Period": period,
@@ -131,58 +135,34 @@ impl Threshold {
         }))
     }
 
-    fn metric(
-        &self,
-        reading: &Reading,
-        service: Option<&Service>,
-    ) -> Result<([&str; 3], Vec<Value>), Error> {
-        let metric = &self.metric;
-        if let Some((namespace, name)) = metric.rsplit_once('/') {
-            let dimensions: Option<_> = reading
-                .dimensions
-                .iter()
-                .map(|one| one.split_once('=').map(dimension))
-                .collect();
-            let dimensions = dimensions
-                .ok_or_else(|| Error::Unfit("--dimension must be NAME=VALUE".to_owned()))?;
-            return Ok(([namespace, name, "Average"], dimensions));
+    /// Rejects a `--service` that the metric would ignore.
+    pub(super) fn check_service(&self, reading: &Reading, service: &Service) -> Result<(), Error> {
+        if metric::resolve(&self.metric, &reading.dimensions, Some(service))?.is_about(service) {
+            return Ok(());
         }
-        let Some((_, names)) = SHORT.into_iter().find(|(short, _)| short == metric) else {
-            let known = SHORT.map(|(short, _)| short).join(", ");
-            return Err(Error::Unfit(format!(
-                "unknown metric {metric}; expected one of {known}, or NAMESPACE/NAME"
-            )));
-        };
-        let service = service.ok_or_else(|| {
-            Error::Unfit(format!(
-                "{metric} is a service metric; specify the service with --service"
-            ))
-        })?;
-        let dimensions = match names[0] {
-            ECS => vec![
-                ("ClusterName", last_part(service.cluster_arn())),
-                ("ServiceName", service.service_name()),
-            ],
-            _ if metric != "requests" && has_two_groups(service) => {
-                return Err(Error::Unfit(format!(
-                    "service {} switches between two target groups; set an alarm on each, using {ELB}/{} with --dimension TargetGroup=NAME",
-                    service.service_name(),
-                    names[1]
-                )));
-            }
-            _ => vec![("TargetGroup", resource(target_group(service)?))],
-        };
-        Ok((names, dimensions.into_iter().map(dimension).collect()))
+        Err(Error::Unfit(format!(
+            "--service {} has no effect on {}; remove it, and select the metric with --dimension NAME=VALUE",
+            service.service_name(),
+            self.metric
+        )))
     }
 }
 
-fn has_two_groups(service: &Service) -> bool {
-    let first = service.load_balancers.first();
-    first.is_some_and(|one| one.advanced_configuration.is_some())
-}
-
-fn dimension((name, value): (&str, &str)) -> Value {
-    json!({"Name": name, "Value": value})
+impl Reading {
+    /// Rejects a `--dimension` that none of a command's thresholds would use.
+    pub(crate) fn check_dimensions<'a>(
+        &self,
+        thresholds: impl IntoIterator<Item = &'a Threshold>,
+    ) -> Result<(), Error> {
+        let mut thresholds = thresholds.into_iter();
+        if self.dimensions.is_empty() || thresholds.any(|threshold| threshold.metric.contains('/'))
+        {
+            return Ok(());
+        }
+        Err(Error::Unfit(
+            "--dimension applies only to a metric that is written as NAMESPACE/NAME".to_owned(),
+        ))
+    }
 }
 
 /// Returns what follows the account in an ARN.
@@ -215,4 +195,61 @@ pub(crate) async fn service(connection: &Connection, name: &str) -> Result<Servi
         .services
         .pop()
         .ok_or(Error::Failures(response.failures))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn threshold(text: &str) -> Threshold {
+        text.parse().unwrap()
+    }
+
+    fn reading(dimension: &str) -> Reading {
+        Reading {
+            period: Duration::from_secs(60),
+            statistic: None,
+            dimensions: vec![dimension.to_owned()],
+        }
+    }
+
+    #[test]
+    fn a_service_that_the_metric_would_ignore_is_rejected() {
+        let web = Service {
+            service_name: Some("web".to_owned()),
+            ..Service::default()
+        };
+        let queue = threshold("shop/Queue>5");
+        let error = queue
+            .check_service(&reading("Name=orders"), &web)
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .starts_with("--service web has no effect on shop/Queue")
+        );
+        queue
+            .check_service(&reading("ServiceName=web"), &web)
+            .unwrap();
+    }
+
+    #[test]
+    fn a_dimension_that_no_threshold_uses_is_rejected() {
+        let (cpu, queue) = (threshold("cpu>70"), threshold("shop/Queue>5"));
+        let reading = reading("Name=orders");
+        assert!(reading.check_dimensions([&cpu]).is_err());
+        reading.check_dimensions([&cpu, &queue]).unwrap();
+    }
+
+    #[test]
+    fn a_percentile_of_a_metric_without_percentiles_is_rejected() {
+        let reading = Reading {
+            statistic: Some("p95".to_owned()),
+            ..reading("Name=orders")
+        };
+        let error = threshold("shop/Queue>5")
+            .alarm("queue", &reading, None)
+            .unwrap_err();
+        assert!(error.to_string().contains("has no percentiles"));
+    }
 }

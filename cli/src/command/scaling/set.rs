@@ -7,6 +7,7 @@ use roadstead_client::proto::elb::DescribeTargetGroupsRequest;
 use serde_json::{Value, json};
 
 use super::{Capacity, alarm_of, describe};
+use crate::command::alarm::metric::warn_if_unpublished;
 use crate::command::alarm::threshold::{self, Reading, Threshold};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -65,6 +66,8 @@ pub(super) async fn run(connection: &Connection, set: Set) -> Result<(), Error> 
     let service = threshold::service(connection, &set.service).await?;
     let resource = threshold::resource(service.service_arn());
     // Every request is made before the first is sent, so that a mistake changes nothing.
+    let thresholds = Vec::from_iter(set.scale_out.iter().chain(&set.scale_in));
+    set.reading.check_dimensions(thresholds.iter().copied())?;
     let mut policies = Vec::new();
     for tracked in &set.track {
         policies.push((
@@ -93,6 +96,9 @@ pub(super) async fn run(connection: &Connection, set: Set) -> Result<(), Error> 
             alarm["AlarmActions"] = json!([put["PolicyARN"]]);
             connection.alarms("PutMetricAlarm", alarm).await?;
         }
+    }
+    for threshold in thresholds {
+        Box::pin(warn_if_unpublished(connection, &threshold.metric)).await;
     }
     describe(connection, resource).await
 }
