@@ -3,7 +3,9 @@
 mod page;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{ListMetricNamesRequest, QueryMetricsRequest};
+use roadstead_client::proto::console::{
+    ListMetricNamesRequest, ListMetricNamesResponse, MetricName, QueryMetricsRequest,
+};
 
 use super::service;
 use crate::config;
@@ -11,6 +13,7 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::last_part;
 use crate::output::grid::grid;
+use crate::spelling::closest;
 use page::Curves;
 
 const DAY: u64 = 86_400;
@@ -150,11 +153,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Query { query, span } => show(connection, &span, |_| vec![(None, query)]).await,
         Command::List => {
-            let response = connection
-                .metrics(async |mut metrics| {
-                    metrics.list_metric_names(ListMetricNamesRequest {}).await
-                })
-                .await?;
+            let response = list(connection).await?;
             connection.show(&response, |response| {
                 let rows = response
                     .metrics
@@ -197,7 +196,7 @@ async fn show(
     } else {
         10
     };
-    let mut metrics = Vec::new();
+    let mut metrics: Vec<Curves> = Vec::new();
     for (title, query) in queries(step.max(shortest)) {
         let request = QueryMetricsRequest {
             query: Some(query.clone()),
@@ -213,5 +212,67 @@ async fn show(
             answer,
         });
     }
+    // Only a query that the user wrote has no title.
+    if let Some(curves) = metrics.first()
+        && curves.title.is_none()
+        && curves.answer.series.is_empty()
+    {
+        let listed = Box::pin(list(connection)).await?;
+        let known: Vec<&str> = listed.metrics.iter().map(MetricName::name).collect();
+        check_spelling(&curves.query, &known)?;
+    }
     connection.show(&metrics, |metrics| page::curves(metrics, &span.since))
+}
+
+async fn list(connection: &Connection) -> Result<ListMetricNamesResponse, Error> {
+    connection
+        .metrics(async |mut metrics| metrics.list_metric_names(ListMetricNamesRequest {}).await)
+        .await
+}
+
+/// Rejects a word that is close to a known metric. Other unknown names pass, because only metrics with recent samples are known.
+fn check_spelling(query: &str, known: &[&str]) -> Result<(), Error> {
+    let unquoted = query.split(['"', '\'']).step_by(2);
+    let words =
+        unquoted.flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
+    for word in words.filter(|word| word.contains('_') && !known.contains(word)) {
+        let prefixed = format!("roadstead_{word}");
+        let meant = if known.contains(&prefixed.as_str()) {
+            Some(prefixed.as_str())
+        } else {
+            closest(word, known.iter().copied())
+        };
+        if let Some(meant) = meant {
+            return Err(Error::Misspelt {
+                error: Box::new(Error::Unfit(format!("unknown metric {word}"))),
+                meant: meant.to_owned(),
+            });
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_metric_in_a_query_is_rejected_with_a_suggestion() {
+        let known = ["roadstead_task_memory_bytes"];
+        for word in ["roadstead_task_memroy_bytes", "task_memory_bytes"] {
+            let error = check_spelling(&format!("sum({word})"), &known).unwrap_err();
+            assert_eq!(
+                error.report().unwrap(),
+                format!(
+                    "error: unknown metric {word}\nhint: did you mean `roadstead_task_memory_bytes`?"
+                )
+            );
+        }
+        for query in [
+            "sum by (target_group) (roadstead_listener_requests_total)",
+            "roadstead_task_memory_bytes{service='roadstead_task'}",
+        ] {
+            check_spelling(query, &known).unwrap();
+        }
+    }
 }
