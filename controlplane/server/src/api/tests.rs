@@ -1,5 +1,6 @@
 //! Tests of handlers, in this process. `server` starts a control plane of one server without listeners.
 
+mod alarms;
 mod bad_requests;
 mod dialects;
 mod doctor;

@@ -20,6 +20,9 @@ use crate::store::document::{self};
 
 /// Of one request.
 const MOST_NAMES: usize = 100;
+const MAX_RECORDS: i32 = 100;
+/// The name of the previous page's last alarm follows.
+const TOKEN_PREFIX: &str = "after:";
 
 operations! {
     [aws(CloudWatch)] {
@@ -116,9 +119,8 @@ struct DescribeAlarmsRequest {
     alarm_name_prefix: Option<String>,
     alarm_types: Vec<String>,
     state_value: Option<String>,
-    /// Alarms come whole, so that there is no next page.
-    #[serde(rename = "MaxRecords")]
-    _max_records: Option<i32>,
+    max_records: Option<i32>,
+    next_token: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -138,6 +140,8 @@ struct MetricAlarm {
 struct DescribeAlarmsResponse {
     metric_alarms: Vec<MetricAlarm>,
     composite_alarms: [(); 0],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
 }
 
 async fn describe(
@@ -178,10 +182,41 @@ async fn describe(
             state_updated_timestamp: status.map_or(at, |one| seconds(one.since)),
         }
     });
+    let mut metric_alarms: Vec<_> = alarms.collect();
+    let next_token = keep_page(&mut metric_alarms, &request)?;
     Ok(DescribeAlarmsResponse {
-        metric_alarms: alarms.collect(),
+        metric_alarms,
         composite_alarms: [],
+        next_token,
     })
+}
+
+/// Keeps the requested page, and returns the token of the next one. Without `MaxRecords` a page has no limit, because `ctl` reads
+/// only one.
+fn keep_page(
+    alarms: &mut Vec<MetricAlarm>,
+    request: &DescribeAlarmsRequest,
+) -> Result<Option<String>, Rejection> {
+    alarms.sort_by(|left, right| left.said.alarm_name.cmp(&right.said.alarm_name));
+    if let Some(token) = &request.next_token {
+        let last = token.strip_prefix(TOKEN_PREFIX).ok_or_else(|| {
+            Rejection::validation("NextToken is not valid; list again from the beginning")
+        })?;
+        alarms.retain(|alarm| alarm.said.alarm_name.as_str() > last);
+    }
+    let Some(size) = request.max_records else {
+        return Ok(None);
+    };
+    if !(1..=MAX_RECORDS).contains(&size) {
+        return Err(Rejection::validation(format!(
+            "MaxRecords must be 1 to {MAX_RECORDS}"
+        )));
+    }
+    let size = size.unsigned_abs() as usize;
+    let has_more = alarms.len() > size;
+    alarms.truncate(size);
+    let last = alarms.last().filter(|_| has_more);
+    Ok(last.map(|alarm| format!("{TOKEN_PREFIX}{}", alarm.said.alarm_name)))
 }
 
 #[derive(Debug, Default, Deserialize)]
