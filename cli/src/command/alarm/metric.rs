@@ -226,7 +226,7 @@ impl Metric<'_> {
             if name == "TargetGroup" {
                 groups.contains(&target_group_name(value))
             } else {
-                value == service.service_name()
+                name != "ClusterName" && value == service.service_name()
             }
         })
     }
