@@ -1,6 +1,6 @@
 //! Makes lines of what a container writes.
 //!
-//! A line's text is what came up to a newline. It is bounded: what is longer becomes several.
+//! A line's text is what came up to a newline. It is bounded: a longer line is split between two characters.
 
 use std::io::Write as _;
 
@@ -27,7 +27,9 @@ impl Splitter {
             while self.partial.len() + rest.len() > LONGEST {
                 let (fits, more) = rest.split_at(LONGEST - self.partial.len());
                 self.partial.extend_from_slice(fits);
+                let carried = self.partial.split_off(character_boundary(&self.partial));
                 self.emit(now, stream, out);
+                self.partial.extend_from_slice(&carried);
                 rest = more;
             }
             self.partial.extend_from_slice(rest);
@@ -50,6 +52,17 @@ impl Splitter {
         out.append(&mut self.partial);
         out.push(b'\n');
     }
+}
+
+/// Returns the length of `text` without an incomplete UTF-8 character at its end.
+fn character_boundary(text: &[u8]) -> usize {
+    let is_incomplete = |start: &usize| {
+        std::str::from_utf8(&text[*start..])
+            .is_err_and(|error| error.valid_up_to() == 0 && error.error_len().is_none())
+    };
+    (text.len().saturating_sub(3)..text.len())
+        .find(is_incomplete)
+        .unwrap_or(text.len())
 }
 
 #[cfg(test)]
@@ -93,5 +106,19 @@ mod tests {
     fn bytes_that_are_not_text_are_replaced() {
         let line = Line::parse(b"1 stdout \xff\n").unwrap();
         assert_eq!(line.text, "\u{fffd}");
+    }
+
+    #[test]
+    fn a_long_line_is_split_between_characters() {
+        for character in ["é", "€", "😀"] {
+            for shift in 0..4 {
+                let text = format!("{}{}", "x".repeat(shift), character.repeat(LONGEST));
+                let pieces: Vec<&[u8]> = text.as_bytes().chunks(4099).collect();
+                let log = split(&pieces);
+                let lines: Vec<&str> = log.lines().map(|line| &line["7 stdout ".len()..]).collect();
+                assert!(lines.iter().all(|line| line.len() <= LONGEST));
+                assert_eq!(lines.concat(), text);
+            }
+        }
     }
 }
