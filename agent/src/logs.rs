@@ -7,8 +7,8 @@ pub(crate) mod line;
 pub(crate) mod unsent;
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Take};
+use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
 
 pub(crate) use line::Line;
@@ -19,47 +19,61 @@ pub(crate) const FILE: &str = "log";
 pub(crate) const OLD_FILE: &str = "log.1";
 
 const BATCH: usize = 256;
+/// The search for the last lines reads backwards in blocks of this size.
+const BLOCK: usize = 64 << 10;
 
 /// A position in a container's log.
 #[derive(Debug)]
 pub(crate) struct Reader {
     directory: PathBuf,
     /// The files that are left to read, the current one last.
-    files: Vec<BufReader<File>>,
+    files: Vec<BufReader<Take<File>>>,
     /// The current file, to see when another takes its place.
     inode: Option<u64>,
     /// A line that was not complete yet.
     partial: Vec<u8>,
-    skip: usize,
+    /// Whether to read lines that are written after the log was opened.
+    follow: bool,
 }
 
 impl Reader {
     /// Opens the log in a directory at its beginning, or before its last `tail` lines unless 0.
-    pub(crate) fn open(directory: &Path, tail: usize) -> io::Result<Self> {
-        let mut reader = Self::at_start(directory)?;
-        if tail > 0 {
-            let mut lines = 0_usize;
-            while let batch @ 1.. = reader.batch()?.len() {
-                lines += batch;
-            }
-            reader = Self::at_start(directory)?;
-            reader.skip = lines.saturating_sub(tail);
-        }
-        Ok(reader)
-    }
-
-    fn at_start(directory: &Path) -> io::Result<Self> {
+    ///
+    /// Without `follow`, the reader stops at the log's current end, however fast the container writes.
+    pub(crate) fn open(directory: &Path, tail: usize, follow: bool) -> io::Result<Self> {
         let mut reader = Self {
             directory: directory.to_owned(),
             files: Vec::new(),
             inode: None,
             partial: Vec::new(),
-            skip: 0,
+            follow,
         };
-        if let Some(old) = open(&directory.join(OLD_FILE))? {
-            reader.files.push(BufReader::new(old));
+        let mut wanted = tail;
+        // Newest first, so that a rotation in between shows one file twice instead of hiding one.
+        for name in [FILE, OLD_FILE] {
+            let Some(mut file) = open(&directory.join(name))? else {
+                continue;
+            };
+            let metadata = file.metadata()?;
+            if reader.inode == Some(metadata.ino()) {
+                continue;
+            }
+            reader.inode = reader.inode.or(Some(metadata.ino()));
+            let start = match tail {
+                0 => None,
+                _ => find_tail(&file, metadata.len(), &mut wanted)?,
+            };
+            let offset = file.seek(SeekFrom::Start(start.unwrap_or(0)))?;
+            let limit = if follow {
+                u64::MAX
+            } else {
+                metadata.len() - offset
+            };
+            reader.files.insert(0, BufReader::new(file.take(limit)));
+            if start.is_some() {
+                break;
+            }
         }
-        reader.follow_rotation()?;
         Ok(reader)
     }
 
@@ -75,13 +89,8 @@ impl Reader {
             };
             let length = file.read_until(b'\n', &mut self.partial)?;
             if self.partial.ends_with(b"\n") {
-                let line = Line::parse(&self.partial);
+                lines.extend(Line::parse(&self.partial));
                 self.partial.clear();
-                if self.skip > 0 {
-                    self.skip -= 1;
-                } else {
-                    lines.extend(line);
-                }
             } else if length == 0 {
                 if self.files.len() > 1 {
                     self.files.remove(0);
@@ -96,6 +105,9 @@ impl Reader {
 
     /// Takes up the current file, if it is not the one that is being read.
     fn follow_rotation(&mut self) -> io::Result<bool> {
+        if !self.follow {
+            return Ok(false);
+        }
         let Some(file) = open(&self.directory.join(FILE))? else {
             return Ok(false);
         };
@@ -104,9 +116,29 @@ impl Reader {
             return Ok(false);
         }
         self.inode = inode;
-        self.files.push(BufReader::new(file));
+        self.files.push(BufReader::new(file.take(u64::MAX)));
         Ok(true)
     }
+}
+
+/// Returns the offset of the last `wanted` whole lines before `end`. If the file has no more lines than that, returns `None` and
+/// subtracts its lines from `wanted`.
+fn find_tail(file: &File, mut end: u64, wanted: &mut usize) -> io::Result<Option<u64>> {
+    let mut buffer = vec![0_u8; BLOCK];
+    while end > 0 {
+        let length = usize::try_from(end).map_or(BLOCK, |end| end.min(BLOCK));
+        end -= length as u64;
+        file.read_exact_at(&mut buffer[..length], end)?;
+        let mut block = &buffer[..length];
+        while let Some(newline) = block.iter().rposition(|byte| *byte == b'\n') {
+            if *wanted == 0 {
+                return Ok(Some(end + newline as u64 + 1));
+            }
+            *wanted -= 1;
+            block = &block[..newline];
+        }
+    }
+    Ok(None)
 }
 
 fn open(path: &Path) -> io::Result<Option<File>> {
@@ -141,16 +173,16 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         append(directory.path(), OLD_FILE, "1 stdout a\n2 stdout b\n");
         append(directory.path(), FILE, "3 stderr c\n");
-        let mut all = Reader::open(directory.path(), 0).unwrap();
+        let mut all = Reader::open(directory.path(), 0, false).unwrap();
         assert_eq!(texts(&all.batch().unwrap()), ["a", "b", "c"]);
-        let mut tail = Reader::open(directory.path(), 2).unwrap();
+        let mut tail = Reader::open(directory.path(), 2, false).unwrap();
         assert_eq!(texts(&tail.batch().unwrap()), ["b", "c"]);
     }
 
     #[test]
     fn a_follower_gets_whole_lines_across_a_rotation() {
         let directory = tempfile::tempdir().unwrap();
-        let mut reader = Reader::open(directory.path(), 0).unwrap();
+        let mut reader = Reader::open(directory.path(), 0, true).unwrap();
         assert!(reader.batch().unwrap().is_empty());
         append(directory.path(), FILE, "1 stdout a\n2 stdo");
         assert_eq!(texts(&reader.batch().unwrap()), ["a"]);
@@ -158,5 +190,32 @@ mod tests {
         fs::rename(directory.path().join(FILE), directory.path().join(OLD_FILE)).unwrap();
         append(directory.path(), FILE, "4 stdout d\n");
         assert_eq!(texts(&reader.batch().unwrap()), ["b", "c", "d"]);
+    }
+
+    #[test]
+    fn only_a_follower_reads_past_the_end_that_the_log_had() {
+        let directory = tempfile::tempdir().unwrap();
+        append(directory.path(), FILE, "1 stdout a\n2 stdout b\n3 stdo");
+        let reader = |tail, follow| Reader::open(directory.path(), tail, follow).unwrap();
+        let (mut all, mut tail, mut follower) =
+            (reader(0, false), reader(1, false), reader(1, true));
+        append(directory.path(), FILE, "ut c\n");
+        fs::rename(directory.path().join(FILE), directory.path().join(OLD_FILE)).unwrap();
+        append(directory.path(), FILE, "4 stdout d\n");
+        assert_eq!(texts(&all.batch().unwrap()), ["a", "b"]);
+        assert_eq!(texts(&tail.batch().unwrap()), ["b"]);
+        assert!(tail.batch().unwrap().is_empty());
+        assert_eq!(texts(&follower.batch().unwrap()), ["b", "c", "d"]);
+    }
+
+    #[test]
+    fn the_tail_can_span_several_blocks() {
+        let directory = tempfile::tempdir().unwrap();
+        let line = format!("1 stdout {}\n", "x".repeat(1000));
+        append(directory.path(), FILE, &line.repeat(200));
+        for (tail, expected) in [(1, 1), (150, 150), (200, 200), (201, 200)] {
+            let mut reader = Reader::open(directory.path(), tail, false).unwrap();
+            assert_eq!(reader.batch().unwrap().len(), expected);
+        }
     }
 }

@@ -114,7 +114,8 @@ async fn read(
         return;
     }
     let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
-    let opened = blocking(move || Reader::open(&directory, tail)).await;
+    let follow = request.follow;
+    let opened = blocking(move || Reader::open(&directory, tail, follow)).await;
     let mut reader = match opened {
         Ok(reader) => reader,
         Err(error) => return fail(&send, &error).await,
