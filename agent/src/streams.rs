@@ -3,6 +3,7 @@
 //! The session only brings the wish. Each stream then has a connection to the control plane of its own, so that a client
 //! which reads slowly holds up neither the session nor another stream, and it goes on when another server leads.
 
+pub mod archive;
 mod connect;
 mod files;
 mod volume;

@@ -286,7 +286,15 @@ fn trees_are_copied(cluster: &Cluster) -> anyhow::Result<()> {
     );
     // Without what the kernel makes up: some of it cannot be read, and some never ends.
     let whole = cluster.directory().join("whole").display().to_string();
-    succeeds(cluster, &["cp", "box:/", &whole])?;
+    let copied = cluster.ctl(&["cp", "box:/", &whole])?;
+    let said = String::from_utf8(copied.stderr)?;
+    assert!(
+        copied.status.success() && said.contains("warning: device files were skipped"),
+        "{said}"
+    );
+    let status = format!("{back}/status");
+    succeeds(cluster, &["cp", "box:/proc/1/status", &status])?;
+    assert!(fs::read_to_string(status)?.starts_with("Name:"));
     assert_eq!(
         fs::read_to_string(format!("{whole}/srv/index.html"))?,
         "from inside"

@@ -14,6 +14,7 @@ use roadstead_client::with_causes;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+use super::archive::{ArchiveKind, Warnings};
 use super::{CHUNK, Incoming, Outgoing, failed};
 use root::Root;
 
@@ -25,7 +26,7 @@ pub(super) async fn read(
     stop: &CancellationToken,
 ) -> End {
     let send = client.clone();
-    let work = move || read::run(&Root::of(process)?, &files.path, send);
+    let work = move || read::run(&Root::of(process)?, &files.path, ArchiveKind::Copy, send);
     carry_out(work, client, stop).await
 }
 
@@ -36,7 +37,7 @@ pub(super) async fn read_directory(
     stop: &CancellationToken,
 ) -> End {
     let send = client.clone();
-    let work = move || read::run(&Root::at(directory)?, "/", send);
+    let work = move || read::run(&Root::at(directory)?, "/", ArchiveKind::Backup, send);
     carry_out(work, client, stop).await
 }
 
@@ -59,14 +60,21 @@ pub(super) async fn write(
 /// Works on a thread of its own: a client that does not read would keep one from the agent's other work. When the client
 /// goes, the thread's next word to it fails, and it ends.
 pub(super) async fn carry_out(
-    work: impl FnOnce() -> io::Result<()> + Send + 'static,
+    work: impl FnOnce() -> io::Result<Warnings> + Send + 'static,
     client: Outgoing,
     stop: &CancellationToken,
 ) -> End {
     let (send, receive) = oneshot::channel();
     let thread = std::thread::Builder::new().name("files".to_owned());
-    // Nobody waits any more when the client has gone.
-    if let Err(error) = thread.spawn(move || drop(send.send(work()))) {
+    let warned = client.clone();
+    let run = move || {
+        let done = work().map(|warnings| send_warnings(&warnings, &warned));
+        // The stream stays open for as long as any clone exists.
+        drop(warned);
+        // Nobody waits any more when the client has gone.
+        drop(send.send(done));
+    };
+    if let Err(error) = thread.spawn(run) {
         return failed(format!("the agent has no thread for it: {error}"));
     }
     tokio::select! {
@@ -80,6 +88,13 @@ pub(super) async fn carry_out(
         },
         () = client.gone() => End::default(),
         () = stop.cancelled() => failed("the agent of its host stops"),
+    }
+}
+
+fn send_warnings(warnings: &Warnings, client: &Outgoing) {
+    for line in warnings.lines() {
+        // A client that has disconnected needs no warning.
+        let _ = client.send_blocking(Message::ErrorData(line.into_bytes()));
     }
 }
 

@@ -3,16 +3,19 @@
 use std::fs::{self, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 
+use nix::sys::stat::Mode;
 use nix::sys::statvfs::statvfs;
-use nix::unistd::syncfs;
+use nix::unistd::{mkfifo, syncfs};
 use roadstead_client::proto::stream::{End, ReadVolume, WriteVolume};
 use roadstead_client::with_causes;
 use tar::{Archive, Entry, EntryType};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
+use super::archive::xattr::Xattrs;
+use super::archive::{Warning, Warnings, extracted_path, set_mtime};
 use super::files::{self, carry_out};
 use super::{Incoming, Outgoing, failed};
 use crate::volumes::{Volumes, is_name};
@@ -57,10 +60,10 @@ pub(super) async fn write(
             .opened_blocking(true)
             .map_err(|_| io::ErrorKind::BrokenPipe.into())
             .and_then(|()| unpack(files::Archive::new(from_client), &draft))
-            .and_then(|()| match send.has_gone() {
+            .and_then(|warnings| match send.has_gone() {
                 // Nobody would make it the volume.
                 true => Err(io::ErrorKind::BrokenPipe.into()),
-                false => keep(&draft, &directory),
+                false => keep(&draft, &directory).map(|()| warnings),
             });
         if written.is_err() {
             fs::remove_dir_all(&draft)?;
@@ -113,8 +116,8 @@ fn fits(size: u64, free: u64, whole: u64) -> io::Result<()> {
     )))
 }
 
-/// Unpacks an archive with owners and permissions, and waits until it is on the disk.
-fn unpack(archive: impl Read, directory: &Path) -> io::Result<()> {
+/// Unpacks an archive with its file attributes, and waits until it is on the disk.
+fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
     let mut archive = Archive::new(archive);
     archive.set_preserve_permissions(true);
     archive.set_preserve_ownerships(true);
@@ -123,9 +126,19 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<()> {
         io::Error::new(error.kind(), text)
     };
     let mut found = false;
+    let mut warnings = Warnings::default();
+    // New files would change a directory's modification time and inherit its default ACL, so directories are finished last.
+    let mut directories = Vec::new();
     for entry in archive.entries().map_err(unfit)? {
-        add(entry.map_err(unfit)?, directory)?;
         found = true;
+        match add(entry.map_err(unfit)?, directory, &mut warnings)? {
+            Some(attributes) if attributes.is_directory => directories.push(attributes),
+            Some(attributes) => attributes.apply(&mut warnings)?,
+            None => {}
+        }
+    }
+    for attributes in directories {
+        attributes.apply(&mut warnings)?;
     }
     if !found {
         return Err(io::Error::other("the archive is empty"));
@@ -137,36 +150,114 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<()> {
         ));
     }
     syncfs(fs::File::open(directory)?)?;
-    Ok(())
+    Ok(warnings)
 }
 
-fn add(mut entry: Entry<'_, impl Read>, directory: &Path) -> io::Result<()> {
-    let path = entry.path()?.into_owned();
-    check_room(directory, entry.size())?;
-    match entry.header().entry_type() {
-        EntryType::Directory if is_top(&path) => {
-            let header = entry.header();
-            let owner = |id: u64| u32::try_from(id).map_err(io::Error::other);
-            chown(
-                directory,
-                Some(owner(header.uid()?)?),
-                Some(owner(header.gid()?)?),
-            )?;
-            fs::set_permissions(directory, Permissions::from_mode(header.mode()? & 0o7777))
+/// The attributes of an extracted entry that the `tar` crate does not restore.
+struct Attributes {
+    name: PathBuf,
+    /// For a directory, the canonical path: a later entry could replace a symbolic link on the way to it.
+    path: PathBuf,
+    is_directory: bool,
+    mtime: u64,
+    xattrs: Xattrs,
+}
+
+impl Attributes {
+    fn apply(&self, warnings: &mut Warnings) -> io::Result<()> {
+        let name = &self.name;
+        let failed = |error: io::Error| {
+            let text = format!("cannot set the attributes of {name:?}: {error}");
+            io::Error::new(error.kind(), text)
+        };
+        if !self.xattrs.apply(&self.path).map_err(failed)? {
+            warnings.add(Warning::Xattr, name);
         }
+        set_mtime(&self.path, self.mtime).map_err(failed)
+    }
+}
+
+/// Extracts an entry, and returns the attributes that remain to be set.
+fn add(
+    mut entry: Entry<'_, impl Read>,
+    directory: &Path,
+    warnings: &mut Warnings,
+) -> io::Result<Option<Attributes>> {
+    let name = entry.path()?.into_owned();
+    let entry_type = entry.header().entry_type();
+    // Holes use no disk space.
+    let size = match entry_type {
+        EntryType::GNUSparse => entry.header().entry_size()?,
+        _ => entry.size(),
+    };
+    check_room(directory, size)?;
+    match entry_type {
+        EntryType::Directory if is_top(&name) => set_owner_and_mode(directory, entry.header())?,
         EntryType::Directory
         | EntryType::Regular
         | EntryType::Continuous
         | EntryType::GNUSparse
         | EntryType::Symlink
-        | EntryType::Link => {
-            let inside = entry.unpack_in(directory)?;
-            let outside = || io::Error::other(format!("{path:?} leads out of the archive"));
-            inside.then_some(()).ok_or_else(outside)
+        | EntryType::Link
+        | EntryType::Fifo => {
+            reject_pax_sparse(&mut entry, &name)?;
+            if !entry.unpack_in(directory)? {
+                return Err(io::Error::other(format!(
+                    "{name:?} leads out of the archive"
+                )));
+            }
         }
-        // Sockets, pipes and devices are made by who uses them.
-        _ => Ok(()),
+        // A device file would give access to the host's hardware.
+        EntryType::Char | EntryType::Block => {
+            warnings.add(Warning::Device, &name);
+            return Ok(None);
+        }
+        EntryType::XGlobalHeader => return Ok(None),
+        _ => {
+            warnings.add(Warning::UnknownType, &name);
+            return Ok(None);
+        }
     }
+    // A hard link shares the attributes of its file.
+    if entry_type == EntryType::Link {
+        return Ok(None);
+    }
+    let path = extracted_path(directory, &name);
+    if entry_type == EntryType::Fifo {
+        // `unpack_in` has validated the path, and has created a regular file there.
+        fs::remove_file(&path)?;
+        mkfifo(&path, Mode::empty())?;
+        set_owner_and_mode(&path, entry.header())?;
+    }
+    let is_directory = path.symlink_metadata()?.is_dir();
+    Ok(Some(Attributes {
+        name,
+        path: if is_directory {
+            path.canonicalize()?
+        } else {
+            path
+        },
+        is_directory,
+        mtime: entry.header().mtime()?,
+        xattrs: Xattrs::from_entry(&mut entry)?,
+    }))
+}
+
+fn set_owner_and_mode(path: &Path, header: &tar::Header) -> io::Result<()> {
+    let id = |id: u64| u32::try_from(id).map_err(io::Error::other);
+    chown(path, Some(id(header.uid()?)?), Some(id(header.gid()?)?))?;
+    fs::set_permissions(path, Permissions::from_mode(header.mode()? & 0o7777))
+}
+
+/// The `tar` crate would extract such a file's map of holes as its content.
+fn reject_pax_sparse(entry: &mut Entry<'_, impl Read>, name: &Path) -> io::Result<()> {
+    let mut records = entry.pax_extensions()?.into_iter().flatten().flatten();
+    if records.any(|record| record.key_bytes().starts_with(b"GNU.sparse.")) {
+        return Err(io::Error::other(format!(
+            "{name:?} is a sparse file in pax format, which is not supported; create the archive with `tar --format=gnu`"
+        )));
+    }
+    Ok(())
 }
 
 fn is_top(path: &Path) -> bool {
@@ -175,20 +266,4 @@ fn is_top(path: &Path) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const MIB: u64 = 1 << 20;
-    const GIB: u64 = 1 << 30;
-
-    #[test]
-    fn a_twentieth_of_a_small_disk_stays_free_and_a_gibibyte_of_a_large_one() {
-        fits(50 * MIB, 150 * MIB, 2000 * MIB).unwrap();
-        let refused = fits(51 * MIB, 150 * MIB, 2000 * MIB).unwrap_err();
-        let expected = "has 150 MiB free, the next file takes 51 MiB, and 100 MiB must stay";
-        assert!(refused.to_string().contains(expected), "{refused}");
-        fits(GIB, 2 * GIB, 1000 * GIB).unwrap();
-        fits(GIB + 1, 2 * GIB, 1000 * GIB).unwrap_err();
-        fits(u64::MAX, 2 * GIB, 1000 * GIB).unwrap_err();
-    }
-}
+mod tests;

@@ -90,10 +90,11 @@ async fn read(
     let stream = stream::open(connection, target, purpose).await?;
     let directory = stream.directory;
     let copy = unpack::copy_path(&destination, path, directory)?;
-    archive::take(stream, move |archive| {
+    let taken = archive::take(stream, move |archive| {
         unpack::run(archive, &copy, directory)
-    })
-    .await
+    });
+    archive::print_warnings(&taken.await?.lines());
+    Ok(())
 }
 
 async fn write(
@@ -108,7 +109,9 @@ async fn write(
         directory: source.directory,
     });
     let stream = stream::open(connection, target, purpose).await?;
-    archive::give(stream, move |archive| pack::run(&source, archive)).await
+    let given = archive::give(stream, move |archive| pack::run(&source, archive));
+    archive::print_warnings(&given.await?.lines());
+    Ok(())
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{CHUNK, Sender, Stream, failure};
 use crate::error::Error;
+use crate::output::terminal;
 
 /// Pieces that wait to be written here.
 const QUEUE: usize = 4;
@@ -26,19 +27,21 @@ pub(crate) async fn take<T: Send + 'static>(
     let (pieces, archive) = mpsc::channel(QUEUE);
     let taken = aside(move || read(Incoming::new(archive)));
     let received = async move {
+        let mut warnings = Vec::new();
         loop {
             match receiver.next().await? {
                 // Who reads says why it does not take more.
                 Message::Data(data) => drop(pieces.send(data).await),
-                Message::End(end) => return failure(end).map_or(Ok(()), Err),
-                Message::Join(_)
-                | Message::Opened(_)
-                | Message::ErrorData(_)
-                | Message::EndOfData(_) => {}
+                Message::ErrorData(line) => {
+                    warnings.push(String::from_utf8_lossy(&line).into_owned());
+                }
+                Message::End(end) => return failure(end).map_or(Ok(warnings), Err),
+                Message::Join(_) | Message::Opened(_) | Message::EndOfData(_) => {}
             }
         }
     };
-    let ((), taken) = tokio::try_join!(received, taken)?;
+    let (warnings, taken) = tokio::try_join!(received, taken)?;
+    print_warnings(&warnings);
     Ok(taken)
 }
 
@@ -60,14 +63,30 @@ pub(crate) async fn give<T: Send + 'static>(
         Ok(given)
     });
     let received = async move {
+        let mut warnings = Vec::new();
         loop {
-            if let Message::End(end) = receiver.next().await? {
-                return failure(end).map_or(Ok(()), Err);
+            match receiver.next().await? {
+                Message::ErrorData(line) => {
+                    warnings.push(String::from_utf8_lossy(&line).into_owned());
+                }
+                Message::End(end) => return failure(end).map_or(Ok(warnings), Err),
+                Message::Join(_)
+                | Message::Opened(_)
+                | Message::Data(_)
+                | Message::EndOfData(_) => {}
             }
         }
     };
-    let ((), given) = tokio::try_join!(received, given)?;
+    let (warnings, given) = tokio::try_join!(received, given)?;
+    print_warnings(&warnings);
     Ok(given)
+}
+
+/// Prints what a copy did not preserve.
+pub(crate) fn print_warnings(warnings: &[String]) {
+    for warning in warnings {
+        eprintln!("warning: {}", terminal::plain(warning));
+    }
 }
 
 /// Works on a thread that this process does not wait for at its end.

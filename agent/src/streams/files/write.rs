@@ -4,7 +4,6 @@ use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
 
 use nix::sys::stat::Mode;
 use roadstead_client::proto::stream::WriteFiles;
@@ -13,18 +12,22 @@ use tar::{Entry, EntryType};
 use super::Archive;
 use super::root::{self, Root};
 use crate::streams::Outgoing;
+use crate::streams::archive::{Warning, Warnings, extract_content, set_file_mtime, set_mtime};
 
 pub(super) fn run(
     root: &Root,
     files: &WriteFiles,
     archive: Archive,
     client: &Outgoing,
-) -> io::Result<()> {
+) -> io::Result<Warnings> {
     let copy = copy_path(root, files)?;
     client
         .opened_blocking(files.directory)
         .map_err(|_| io::ErrorKind::BrokenPipe)?;
     let mut archive = tar::Archive::new(archive);
+    let mut warnings = Warnings::default();
+    // Creating a file changes its directory's modification time, so those times are set last.
+    let mut directories = Vec::new();
     for entry in archive.entries()? {
         let mut entry = entry?;
         let path = if files.directory {
@@ -32,9 +35,17 @@ pub(super) fn run(
         } else {
             copy.clone()
         };
-        add(root, &mut entry, &path).map_err(|error| about(&path, &error))?;
+        match add(root, &mut entry, &path).map_err(|error| about(&path, &error))? {
+            Outcome::NewDirectory => directories.push((path, entry.header().mtime()?)),
+            Outcome::Skipped => warnings.add(Warning::UnknownType, &path),
+            Outcome::Done => {}
+        }
     }
-    Ok(())
+    for (path, mtime) in directories {
+        let set = in_parent(root, &path, |path| set_mtime(path, mtime));
+        set.map_err(|error| about(&path, &error))?;
+    }
+    Ok(warnings)
 }
 
 fn about(path: &Path, error: &io::Error) -> io::Error {
@@ -87,18 +98,27 @@ fn below(copy: &Path, entry: &Path) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-fn add(root: &Root, entry: &mut Entry<'_, Archive>, path: &Path) -> io::Result<()> {
+/// The result of extracting one entry.
+enum Outcome {
+    Done,
+    NewDirectory,
+    Skipped,
+}
+
+fn add(root: &Root, entry: &mut Entry<'_, Archive>, path: &Path) -> io::Result<Outcome> {
     let mode = entry.header().mode()? & 0o7777;
+    let mtime = entry.header().mtime()?;
     match entry.header().entry_type() {
         EntryType::Directory => {
             let made = in_parent(root, path, |path| fs::create_dir(path));
             match made {
                 Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
                 // One that was there keeps its permissions.
-                Err(_) => return Ok(()),
+                Err(_) => return Ok(Outcome::Done),
                 Ok(()) => {}
             }
-            fs::set_permissions(root::path(&root.find(path)?), Permissions::from_mode(mode))
+            fs::set_permissions(root::path(&root.find(path)?), Permissions::from_mode(mode))?;
+            Ok(Outcome::NewDirectory)
         }
         EntryType::Symlink => {
             let target = entry.link_name()?.unwrap_or_default().into_owned();
@@ -107,20 +127,23 @@ fn add(root: &Root, entry: &mut Entry<'_, Archive>, path: &Path) -> io::Result<(
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                     Ok(()) | Err(_) => {}
                 }
-                symlink(&target, path)
-            })
+                symlink(&target, path)?;
+                set_mtime(path, mtime)
+            })?;
+            Ok(Outcome::Done)
         }
         EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
             let mut file = root.create(path, Mode::from_bits_truncate(0o600))?;
             if !file.metadata()?.is_file() {
                 return Err(io::Error::other("something else than a file is there"));
             }
-            io::copy(entry, &mut file)?;
+            extract_content(entry, &mut file)?;
             file.set_permissions(Permissions::from_mode(mode))?;
-            file.set_modified(UNIX_EPOCH + Duration::from_secs(entry.header().mtime()?))
+            set_file_mtime(&file, mtime)?;
+            Ok(Outcome::Done)
         }
-        // Nothing else makes sense in a container.
-        _ => Ok(()),
+        // `ctl cp` sends no other type.
+        _ => Ok(Outcome::Skipped),
     }
 }
 

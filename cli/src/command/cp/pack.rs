@@ -1,10 +1,10 @@
 //! Packs a file or a directory of this host.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _, Write};
+use std::fs;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use tar::{Builder, EntryType, Header};
+use roadstead_agent::streams::archive::{ArchiveKind, Packer, Warnings};
 
 use crate::error::Error;
 use crate::output::terminal;
@@ -52,31 +52,31 @@ fn about(path: &Path, error: &io::Error) -> Error {
 }
 
 /// Writes the archive of a source.
-pub(super) fn run(source: &Source, to: impl Write) -> Result<(), Error> {
-    let mut archive = Builder::new(io::BufWriter::with_capacity(CHUNK, to));
+pub(super) fn run(source: &Source, to: impl Write) -> Result<Warnings, Error> {
+    let mut archive = Packer::new(io::BufWriter::with_capacity(CHUNK, to), ArchiveKind::Copy);
     if source.directory {
         add_directory(&mut archive, &source.path)?;
     } else {
-        add_file(&mut archive, &source.path, Path::new("file"))?;
+        // The agent ignores this name, but warnings show it.
+        let name = source.path.file_name().map_or(Path::new("file"), Path::new);
+        let added = archive.add(&source.path, name);
+        added.map_err(|error| about(&source.path, &error))?;
     }
-    let mut written = archive.into_inner()?;
-    written.flush()?;
-    Ok(())
+    Ok(archive.finish()?)
 }
 
 /// Adds a directory with everything below it. What waits is kept aside, so that it may be nested to any depth.
-fn add_directory(archive: &mut Builder<impl Write>, top: &Path) -> Result<(), Error> {
+fn add_directory(archive: &mut Packer<impl Write>, top: &Path) -> Result<(), Error> {
     let mut directories = vec![PathBuf::new()];
     while let Some(name) = directories.pop() {
         let path = top.join(&name);
         let error = |error: io::Error| about(&path, &error);
-        let metadata = fs::metadata(&path).map_err(error)?;
         let shown = if name.as_os_str().is_empty() {
             Path::new(".")
         } else {
             &name
         };
-        archive.append_data(&mut header(&metadata), shown, io::empty())?;
+        archive.add(&path, shown).map_err(error)?;
         for entry in fs::read_dir(&path).map_err(error)? {
             let entry = entry.map_err(error)?;
             let (path, name) = (entry.path(), name.join(entry.file_name()));
@@ -84,38 +84,14 @@ fn add_directory(archive: &mut Builder<impl Write>, top: &Path) -> Result<(), Er
             let kind = entry.file_type().map_err(error)?;
             if kind.is_dir() {
                 directories.push(name);
-            } else if kind.is_file() {
-                add_file(archive, &path, &name)?;
             } else if kind.is_symlink() {
                 let target = fs::read_link(&path).map_err(error)?;
                 let metadata = fs::symlink_metadata(&path).map_err(error)?;
-                let mut header = header(&metadata);
-                header.set_entry_type(EntryType::Symlink);
-                archive.append_link(&mut header, &name, target)?;
+                archive.add_symlink(&metadata, &name, &target)?;
+            } else {
+                archive.add(&path, &name).map_err(error)?;
             }
-            // Sockets, pipes and devices make no sense elsewhere.
         }
     }
     Ok(())
-}
-
-fn add_file(archive: &mut Builder<impl Write>, path: &Path, name: &Path) -> Result<(), Error> {
-    let error = |error: io::Error| about(path, &error);
-    let file = File::open(path).map_err(error)?;
-    let metadata = file.metadata().map_err(error)?;
-    let size = metadata.len();
-    let mut header = header(&metadata);
-    header.set_size(size);
-    // The archive says how long it is, also when it grows or shrinks meanwhile.
-    let content = file.chain(io::repeat(0)).take(size);
-    archive
-        .append_data(&mut header, name, content)
-        .map_err(error)
-}
-
-fn header(metadata: &fs::Metadata) -> Header {
-    let mut header = Header::new_gnu();
-    header.set_metadata(metadata);
-    header.set_size(0);
-    header
 }

@@ -1,10 +1,14 @@
 //! Unpacks what comes from a container. Nothing in it can leave the place that the user gave.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use roadstead_agent::streams::archive::{
+    Warning, Warnings, extract_content, extracted_path, set_file_mtime, set_mtime,
+};
 use tar::Archive;
 
 use crate::error::Error;
@@ -40,11 +44,11 @@ pub(super) fn copy_path(
     Ok(destination.to_owned())
 }
 
-pub(super) fn run(archive: impl Read, place: &Path, directory: bool) -> Result<(), Error> {
+/// Extracts an archive. The files now belong to the user, so they lose their setuid and setgid bits.
+pub(super) fn run(archive: impl Read, place: &Path, directory: bool) -> Result<Warnings, Error> {
     let mut archive = Archive::new(archive);
     let unpacked = if directory {
-        archive.set_preserve_permissions(true);
-        archive.unpack(place)
+        tree(&mut archive, place)
     } else {
         file(&mut archive, place)
     };
@@ -54,14 +58,104 @@ pub(super) fn run(archive: impl Read, place: &Path, directory: bool) -> Result<(
     })
 }
 
-fn file(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<()> {
+fn tree(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<Warnings> {
+    let is_new = !place.exists();
+    fs::create_dir_all(place)?;
+    let place = place.canonicalize()?;
+    let (mut warnings, mut directories) = (Warnings::default(), BTreeMap::new());
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        let name = entry.path()?.into_owned();
+        let path = extracted_path(&place, &name);
+        if entry.header().entry_type().is_dir() {
+            directories.insert(path, entry);
+        } else if entry.unpack_in(&place)? {
+            set_mtime(&path, entry.header().mtime()?)?;
+            if entry.header().mode()? & 0o7000 != 0 {
+                warnings.add(Warning::SpecialMode, &name);
+            }
+        }
+    }
+    // Children come first: creating one changes its parent's modification time, and the parent may be read-only.
+    for (path, mut entry) in directories.into_iter().rev() {
+        let mtime = entry.header().mtime()?;
+        if path != place {
+            entry.set_preserve_permissions(true);
+            if entry.unpack_in(&place)? {
+                set_mtime(&path, mtime)?;
+            }
+        } else if is_new {
+            let mode = entry.header().mode()? & 0o7777;
+            fs::set_permissions(&place, Permissions::from_mode(mode))?;
+            set_mtime(&place, mtime)?;
+        }
+    }
+    Ok(warnings)
+}
+
+fn file(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<Warnings> {
     let entry = archive.entries()?.next();
     let mut entry = entry.ok_or(io::ErrorKind::UnexpectedEof)??;
     let mut file = File::create(place)?;
-    io::copy(&mut entry, &mut file)?;
-    let mode = entry.header().mode()? & 0o777;
+    extract_content(&mut entry, &mut file)?;
+    let mut warnings = Warnings::default();
     if file.metadata()?.is_file() {
-        fs::set_permissions(place, Permissions::from_mode(mode))?;
+        let mode = entry.header().mode()?;
+        file.set_permissions(Permissions::from_mode(mode & 0o777))?;
+        set_file_mtime(&file, entry.header().mtime()?)?;
+        if mode & 0o7000 != 0 {
+            warnings.add(Warning::SpecialMode, place);
+        }
     }
-    Ok(())
+    Ok(warnings)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+
+    use super::super::pack::{self, Source};
+    use super::*;
+
+    fn copy(from: &Path, to: &Path) -> Vec<String> {
+        let source = Source::find(from).unwrap();
+        let mut bytes = Vec::new();
+        let mut warnings = pack::run(&source, &mut bytes).unwrap().lines();
+        warnings.extend(run(bytes.as_slice(), to, source.directory).unwrap().lines());
+        warnings
+    }
+
+    #[test]
+    fn a_single_file_keeps_its_holes_and_its_modification_time() {
+        let folder = tempfile::tempdir().unwrap();
+        let (from, to) = (folder.path().join("from"), folder.path().join("to"));
+        let file = File::create(&from).unwrap();
+        file.set_len(4 << 20).unwrap();
+        file.write_all_at(b"data", 1 << 20).unwrap();
+        set_mtime(&from, 1000).unwrap();
+        assert!(copy(&from, &to).is_empty());
+        let metadata = to.metadata().unwrap();
+        assert_eq!(metadata.mtime(), 1000);
+        assert!(metadata.blocks() < 1024);
+        let same = fs::read(from).unwrap() == fs::read(to).unwrap();
+        assert!(same);
+    }
+
+    #[test]
+    fn directories_keep_their_attributes_and_a_dropped_setuid_bit_is_reported() {
+        let folder = tempfile::tempdir().unwrap();
+        let (from, to) = (folder.path().join("from"), folder.path().join("to"));
+        fs::create_dir_all(from.join("bin/empty")).unwrap();
+        fs::write(from.join("bin/su"), "").unwrap();
+        for (name, mode) in [("bin/su", 0o4755), ("bin", 0o1770), (".", 0o700)] {
+            fs::set_permissions(from.join(name), Permissions::from_mode(mode)).unwrap();
+            set_mtime(&from.join(name), 1000).unwrap();
+        }
+        let expected = ["setuid, setgid and sticky bits were dropped: \"bin/su\""];
+        assert_eq!(copy(&from, &to), expected);
+        for (name, mode) in [("bin/su", 0o755), ("bin", 0o1770), (".", 0o700)] {
+            let metadata = to.join(name).metadata().unwrap();
+            assert_eq!((metadata.mode() & 0o7777, metadata.mtime()), (mode, 1000));
+        }
+    }
 }

@@ -25,8 +25,9 @@ Stop the volume's service first: if files change during the backup, a database m
 the archive. To back up a running database, use its own tools, such as
 `ctl exec db -- pg_dump shop > shop.sql`.
 
-The archive preserves file names, contents, owners, permissions and timestamps. It omits extended
-attributes, and hard links become copies.
+The archive preserves contents, owners, permissions, modification times, links, sparse files, named
+pipes and extended attributes. `ctl` prints a warning for anything that it omits, such as sockets
+and device files.
 
 Examples:
   ctl volume backup shop-data shop-data.tar.gz")]
