@@ -20,7 +20,7 @@ pub(crate) enum Command {
     ///
     /// Running containers keep the old value. Containers that start afterwards get the new one.
     ///
-    /// Without --file, the value is read from standard input, and one trailing newline is removed. In a terminal, `ctl`
+    /// Without --file, the value is read from standard input, and text loses one trailing newline. In a terminal, `ctl`
     /// prompts for the value without echoing it.
     #[command(after_help = "\
 Examples:

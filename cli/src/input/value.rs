@@ -4,11 +4,17 @@
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::os::fd::AsFd;
 
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
 use super::{InputError, read_bytes};
 
-/// Reads the value of what has this name. A file is taken as it is; standard input and what is typed without the line end.
+/// Linux's terminals discard the rest of a line after this many bytes.
+const MAX_TYPED: usize = 4095;
+/// How long to wait for the next line of a paste.
+const PASTE_TIMEOUT_MS: u8 = 50;
+
+/// Reads a secret's value. A file and binary input are unchanged. Piped or typed text loses one trailing newline.
 ///
 /// # Errors
 /// Fails when it cannot be read, or is far too large.
@@ -20,8 +26,22 @@ pub(crate) fn read_value(name: &str, file: Option<&str>) -> Result<Vec<u8>, Inpu
         return typed(name).map_err(InputError::Typed);
     }
     let mut value = read_bytes("-")?;
-    drop_line_end(&mut value);
+    if let Some(warning) = trim_piped(&mut value) {
+        eprintln!("warning: {warning}");
+    }
     Ok(value)
+}
+
+/// Removes the newline that `echo` and most other commands add to text. Returns a warning if it may have been part of the value.
+fn trim_piped(value: &mut Vec<u8>) -> Option<&'static str> {
+    let is_text = std::str::from_utf8(value).is_ok_and(|text| !text.contains('\0'));
+    if !is_text || !value.ends_with(b"\n") {
+        return None;
+    }
+    drop_line_end(value);
+    value
+        .contains(&b'\n')
+        .then_some("removed the value's trailing newline; to keep it, use `--file -`")
 }
 
 fn typed(name: &str) -> io::Result<Vec<u8>> {
@@ -29,12 +49,20 @@ fn typed(name: &str) -> io::Result<Vec<u8>> {
     eprint!("Value of {name}: ");
     io::stderr().flush()?;
     let mut line = Vec::new();
-    {
+    let has_more = {
         let _silent = Silent::make(&stdin)?;
         stdin.lock().read_until(b'\n', &mut line)?;
-    }
+        // Restoring the terminal discards unread input.
+        let mut input = [PollFd::new(stdin.as_fd(), PollFlags::POLLIN)];
+        poll(&mut input, PollTimeout::from(PASTE_TIMEOUT_MS))? > 0
+    };
     eprintln!();
     drop_line_end(&mut line);
+    if has_more || line.len() >= MAX_TYPED {
+        return Err(io::Error::other(format!(
+            "the prompt accepts one line of fewer than {MAX_TYPED} bytes; use --file for this value"
+        )));
+    }
     Ok(line)
 }
 
@@ -91,5 +119,22 @@ mod tests {
         let path = folder.path().join("key.pem");
         std::fs::write(&path, "key\n").unwrap();
         assert_eq!(read_value("key", path.to_str()).unwrap(), b"key\n");
+    }
+
+    #[test]
+    fn piped_binary_data_is_unchanged() {
+        for given in [b"\xff\r\n", b"a\0\n"] {
+            let mut value = given.to_vec();
+            assert_eq!(trim_piped(&mut value), None);
+            assert_eq!(value, given);
+        }
+    }
+
+    #[test]
+    fn trimming_text_of_several_lines_prints_a_warning() {
+        assert_eq!(trim_piped(&mut b"hunter2\n".to_vec()), None);
+        assert_eq!(trim_piped(&mut b"two\nlines".to_vec()), None);
+        let warning = trim_piped(&mut b"two\nlines\n".to_vec()).unwrap();
+        assert!(warning.contains("`--file -`"));
     }
 }

@@ -9,6 +9,7 @@ use roadstead_core::state::environment_file::object;
 use roadstead_core::state::secret::Source;
 use roadstead_proto::agent::{ContainerSecrets, DesiredTask, DesiredTasks, RegistryCredentials};
 use roadstead_proto::ecs::ContainerDefinition;
+use roadstead_wire::json;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -172,9 +173,20 @@ fn member(text: &[u8], key: &str) -> Result<String, String> {
         .map_err(|_| format!("is no JSON object, so that it has no key {key}"))?;
     match object.get(key) {
         Some(Value::String(text)) => Ok(text.clone()),
-        Some(other) => Ok(other.to_string()),
+        Some(other) => Ok(number_text(text, key).unwrap_or_else(|| other.to_string())),
         // Which it has is a part of the secret.
         None => Err(format!("has no key {key}")),
+    }
+}
+
+/// Returns a numeric field exactly as it is written. `serde_json` would round a long number, and turn `1.10` into `1.1`.
+fn number_text(text: &[u8], key: &str) -> Option<String> {
+    let json::Value::Members(fields) = json::parse(std::str::from_utf8(text).ok()?).ok()? else {
+        return None;
+    };
+    match fields.into_iter().rfind(|(name, _)| name == key)? {
+        (_, json::Value::Number(number)) => Some(number),
+        _ => None,
     }
 }
 
@@ -247,5 +259,13 @@ mod tests {
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
         assert_eq!(read, ["A=2", "B=x=\"y z\" #"]);
+    }
+
+    #[test]
+    fn a_numeric_field_keeps_every_digit() {
+        for number in ["1.10", "1e3", "123456789012345678901234567890"] {
+            let text = format!("{{\"pin\": {number}}}");
+            assert_eq!(member(text.as_bytes(), "pin").unwrap(), number);
+        }
     }
 }
