@@ -212,14 +212,12 @@ impl ContainerLogs {
         .await
     }
 
-    /// Returns every log by a name: of running tasks first, then of stopped ones, then of those that are forgotten, the
-    /// newest of each first.
-    pub(crate) async fn list(
+    /// Returns the logs by a name that any server stores, the most recently written first. Each copy is listed.
+    pub(crate) async fn list_stored(
         &self,
-        state: &ClusterState,
         cluster: &ClusterName,
         name: &str,
-    ) -> Result<Vec<LogStream>, Status> {
+    ) -> Result<Vec<(SystemTime, LogStream)>, Status> {
         let mut kept = self.list_here(cluster.to_string(), name.to_owned()).await?;
         let asked = self.others().into_iter().map(|member| async move {
             let mut client = self.node.client(&member)?;
@@ -240,6 +238,18 @@ impl ContainerLogs {
             );
         }
         kept.sort_by_key(|(written_at, _)| Reverse(*written_at));
+        Ok(kept)
+    }
+
+    /// Returns every log by a name: of running tasks first, then of stopped ones, then of those that are forgotten, the
+    /// newest of each first.
+    pub(crate) async fn list(
+        &self,
+        state: &ClusterState,
+        cluster: &ClusterName,
+        name: &str,
+    ) -> Result<Vec<LogStream>, Status> {
+        let kept = self.list_stored(cluster, name).await?;
         let mut found = named(state, cluster, name);
         found.extend(kept.into_iter().map(|(_, stream)| stream));
         let mut seen = BTreeSet::new();

@@ -4,5 +4,6 @@ mod alarms;
 mod bad_requests;
 mod dialects;
 mod doctor;
+mod logs;
 mod permissions;
 mod server;

@@ -23,7 +23,7 @@ pub(crate) struct Wanted {
     pub(crate) container: String,
     /// The last so many lines, or all with 0.
     pub(crate) tail: u32,
-    /// Only lines that were written then or later, in milliseconds since the epoch.
+    /// Starts at the first line that was written then or later, in milliseconds since the epoch.
     pub(crate) since: i64,
     /// What to say at the end, when more may come from elsewhere.
     pub(crate) goes_on: Option<Status>,
@@ -81,13 +81,15 @@ impl LogCursor {
         to: &mpsc::Sender<Result<LogChunk, Status>>,
     ) -> Result<(), Status> {
         let begin = self.from;
-        let mut skip = 0;
+        let (mut skip, mut left) = (0, usize::MAX);
         if tail > 0 {
             let mut lines = count(&first);
             while let Some(part) = self.next().await? {
                 lines += count(&part);
             }
             skip = lines.saturating_sub(tail);
+            // Lines that arrive from now on are not part of the tail.
+            left = lines - skip;
             self.from = begin;
         }
         let mut part = Some(first);
@@ -95,10 +97,19 @@ impl LogCursor {
             for line in lines.lines.split_inclusive(|byte| *byte == b'\n') {
                 if skip > 0 {
                     skip -= 1;
-                } else if let Some(line) = Line::parse(line)
+                    continue;
+                }
+                if let Some(line) = Line::parse(line)
                     && line.timestamp >= self.since
-                    && to.send(Ok(chunk(line))).await.is_err()
                 {
+                    // Later lines are sent even if the host's clock was set back.
+                    self.since = i64::MIN;
+                    if to.send(Ok(chunk(line))).await.is_err() {
+                        return Ok(());
+                    }
+                }
+                left = left.saturating_sub(1);
+                if left == 0 {
                     return Ok(());
                 }
             }

@@ -1,25 +1,30 @@
 //! Log events of CloudWatch Logs: the lines that containers have written, by time.
 
+mod pattern;
 pub(super) mod stream;
 
 use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
 
+use futures_util::future::join_all;
 use roadstead_core::id::TaskId;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_store::LogStream as Stored;
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 
+use self::pattern::Pattern;
 use crate::api::Api;
-use crate::api::aws::logs::{of_arn, unknown};
+use crate::api::aws::logs::{DEFAULT_PAGE, of_arn, unknown};
+use crate::api::page;
 use crate::container_logs::Wanted;
 use crate::error::Refusal;
 
 /// As many as CloudWatch gives at once, in events and in bytes.
 const MOST_EVENTS: usize = 10_000;
 const MOST_BYTES: usize = 1 << 20;
-/// The newest; each is read from its host or a server.
-const MOST_STREAMS: usize = 100;
+/// The number of streams that one request reads at a time.
+const PARALLEL_READS: usize = 8;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -47,6 +52,42 @@ struct Event {
     message: String,
     ingestion_time: i64,
     event_id: String,
+    /// Counts the stream's events with this timestamp, from 1.
+    #[serde(skip)]
+    number: usize,
+}
+
+/// The sort key of an event: its timestamp, its stream's name and its number.
+type Position<'a> = (i64, &'a str, usize);
+
+impl Event {
+    fn position(&self) -> Position<'_> {
+        (self.timestamp, self.log_stream_name.as_str(), self.number)
+    }
+
+    /// Returns the token of the page that starts after this event.
+    fn token(&self) -> String {
+        let (timestamp, stream, number) = self.position();
+        format!("{timestamp}/{number}/{stream}")
+    }
+}
+
+fn parse_token(token: &str) -> Result<Position<'_>, Rejection> {
+    let invalid = || Rejection::invalid("The specified nextToken is invalid.");
+    let (timestamp, rest) = token.split_once('/').ok_or_else(invalid)?;
+    let (number, stream) = rest.split_once('/').ok_or_else(invalid)?;
+    let timestamp: i64 = timestamp.parse().map_err(|_| invalid())?;
+    let number: usize = number.parse().map_err(|_| invalid())?;
+    Ok((timestamp, stream, number))
+}
+
+/// The events that a request selects. Both times are inclusive.
+struct Search<'a> {
+    since: i64,
+    until: i64,
+    /// The last event of the previous page.
+    after: Option<Position<'a>>,
+    pattern: Pattern,
 }
 
 #[derive(Debug, Serialize)]
@@ -66,37 +107,41 @@ pub(super) async fn filter(
 ) -> Result<FilterLogEventsResponse, Refusal> {
     let state = api.read().await?;
     let group = group(&state, request.log_group_name, request.log_group_identifier)?;
-    let terms = terms(request.filter_pattern.as_deref().unwrap_or_default())?;
+    let pattern = Pattern::parse(request.filter_pattern.as_deref().unwrap_or_default())?;
     let most = request.limit.map_or(Ok(MOST_EVENTS), usize::try_from);
     let most = most.ok().filter(|most| (1..=MOST_EVENTS).contains(most));
     let most = most.ok_or_else(|| Rejection::invalid("limit must be 1 to 10000."))?;
-    let (since, passed_over) = match request.next_token.as_deref() {
-        None => (request.start_time.unwrap_or(0), 0),
-        Some(token) => {
-            begin(token).ok_or_else(|| Rejection::invalid("The nextToken is no token."))?
-        }
-    };
+    let after = request.next_token.as_deref().map(parse_token).transpose()?;
+    let since = request.start_time.unwrap_or(0);
+    let since = after.map_or(since, |(timestamp, ..)| since.max(timestamp));
     // What was written before the group was deleted may still be on its way out.
     let deleted = state.log_groups.get(&group).and_then(|one| one.deleted_at);
-    let since = deleted.map_or(since, |at| since.max(at.0));
-    let until = request.end_time.unwrap_or(i64::MAX);
-    let mut page = Page {
-        events: Vec::new(),
-        most: most + passed_over,
-        is_full: false,
+    let search = Search {
+        since: deleted.map_or(since, |at| since.max(at.0)),
+        until: request.end_time.unwrap_or(i64::MAX),
+        after,
+        pattern,
     };
+    let mut page = Page::new(most);
     let named = &request.log_stream_names;
     let prefix = request.log_stream_name_prefix.unwrap_or_default();
     let is_wanted = |name: &str| {
         name.starts_with(&prefix) && (named.is_empty() || named.iter().any(|one| one == name))
     };
-    for stream in streams(api, &state, &group, is_wanted).await? {
-        read(api, &stream, (since, until), &terms, &mut page).await?;
+    let selected = streams(api, &state, &group, is_wanted).await?;
+    for batch in selected.chunks(PARALLEL_READS) {
+        let mut reads = Vec::new();
+        for stream in batch {
+            reads.push(read(api, stream, &search, &page));
+        }
+        let results = join_all(reads).await;
+        for found in results {
+            page.add(found?);
+        }
     }
-    let next_token = page.is_full.then(|| page.token()).flatten();
-    let events = page.events.into_iter().skip(passed_over);
+    let next_token = page.token();
     Ok(FilterLogEventsResponse {
-        events: events.collect(),
+        events: page.events,
         searched_log_streams: [],
         next_token,
     })
@@ -108,11 +153,9 @@ pub(super) struct DescribeLogStreamsRequest {
     log_group_name: Option<String>,
     log_group_identifier: Option<String>,
     log_stream_name_prefix: Option<String>,
-    /// They always come with the newest first.
-    #[serde(rename = "orderBy")]
-    _order_by: Option<String>,
-    #[serde(rename = "descending")]
-    _descending: Option<bool>,
+    order_by: Option<String>,
+    descending: Option<bool>,
+    next_token: Option<String>,
     limit: Option<i32>,
 }
 
@@ -127,6 +170,8 @@ struct LogStream {
 #[serde(rename_all = "camelCase")]
 pub(super) struct DescribeLogStreamsResponse {
     log_streams: Vec<LogStream>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
 }
 
 pub(super) async fn describe_streams(
@@ -136,17 +181,63 @@ pub(super) async fn describe_streams(
     let state = api.read().await?;
     let group = group(&state, request.log_group_name, request.log_group_identifier)?;
     let prefix = request.log_stream_name_prefix.unwrap_or_default();
-    let most = usize::try_from(request.limit.unwrap_or(50)).unwrap_or(1);
+    if request
+        .limit
+        .is_some_and(|limit| !(1..=50).contains(&limit))
+    {
+        return Err(Rejection::invalid("limit must be 1 to 50.").into());
+    }
+    let write_times = match request.order_by.as_deref() {
+        None | Some("LogStreamName") => BTreeMap::new(),
+        Some("LastEventTime") => write_times(api, &state, &group).await?,
+        Some(other) => {
+            let text = format!("orderBy must be LogStreamName or LastEventTime, not {other}.");
+            return Err(Rejection::invalid(text).into());
+        }
+    };
     let is_wanted = |name: &str| name.starts_with(&prefix);
-    let streams = streams(api, &state, &group, is_wanted).await?.into_iter();
+    let streams = streams(api, &state, &group, is_wanted).await?;
+    let items = streams.into_iter().map(|stream| {
+        let time = write_times.get(&stream.name).copied().unwrap_or(0);
+        page::Item {
+            key: format!("{time:020}/{}", stream.name),
+            text: stream.name,
+        }
+    });
+    let wanted = page::Wanted {
+        token: request.next_token.as_deref(),
+        most: request.limit,
+        default: DEFAULT_PAGE,
+        descending: request.descending.unwrap_or(false),
+    };
+    let (names, next_token) = page::page(items, &wanted)?;
     let arn = state.arns().log_group(&group);
-    let streams = streams.take(most).map(|stream| LogStream {
-        arn: format!("{arn}:log-stream:{}", stream.name),
-        log_stream_name: stream.name,
+    let streams = names.into_iter().map(|name| LogStream {
+        arn: format!("{arn}:log-stream:{name}"),
+        log_stream_name: name,
     });
     Ok(DescribeLogStreamsResponse {
         log_streams: streams.collect(),
+        next_token,
     })
+}
+
+/// Returns when the servers last received lines of each stream, in milliseconds since the epoch.
+async fn write_times(
+    api: &Api,
+    state: &ClusterState,
+    group: &str,
+) -> Result<BTreeMap<String, u128>, Refusal> {
+    let mut times = BTreeMap::new();
+    for cluster in state.clusters.keys() {
+        let stored = api.services.logs.list_stored(cluster, group).await;
+        for (time, stream) in stored.map_err(|status| unavailable(&status))? {
+            let time = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+            // The newest copy comes first.
+            times.entry(stream.name).or_insert(time.as_millis());
+        }
+    }
+    Ok(times)
 }
 
 fn group(
@@ -154,6 +245,11 @@ fn group(
     name: Option<String>,
     identifier: Option<String>,
 ) -> Result<String, Rejection> {
+    if name.is_some() && identifier.is_some() {
+        return Err(Rejection::invalid(
+            "Specify either logGroupName or logGroupIdentifier, but not both.",
+        ));
+    }
     let given = name.or(identifier).unwrap_or_default();
     let group = if given.starts_with("arn:") {
         of_arn(Some(&given))?
@@ -166,144 +262,125 @@ fn group(
     }
 }
 
-/// Returns the newest streams of a group whose names are wanted, in every cluster: groups are not in one.
+/// Returns the streams of a group whose names are wanted, in every cluster: groups are not in one.
 async fn streams(
     api: &Api,
     state: &ClusterState,
     group: &str,
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Vec<Stored>, Refusal> {
-    let mut clusters = Vec::new();
+    let mut streams = Vec::new();
     for cluster in state.clusters.keys() {
         let listed = api.services.logs.list(state, cluster, group).await;
         let mut listed = listed.map_err(|status| unavailable(&status))?;
         // Services and families have names too.
         listed.retain(|stream| stream.group == group && is_wanted(&stream.name));
-        clusters.push(listed.into_iter());
+        streams.extend(listed);
     }
-    let mut streams = Vec::new();
-    loop {
-        let newest: Vec<Stored> = clusters.iter_mut().filter_map(Iterator::next).collect();
-        if newest.is_empty() || streams.len() >= MOST_STREAMS {
-            return Ok(streams);
-        }
-        streams.extend(newest);
-    }
+    Ok(streams)
 }
 
-/// Adds the events of one stream to those that are there.
+/// Returns a stream's first matching events: one more than fits a page, which shows that another page follows.
 async fn read(
     api: &Api,
     stream: &Stored,
-    (since, until): (i64, i64),
-    terms: &[String],
-    page: &mut Page,
-) -> Result<(), Refusal> {
+    search: &Search<'_>,
+    page: &Page,
+) -> Result<Vec<Event>, Refusal> {
     let wanted = Wanted {
         task: TaskId::new(stream.task.clone()),
         container: stream.container.clone(),
         tail: 0,
-        since,
+        since: search.since,
         goes_on: None,
     };
-    let Some(mut lines) = api
-        .services
-        .logs
-        .open(wanted)
-        .await
-        .map_err(|status| unavailable(&status))?
-    else {
-        return Ok(());
+    let opened = api.services.logs.open(wanted).await;
+    let Some(mut lines) = opened.map_err(|status| unavailable(&status))? else {
+        return Ok(Vec::new());
     };
-    let mut at_once: BTreeMap<i64, usize> = BTreeMap::new();
-    let mut found = Vec::new();
+    let (mut found, mut bytes) = (Vec::new(), 0_usize);
+    let (mut timestamp, mut number) = (i64::MIN, 0_usize);
     while let Some(line) = lines.recv().await {
         let line = line.map_err(|status| unavailable(&status))?;
-        let timestamp = milliseconds(line.timestamp.unwrap_or_default());
-        if timestamp >= until || page.is_beyond(timestamp) || found.len() >= page.most {
+        // If the host's clock was set back, lines share the previous timestamp and stay in order.
+        let written = milliseconds(line.timestamp.unwrap_or_default());
+        if written > timestamp {
+            (timestamp, number) = (written, 0);
+        }
+        number += 1;
+        let position = (timestamp, stream.name.as_str(), number);
+        if timestamp > search.until || page.is_beyond(position) {
             break;
         }
-        // The same each time, so that clients can tell what they have seen.
-        let number = at_once.entry(timestamp).or_default();
-        *number += 1;
         let message = line.message.unwrap_or_default();
-        if terms.iter().all(|term| message.contains(term)) {
-            found.push(Event {
-                event_id: format!("{}/{}/{timestamp}/{number}", stream.task, stream.container),
-                log_stream_name: stream.name.clone(),
-                timestamp,
-                message,
-                ingestion_time: timestamp,
-            });
+        if Some(position) <= search.after || !search.pattern.matches(&message) {
+            continue;
         }
-        at_once = at_once.split_off(&timestamp);
+        bytes += message.len();
+        found.push(Event {
+            // The same each time, so that clients can tell what they have seen.
+            event_id: format!(
+                "{}/{}/{timestamp}/{number:06}",
+                stream.task, stream.container
+            ),
+            log_stream_name: stream.name.clone(),
+            timestamp,
+            message,
+            ingestion_time: timestamp,
+            number,
+        });
+        if found.len() > page.limit || bytes > MOST_BYTES {
+            break;
+        }
     }
-    page.add(found);
-    Ok(())
+    Ok(found)
 }
 
 /// The first events so far, of all streams.
 struct Page {
     events: Vec<Event>,
-    most: usize,
-    /// There are more than these.
-    is_full: bool,
+    limit: usize,
+    /// The first event that did not fit. No later event may join the page, or the next page would skip this one.
+    overflow: Option<Event>,
 }
 
 impl Page {
-    fn is_beyond(&self, timestamp: i64) -> bool {
-        let last = self.events.last();
-        self.is_full && last.is_some_and(|last| timestamp > last.timestamp)
+    fn new(limit: usize) -> Self {
+        Self {
+            events: Vec::new(),
+            limit,
+            overflow: None,
+        }
     }
 
-    fn add(&mut self, found: Vec<Event>) {
+    fn is_beyond(&self, position: Position<'_>) -> bool {
+        let overflow = self.overflow.as_ref();
+        overflow.is_some_and(|overflow| position >= overflow.position())
+    }
+
+    fn add(&mut self, mut found: Vec<Event>) {
+        found.retain(|event| !self.is_beyond(event.position()));
         self.events.extend(found);
-        self.events.sort_by(|one, other| {
-            (one.timestamp, &one.event_id).cmp(&(other.timestamp, &other.event_id))
-        });
+        self.events
+            .sort_by(|left, right| left.position().cmp(&right.position()));
         let mut bytes = 0;
         let fits = |event: &&Event| {
             bytes += event.message.len();
             bytes <= MOST_BYTES
         };
         let fitting = self.events.iter().take_while(fits).count();
-        let fitting = fitting.clamp(1, self.most);
-        self.is_full |= self.events.len() > fitting;
-        self.events.truncate(fitting);
-    }
-
-    /// Returns where the next page begins: a time, and how many events of it were told.
-    fn token(&self) -> Option<String> {
-        let last = self.events.last()?.timestamp;
-        let told = self.events.iter().rev();
-        let told = told.take_while(|event| event.timestamp == last).count();
-        Some(format!("{last}/{told}"))
-    }
-}
-
-fn begin(token: &str) -> Option<(i64, usize)> {
-    let (since, told) = token.split_once('/')?;
-    let told = told.parse().ok().filter(|told| *told <= MOST_EVENTS)?;
-    Some((since.parse().ok()?, told))
-}
-
-/// Reads a pattern of words, which all have to be in an event.
-fn terms(pattern: &str) -> Result<Vec<String>, Rejection> {
-    if pattern.trim_start().starts_with(['{', '[', '%', '?', '-']) {
-        return Err(Rejection::invalid(
-            "filterPattern may have words and texts in \"\", which must all be there; others are not supported yet.",
-        ));
-    }
-    let mut terms = Vec::new();
-    for (at, part) in pattern.split('"').enumerate() {
-        if at % 2 == 1 {
-            terms.push(part.to_owned());
-        } else {
-            terms.extend(part.split_whitespace().map(str::to_owned));
+        let fitting = fitting.clamp(1, self.limit);
+        if let Some(overflow) = self.events.get(fitting) {
+            self.overflow = Some(overflow.clone());
+            self.events.truncate(fitting);
         }
     }
-    terms.retain(|term| !term.is_empty());
-    Ok(terms)
+
+    /// Returns the token of the next page, if there is one.
+    fn token(&self) -> Option<String> {
+        let last = self.events.last().filter(|_| self.overflow.is_some());
+        last.map(Event::token)
+    }
 }
 
 #[expect(
@@ -322,44 +399,27 @@ fn unavailable(status: &Status) -> Rejection {
 mod tests {
     use super::*;
 
-    fn event(timestamp: i64, id: &str) -> Event {
+    fn event(timestamp: i64, stream: &str, bytes: usize) -> Event {
         Event {
-            log_stream_name: "a".into(),
+            log_stream_name: stream.into(),
             timestamp,
-            message: "text".into(),
+            message: "x".repeat(bytes),
             ingestion_time: timestamp,
-            event_id: id.into(),
+            event_id: String::new(),
+            number: 1,
         }
     }
 
     #[test]
-    fn a_page_has_the_first_events_and_says_where_the_next_begins() {
-        let mut page = Page {
-            events: Vec::new(),
-            most: 3,
-            is_full: false,
-        };
-        page.add(vec![event(1, "a1"), event(5, "a5"), event(5, "a5b")]);
-        assert!(!page.is_full);
-        page.add(vec![event(2, "b2"), event(5, "b5")]);
-        let ids: Vec<&str> = page
-            .events
-            .iter()
-            .map(|one| one.event_id.as_str())
-            .collect();
-        assert_eq!(ids, ["a1", "b2", "a5"]);
-        assert_eq!(page.token().as_deref(), Some("5/1"));
-        assert_eq!(begin("5/1"), Some((5, 1)));
-        assert!(page.is_beyond(6) && !page.is_beyond(5));
-    }
-
-    #[test]
-    fn a_pattern_is_words_and_quoted_texts() {
-        assert_eq!(
-            terms("ERROR \"not found\"").unwrap(),
-            ["ERROR", "not found"]
-        );
-        assert!(terms("").unwrap().is_empty());
-        assert!(terms("{ $.level = \"error\" }").is_err());
+    fn a_small_event_does_not_overtake_one_that_did_not_fit() {
+        let mut page = Page::new(10);
+        page.add(vec![event(1, "web/a", MOST_BYTES / 2)]);
+        assert_eq!(page.token(), None);
+        page.add(vec![event(5, "web/b", MOST_BYTES)]);
+        page.add(vec![event(2, "web/c", 1), event(6, "web/c", 1)]);
+        let times: Vec<i64> = page.events.iter().map(|event| event.timestamp).collect();
+        assert_eq!(times, [1, 2]);
+        let token = page.token().unwrap();
+        assert_eq!(parse_token(&token).unwrap(), (2, "web/c", 1));
     }
 }

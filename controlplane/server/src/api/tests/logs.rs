@@ -1,0 +1,113 @@
+//! Order, paging and validation in CloudWatch Logs.
+
+use roadstead_proto::raft::{LogCopy, LogStream};
+use serde_json::{Value, json};
+
+use super::server::Server;
+
+const FILTER: &str = "logs:FilterLogEvents";
+const DESCRIBE: &str = "logs:DescribeLogStreams";
+
+/// Starts a server whose group `app` has one stream for each log, named `web/000` and so on.
+async fn server_with(logs: &[String]) -> Server {
+    let server = Server::start().await;
+    let group = json!({"logGroupName": "app"});
+    server.aws("logs:CreateLogGroup", group).await.unwrap();
+    let mut copies = Vec::new();
+    for (index, lines) in logs.iter().enumerate() {
+        let stream = LogStream {
+            cluster: "default".to_owned(),
+            group: "app".to_owned(),
+            name: format!("web/{index:03}"),
+            family: "app".to_owned(),
+            task_id: format!("{index:032x}"),
+            container: "web".to_owned(),
+            ..LogStream::default()
+        };
+        copies.push(LogCopy {
+            stream: Some(stream),
+            begin: 0,
+            lines: lines.as_bytes().to_vec(),
+        });
+    }
+    server.api.services.logs.keep(copies).await.unwrap();
+    server
+}
+
+/// Follows `nextToken` to the last page, and returns each event's message or each stream's name.
+async fn read_all(server: &Server, action: &str, mut request: Value) -> Vec<String> {
+    let (list, field) = match action {
+        FILTER => ("events", "message"),
+        _ => ("logStreams", "logStreamName"),
+    };
+    request["logGroupName"] = json!("app");
+    let mut texts = Vec::new();
+    for _ in 0..100 {
+        let page = server.aws(action, request.clone()).await.unwrap();
+        for item in page[list].as_array().unwrap() {
+            texts.push(item[field].as_str().unwrap().to_owned());
+        }
+        match page.get("nextToken") {
+            Some(token) => request["nextToken"] = token.clone(),
+            None => return texts,
+        }
+    }
+    panic!("the pages never end");
+}
+
+#[tokio::test]
+async fn lines_of_one_millisecond_are_returned_once_and_in_order() {
+    let expected: Vec<String> = (1..=250).map(|number| format!("line {number}")).collect();
+    let lines = expected.iter().map(|text| format!("5 stdout {text}\n"));
+    let server = server_with(&[lines.collect::<Vec<_>>().concat()]).await;
+    for limit in [7, 100, 250, 10_000] {
+        let messages = read_all(&server, FILTER, json!({"limit": limit})).await;
+        assert_eq!(messages, expected, "limit {limit}");
+    }
+}
+
+#[tokio::test]
+async fn pages_merge_streams_and_survive_a_clock_that_was_set_back() {
+    let logs = [
+        "1 stdout a\n5 stdout c\n2 stdout d\n9 stdout f\n".to_owned(),
+        "3 stdout b\n5 stdout e\n".to_owned(),
+    ];
+    let server = server_with(&logs).await;
+    for limit in 1..=6 {
+        let messages = read_all(&server, FILTER, json!({"limit": limit})).await;
+        assert_eq!(messages.concat(), "abcdef", "limit {limit}");
+    }
+    let range = json!({"startTime": 3, "endTime": 5, "filterPattern": "-c"});
+    assert_eq!(read_all(&server, FILTER, range).await.concat(), "bde");
+}
+
+#[tokio::test]
+async fn every_stream_of_a_large_group_is_listed_and_searched() {
+    let server = server_with(&vec!["1 stdout a\n".to_owned(); 120]).await;
+    assert_eq!(read_all(&server, FILTER, json!({})).await.len(), 120);
+    let mut names: Vec<String> = (0..120).map(|index| format!("web/{index:03}")).collect();
+    assert_eq!(read_all(&server, DESCRIBE, json!({})).await, names);
+    let mut by_time = read_all(&server, DESCRIBE, json!({"orderBy": "LastEventTime"})).await;
+    by_time.sort();
+    assert_eq!(by_time, names);
+    names.reverse();
+    let descending = json!({"descending": true});
+    assert_eq!(read_all(&server, DESCRIBE, descending).await, names);
+}
+
+#[tokio::test]
+async fn input_that_cannot_be_applied_is_rejected() {
+    let server = server_with(&[]).await;
+    for (action, field, value) in [
+        (FILTER, "filterPattern", json!("ERROR %a.b%")),
+        (FILTER, "nextToken", json!("rubbish")),
+        (FILTER, "logGroupIdentifier", json!("other")),
+        (DESCRIBE, "limit", json!(0)),
+        (DESCRIBE, "orderBy", json!("Size")),
+    ] {
+        let mut request = json!({"logGroupName": "app"});
+        request[field] = value;
+        let message = server.aws(action, request).await.unwrap_err().message;
+        assert!(message.contains(field), "{field}: {message}");
+    }
+}
