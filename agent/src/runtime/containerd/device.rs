@@ -46,15 +46,18 @@ pub(super) struct Granted {
 /// Returns the devices that a definition asks for; all of them for one that is privileged.
 pub(super) fn granted(definition: &ContainerDefinition) -> Result<Vec<Granted>, DeviceError> {
     let mut granted = Vec::new();
-    if definition.privileged == Some(true) {
+    let privileged = definition.privileged == Some(true);
+    if privileged {
         let dev = Path::new("/dev");
         find(dev, dev, "rwm", &mut granted)?;
-        return Ok(granted);
     }
     let devices = definition.linux_parameters.iter();
     for device in devices.flat_map(|linux| &linux.devices) {
         let host = Path::new(device.host_path.as_deref().unwrap_or_default());
         let inside = device.container_path.as_deref().map_or(host, Path::new);
+        if privileged && inside == host {
+            continue;
+        }
         let before = granted.len();
         find(host, inside, &access(device), &mut granted)?;
         if granted.len() == before {
@@ -128,4 +131,29 @@ fn find(
         access: access.to_owned(),
     });
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use roadstead_client::proto::ecs::LinuxParameters;
+
+    #[test]
+    fn a_privileged_container_also_gets_a_device_at_its_container_path() {
+        let definition = ContainerDefinition {
+            privileged: Some(true),
+            linux_parameters: Some(LinuxParameters {
+                devices: vec![Device {
+                    host_path: Some("/dev/null".into()),
+                    container_path: Some("/dev/sink".into()),
+                    permissions: Vec::new(),
+                }],
+                ..LinuxParameters::default()
+            }),
+            ..ContainerDefinition::default()
+        };
+        let devices = granted(&definition).unwrap();
+        let last = &devices.last().unwrap().device;
+        assert_eq!(last.path().as_path(), Path::new("/dev/sink"));
+    }
 }

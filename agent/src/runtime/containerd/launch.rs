@@ -373,6 +373,7 @@ fn record(launch: &Launch, oci_runtime: Option<PathBuf>, spec: Any) -> Container
 
 fn wanted_user(launch: &Launch, image: &Ready) -> Option<String> {
     let own = launch.container.definition.user.clone();
+    let own = own.filter(|user| !user.is_empty());
     let config = image.config.config().as_ref();
     let user = own.or_else(|| config.and_then(|config| config.user().clone()));
     // Without lookup: what nobody asked to be anything else is root.

@@ -24,9 +24,10 @@ use super::tmpfs::Underlay;
 use super::user::User;
 use crate::volumes::VolumeMount;
 
-const MASKED_PATHS: [&str; 11] = [
+const MASKED_PATHS: [&str; 12] = [
     "/proc/acpi",
     "/proc/asound",
+    "/proc/interrupts",
     "/proc/kcore",
     "/proc/keys",
     "/proc/latency_stats",
@@ -113,6 +114,10 @@ impl Ingredients<'_> {
         self.definition.privileged == Some(true)
     }
 
+    fn has_readonly_root(&self) -> bool {
+        self.definition.readonly_root_filesystem == Some(true)
+    }
+
     fn has_init(&self) -> bool {
         let linux = self.definition.linux_parameters.as_ref();
         linux.is_some_and(|linux| linux.init_process_enabled == Some(true))
@@ -125,7 +130,7 @@ impl Ingredients<'_> {
 
 /// Returns the specification of a container.
 pub(super) fn spec(of: &Ingredients) -> Result<Spec, SpecError> {
-    let readonly = of.definition.readonly_root_filesystem.unwrap_or(false);
+    let readonly = of.has_readonly_root();
     let root = RootBuilder::default().path("rootfs").readonly(readonly);
     let spec = SpecBuilder::default()
         .version("1.0.2")
@@ -151,7 +156,12 @@ fn linux(of: &Ingredients) -> Result<Linux, SpecError> {
                 .collect::<Vec<_>>(),
         )
         .sysctl(sysctls(of));
-    if !of.privileged() {
+    if of.privileged() {
+        // The builder's defaults are not empty.
+        linux = linux
+            .masked_paths(Vec::<String>::new())
+            .readonly_paths(Vec::<String>::new());
+    } else {
         linux = linux
             .masked_paths(MASKED_PATHS.map(str::to_owned).to_vec())
             .readonly_paths(READONLY_PATHS.map(str::to_owned).to_vec())

@@ -82,8 +82,9 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
         mounts.push(mount(destination, kind, Path::new(source), options)?);
     }
     let system = mounts.len();
+    let access = if of.has_readonly_root() { "ro" } else { "rw" };
     for file in FILES {
-        let options = owned(&["rbind", "rprivate", "rw"]);
+        let options = owned(&["rbind", "rprivate", access]);
         let source = of.files.join(file);
         mounts.push(mount(&format!("/etc/{file}"), "bind", &source, options)?);
     }

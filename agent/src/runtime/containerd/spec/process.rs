@@ -35,11 +35,15 @@ const CAPABILITIES: [Capability; 14] = [
 pub(super) fn process(of: &Ingredients) -> Result<Process, SpecError> {
     let config = of.image.config().as_ref();
     let own = of.definition.working_directory.clone();
+    let own = own.filter(|directory| !directory.is_empty());
     let cwd = own.or_else(|| config.and_then(|config| config.working_dir().clone()));
+    // The primary group is also a supplementary one, so that a setgid program cannot shed it (CVE-2022-36109).
+    let mut groups = vec![of.user.gid];
+    groups.extend_from_slice(&of.user.additional_gids);
     let user = UserBuilder::default()
         .uid(of.user.uid)
         .gid(of.user.gid)
-        .additional_gids(of.user.additional_gids.clone());
+        .additional_gids(groups);
     let security = &of.definition.docker_security_options;
     let no_new_privileges = security
         .iter()
@@ -68,6 +72,10 @@ fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
         false => entry_point.clone(),
         true => image_entry_point.unwrap_or_default(),
     };
+    // An entry point of one empty string means none.
+    if arguments == [""] {
+        arguments.clear();
+    }
     match (command.is_empty(), entry_point.is_empty()) {
         (false, _) => arguments.extend_from_slice(command),
         (true, true) => arguments.extend(image_command.unwrap_or_default()),
@@ -87,6 +95,9 @@ fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
 fn environment(of: &Ingredients) -> Vec<String> {
     let config = of.image.config().as_ref();
     let mut variables = vec![PATH.to_owned(), format!("HOSTNAME={}", of.hostname)];
+    if of.definition.pseudo_terminal == Some(true) {
+        variables.push("TERM=xterm".to_owned());
+    }
     let image = config.and_then(|config| config.env().clone());
     let own = of.definition.environment.iter().map(|pair| {
         let name = pair.name.as_deref().unwrap_or_default();
@@ -177,6 +188,11 @@ pub(super) fn allowed(of: &Ingredients) -> Capabilities {
         names.iter().filter_map(|name| capability(name)).collect()
     };
     let dropped = named(&own.drop);
+    if own.add.iter().any(|name| name == "ALL") {
+        let excepted = own.drop.iter().filter_map(|name| capability(name));
+        let excepted: Capabilities = excepted.collect();
+        return &named(&own.add) - &excepted;
+    }
     let kept = CAPABILITIES
         .into_iter()
         .filter(|one| !dropped.contains(one));

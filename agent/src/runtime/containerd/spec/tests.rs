@@ -1,5 +1,8 @@
 use super::*;
-use roadstead_client::proto::ecs::{KeyValuePair, Ulimit};
+use roadstead_client::proto::ecs::{
+    KernelCapabilities, KeyValuePair, LinuxParameters, Tmpfs, Ulimit,
+};
+use serde_json::{Value, json};
 
 fn image(config: &str) -> ImageConfiguration {
     let json = format!(
@@ -174,4 +177,77 @@ fn an_nproc_ulimit_raises_the_process_limit_but_does_not_lower_it() {
     assert_eq!(limit(Some(65_535)), Some(65_535));
     assert_eq!(limit(Some(-1)), Some(4_194_304));
     assert_eq!(limit(Some(i32::MAX)), Some(4_194_304));
+}
+
+/// Returns the specification as runc reads it, for an image with an entry point and a working directory.
+fn as_json(definition: &ContainerDefinition) -> Value {
+    let image = image(r#"{"Entrypoint":["ie"],"WorkingDir":"/image"}"#);
+    serde_json::to_value(build(definition, &image, 0, true).unwrap()).unwrap()
+}
+
+#[test]
+fn a_privileged_container_has_no_masked_paths_and_no_filter() {
+    let spec = as_json(&ContainerDefinition {
+        privileged: Some(true),
+        ..ContainerDefinition::default()
+    });
+    assert_eq!(spec["linux"]["maskedPaths"], json!([]));
+    assert_eq!(spec["linux"]["readonlyPaths"], json!([]));
+    assert!(spec["linux"]["seccomp"].is_null());
+}
+
+#[test]
+fn a_dropped_capability_is_excepted_from_all() {
+    let spec = as_json(&ContainerDefinition {
+        linux_parameters: Some(LinuxParameters {
+            capabilities: Some(KernelCapabilities {
+                add: words("ALL"),
+                drop: words("SYS_ADMIN"),
+            }),
+            ..LinuxParameters::default()
+        }),
+        ..ContainerDefinition::default()
+    });
+    let bounding = &spec["process"]["capabilities"]["bounding"];
+    assert_eq!(*bounding, json!(["CAP_CHOWN"]));
+    assert!(!spec["linux"]["seccomp"].to_string().contains("unshare"));
+}
+
+#[test]
+fn the_process_has_the_defaults_of_docker() {
+    let spec = as_json(&ContainerDefinition {
+        entry_point: vec![String::new()],
+        command: words("c"),
+        working_directory: Some(String::new()),
+        pseudo_terminal: Some(true),
+        ..ContainerDefinition::default()
+    });
+    let process = &spec["process"];
+    assert_eq!(process["args"], json!(["c"]));
+    assert_eq!(process["cwd"], "/image");
+    assert_eq!(process["env"][2], "TERM=xterm");
+    assert_eq!(process["user"]["additionalGids"], json!([0]));
+}
+
+#[test]
+fn the_hosts_file_is_never_hidden_and_is_read_only_with_the_root() {
+    let spec = as_json(&ContainerDefinition {
+        readonly_root_filesystem: Some(true),
+        linux_parameters: Some(LinuxParameters {
+            tmpfs: vec![Tmpfs {
+                container_path: Some("/etc".into()),
+                ..Tmpfs::default()
+            }],
+            ..LinuxParameters::default()
+        }),
+        ..ContainerDefinition::default()
+    });
+    let mounts = spec["mounts"].as_array().unwrap();
+    let position = |path: &str| {
+        let found = mounts.iter().position(|mount| mount["destination"] == path);
+        found.unwrap()
+    };
+    let hosts = position("/etc/hosts");
+    assert!(position("/etc") < hosts);
+    assert_eq!(mounts[hosts]["options"], json!(["rbind", "rprivate", "ro"]));
 }
