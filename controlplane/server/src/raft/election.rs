@@ -17,7 +17,7 @@ use roadstead_client::Endpoint;
 use roadstead_proto::raft::Payload;
 use serde::{Deserialize, Serialize};
 use tokio::sync::RwLock;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::Request;
 use tracing::{debug, warn};
 
@@ -156,7 +156,12 @@ impl Elections {
             let due = self.heard().max(tried) + patience;
             if due > Instant::now() {
                 // Meanwhile a leader may be heard, or the membership change: look again.
-                sleep_until(due.min(Instant::now() + patience)).await;
+                let wake = due.min(Instant::now() + patience);
+                sleep_until(wake).await;
+                if !alone && was_starved(wake.elapsed(), self.patience) {
+                    // The leader's messages may be waiting unread. This sleep is never extended, so a dead leader is still replaced.
+                    sleep(self.draw() / 2).await;
+                }
                 continue;
             }
             // A try is not a word of a leader: two servers that counted it as one would refuse each other for seconds.
@@ -255,6 +260,11 @@ impl Elections {
         let answer = member.vote(Payload { body }).await?;
         Ok(decode::<Voted>(&answer.into_inner().body)?.is_ok())
     }
+}
+
+/// Returns whether a timer fired more than a heartbeat interval late, which means that this process was not running.
+fn was_starved(lateness: Duration, election_timeout: Duration) -> bool {
+    lateness > election_timeout / 4
 }
 
 /// Returns for how long a majority has not answered this server, if it is the leader.
