@@ -14,8 +14,9 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use openraft::{BasicNode, LogId, Raft, RaftMetrics, ServerState, Vote};
 use parking_lot::Mutex;
 use roadstead_client::Endpoint;
-use roadstead_proto::raft::Payload;
+use roadstead_proto::raft::{Payload, ProgressRequest};
 use serde::{Deserialize, Serialize};
+use tokio::net::TcpStream;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::Request;
@@ -32,6 +33,9 @@ const ALONE: Duration = Duration::from_millis(20);
 const SLOWEST_VOTE: u32 = 8;
 /// The winner writes its own vote, its victory and its first entry before it speaks; one more is the margin.
 const WRITES_OF_A_WINNER: u32 = 4;
+
+/// A leader whose process exists but does not run is replaced after this many election timeouts.
+const STALLED_LEADER_TIMEOUTS: u32 = 8;
 
 type Metrics = RaftMetrics<MemberId, BasicNode>;
 type Voted = Result<VoteResponse<MemberId>, RaftError<MemberId>>;
@@ -170,10 +174,37 @@ impl Elections {
                 self.hear();
             }
             let votes = voters.iter().any(|config| config.contains(&self.id));
-            if votes && !leads && !self.is_voting() {
+            if votes && !leads && !self.is_voting() && !self.leader_may_return(&metrics).await {
                 self.stand(&metrics).await;
             }
         }
+    }
+
+    /// Returns whether to give a silent leader more time. One that only lacks CPU is not worth an election, which would add to the load.
+    async fn leader_may_return(&self, metrics: &Metrics) -> bool {
+        let heard = self.heard();
+        let leader = metrics.current_leader.filter(|id| *id != self.id);
+        let leader = leader.and_then(|id| metrics.membership_config.membership().get_node(&id));
+        let Some(endpoint) = leader.and_then(|node| node.addr.parse().ok()) else {
+            return false;
+        };
+        heard.elapsed() < self.patience * STALLED_LEADER_TIMEOUTS
+            && (self.is_stalled(&endpoint).await || self.heard() > heard)
+    }
+
+    /// The kernel accepts connections for a process that is not running. It refuses them for a dead one, and a lost host is silent.
+    async fn is_stalled(&self, endpoint: &Endpoint) -> bool {
+        let (Some(host), Endpoint::Tls { port, .. }) = (endpoint.host(), endpoint) else {
+            return false;
+        };
+        let heartbeat = self.patience / 4;
+        let connected = timeout(heartbeat, TcpStream::connect((host, *port))).await;
+        let (Ok(Ok(_connection)), Ok(mut client)) = (connected, self.peers.client(endpoint)) else {
+            return false;
+        };
+        // A server that responds but sends no heartbeats has stopped leading.
+        let responded = timeout(heartbeat, client.progress(ProgressRequest {})).await;
+        responded.is_err()
     }
 
     async fn stand(&self, metrics: &Metrics) {

@@ -257,7 +257,7 @@ async fn a_log_with_a_flipped_bit_is_rejected() {
         log_id: log_id(0),
         payload: EntryPayload::Normal(Proposal {
             commands: vec![Command::DeleteCluster {
-                cluster: ClusterName::new(NAME.to_owned()),
+                cluster: ClusterName::new(NAME),
             }],
             ..Proposal::default()
         }),
