@@ -18,6 +18,7 @@ use tracing::{info, warn};
 use crate::allocation::Pool;
 use crate::cluster_registry::{ClusterRegistry, prefetch};
 use crate::config::{self, Config, ConfigError};
+use crate::disk;
 use crate::end_notice;
 use crate::engine::{Engine, EngineError};
 use crate::identity::{Identity, IdentityError, lock};
@@ -36,7 +37,7 @@ use crate::session::Session;
 use crate::shutdown::Ending;
 use crate::streams::Streams;
 use crate::subnet::{SubnetTaken, settle};
-use crate::task_endpoint::TaskEndpoint;
+use crate::task_endpoint::{Stats, TaskEndpoint};
 use crate::usage;
 use crate::volumes::Volumes;
 
@@ -46,6 +47,7 @@ const FAREWELL: Duration = Duration::from_millis(500);
 const STREAMS_ASKED_AT_ONCE: usize = 512;
 /// A few people may look at the same time.
 const USAGE_ASKED_AT_ONCE: usize = 8;
+const EVICTIONS_AT_ONCE: usize = 16;
 
 /// Why an agent does not work.
 #[derive(Debug, thiserror::Error)]
@@ -133,9 +135,10 @@ pub async fn run(
     let Some(runtime) = until(&ending.asked, connect(&config, &network, &registry)).await else {
         return Ok(());
     };
-    let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance);
-    tokio::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
     let runtime = Arc::new(runtime);
+    let stats = Stats::new(Arc::clone(&runtime));
+    let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance, stats);
+    tokio::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
     let images = ImageRetention {
         images: runtime.images(),
         control_plane: control_plane.clone(),
@@ -229,6 +232,17 @@ async fn serve<R: Runtime>(
     let (report, reported) = watch::channel(TaskReport::default());
     let (open_stream, asked) = mpsc::channel(STREAMS_ASKED_AT_ONCE);
     let (ask_usage, usage_asked) = mpsc::channel(USAGE_ASKED_AT_ONCE);
+    let (evict, evictions) = mpsc::channel(EVICTIONS_AT_ONCE);
+    let (pressure, disk_pressure) = watch::channel(false);
+    let disk = disk::Monitor {
+        runtime: Arc::clone(&sampled),
+        data_dir: config.data_dir.clone(),
+        volumes: volumes.clone(),
+        desired: wanted.clone(),
+        report: reported.clone(),
+        evictions: evict,
+        pressure,
+    };
     let newest = reported.clone();
     let (network, registry) = of_containerd.unzip();
     let mut register = machine::register(config, &identity.container_instance_id);
@@ -248,6 +262,7 @@ async fn serve<R: Runtime>(
         report: reported,
         leaving: ending.leaving.clone(),
         end_notice,
+        disk_pressure,
         streams: open_stream,
         usage: ask_usage,
         network,
@@ -261,7 +276,7 @@ async fn serve<R: Runtime>(
     );
     let engine = engine?;
     let work = async {
-        engine.run(wanted, &report, ending).await;
+        engine.run(wanted, evictions, &report, ending).await;
         if ending.leaving.is_cancelled() {
             // The control plane shall hear how the tasks ended.
             sleep(FAREWELL).await;
@@ -275,9 +290,10 @@ async fn serve<R: Runtime>(
             &ending.now,
             end_notice::watch(&config.end_notices, announce)
         ),
+        until(&ending.now, disk.run()),
         session.run(&ending.now),
         streams.run(asked, &ending.now),
-        usage::answer(sampled, &config.data_dir, newest, usage_asked, &ending.now)
+        usage::answer(sampled, config, newest, usage_asked, &ending.now)
     );
     Ok(())
 }

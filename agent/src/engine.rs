@@ -18,12 +18,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use roadstead_client::proto::agent::{DesiredTask, TaskReport};
 use roadstead_client::{Backoff, with_causes};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::allocation::Pool;
+use crate::disk::Eviction;
 use crate::plan::{self, Action, plan};
 use crate::records::{Kept, RecordError, Records, Unreadable};
 use crate::report;
@@ -123,6 +124,7 @@ impl<R: Runtime> Engine<R> {
     pub(crate) async fn run(
         mut self,
         mut desired: watch::Receiver<Desired>,
+        mut evictions: mpsc::Receiver<Eviction>,
         report: &watch::Sender<TaskReport>,
         ending: &Ending,
     ) {
@@ -144,6 +146,7 @@ impl<R: Runtime> Engine<R> {
                     self.end_tasks();
                 }
                 () = sleep_until(wake) => {}
+                Some(eviction) = evictions.recv() => self.evict(eviction),
                 Some(joined) = self.effects.join_next() => match joined {
                     Ok((action, outcome)) => self.take_in(action, outcome),
                     Err(error) => std::panic::resume_unwind(error.into_panic()),
@@ -234,6 +237,17 @@ impl<R: Runtime> Engine<R> {
             {
                 self.dirty.insert(id);
             }
+        }
+    }
+
+    fn evict(&mut self, Eviction { task, reason }: Eviction) {
+        if self
+            .tasks
+            .get_mut(&task)
+            .is_some_and(|one| one.evict(&reason, now()))
+        {
+            warn!(%task, reason, "evicting a task");
+            self.dirty.insert(task);
         }
     }
 

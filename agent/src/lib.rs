@@ -14,6 +14,7 @@ mod agent;
 mod allocation;
 mod cluster_registry;
 mod config;
+mod disk;
 mod end_notice;
 mod engine;
 mod health;

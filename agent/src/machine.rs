@@ -23,6 +23,12 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
     attributes.extend(config.attributes.clone());
     // Last: what the agent can do is not a matter of configuration.
     attributes.extend(capabilities().map(|name| (name, String::new())));
+    // Load balancers on this host see containers connect from these addresses, and need them for security groups.
+    attributes.extend(
+        config
+            .subnet
+            .map(|subnet| ("roadstead.bridge-subnet".to_owned(), subnet.to_string())),
+    );
     let host_name = nix::unistd::gethostname().unwrap_or_default();
     Register {
         cluster: config.cluster.clone(),
@@ -70,6 +76,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.task-endpoint",
         // Volumes, and what the ECS guide calls advanced parameters.
         "roadstead.capability.advanced-parameters",
+        // A task is stopped when it exceeds its `ephemeralStorage`.
+        "roadstead.capability.ephemeral-storage",
     ];
     drivers.chain(others.map(str::to_owned))
 }

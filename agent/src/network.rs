@@ -17,6 +17,7 @@ mod task_network;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use roadstead_client::with_causes;
@@ -74,6 +75,7 @@ pub enum NetworkError {
 pub(crate) struct Network {
     bridge: String,
     subnet: Subnet,
+    dynamic_ports: RangeInclusive<u16>,
     namespaces: PathBuf,
     links: Links,
     firewall: Firewall,
@@ -91,6 +93,7 @@ impl Network {
         Ok(Self {
             bridge: config.bridge(),
             subnet: config.subnet.unwrap_or_default(),
+            dynamic_ports: config.dynamic_ports.clone(),
             namespaces: config.run_dir().join("netns"),
             links: Links::new()?,
             firewall: Firewall::new(config),

@@ -138,13 +138,28 @@ fn watch_and_release(task: &Task, plan: &mut Plan) {
 
 fn remove(task: &Task, plan: &mut Plan) {
     let released = |container: &Container| container.phase == Phase::Released;
-    if task.wanted == Wanted::Gone && !task.removed && task.containers.iter().all(released) {
+    // An evicted task's files go at once: a server on this disk may need the space before it can confirm the stop.
+    let is_over = task.wanted == Wanted::Gone || task.is_evicted();
+    if is_over && !task.removed && task.containers.iter().all(released) {
         let task = task.definition.id.clone();
         plan.actions.push(Action::Remove { task });
     }
 }
 
 fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
+    if task.is_evicted() {
+        let alive = task
+            .containers
+            .iter()
+            .enumerate()
+            .filter(|(_, one)| one.phase == Phase::Running && one.stop != Stop::Killed);
+        plan.actions
+            .extend(alive.map(|(container, _)| Action::Kill {
+                task: task.definition.id.clone(),
+                container,
+            }));
+        return;
+    }
     let stops = |c: &(usize, &Container)| c.1.phase == Phase::Running && !task.is_needed(c.0);
     for (container, state) in task.containers.iter().enumerate().filter(stops) {
         let task = task.definition.id.clone();

@@ -228,6 +228,12 @@ pub trait Runtime: Send + Sync + 'static {
     /// Reads what a container uses, or `None` when it does not run. It may wait for a file.
     fn usage(&self, id: &ContainerId) -> Option<Usage>;
 
+    /// Measures a container's writable layer in bytes, or returns `None` if it has none or the runtime does not answer.
+    fn layer_size(&self, id: &ContainerId) -> impl Future<Output = Option<u64>> + Send;
+
+    /// Returns the directory that holds the writable layers, if the runtime reports it.
+    fn layer_directory(&self) -> impl Future<Output = Option<PathBuf>> + Send;
+
     /// Gives back the process, network and ports of a stopped container; its files stay.
     fn release(
         &self,

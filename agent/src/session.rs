@@ -75,6 +75,8 @@ pub(crate) struct Session {
     pub(crate) leaving: CancellationToken,
     /// The text with which the host has announced its end; empty when it has not.
     pub(crate) end_notice: watch::Receiver<String>,
+    /// Whether the disk is too full for new tasks.
+    pub(crate) disk_pressure: watch::Receiver<bool>,
     /// Streams that the control plane asks for.
     pub(crate) streams: mpsc::Sender<OpenStream>,
     /// Questions about what this host uses.
@@ -146,48 +148,50 @@ impl Session {
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                            changed = self.report.changed() => {
-                                if changed.is_err() {
-                                    return Ok(());
-                                }
-                                let report = self.report.borrow_and_update().clone();
-                                say(&send, Message::Report(report)).await?;
-                            }
-                            never = &mut shipping => match never {},
-                            _ = heartbeat.tick() => {
-                                let leaving = self.leaving.is_cancelled();
-            let end_notice = self.end_notice.borrow().clone();
-            let changed = reports.as_mut().filter(|one| one.has_changed().unwrap_or(false));
-                    let network = changed.map(|one| one.borrow_and_update().clone());
-                    let heartbeat = Heartbeat { leaving, end_notice, network };
-                                say(&send, Message::Heartbeat(heartbeat)).await?;
-                            }
-                            received = instructions.message() => {
-                                let instruction = received.map_err(ended)?.ok_or(SessionError::Closed)?;
-                                backoff.reset();
-                                match instruction.instruction {
-                                    Some(Instruction::Desired(set)) => self.take(set)?,
+                changed = self.report.changed() => {
+                    if changed.is_err() {
+                        return Ok(());
+                    }
+                    let report = self.report.borrow_and_update().clone();
+                    say(&send, Message::Report(report)).await?;
+                }
+                never = &mut shipping => match never {},
+                _ = heartbeat.tick() => {
+                    let changed = reports.as_mut().filter(|one| one.has_changed().unwrap_or(false));
+                    let heartbeat = Heartbeat {
+                        leaving: self.leaving.is_cancelled(),
+                        end_notice: self.end_notice.borrow().clone(),
+                        network: changed.map(|one| one.borrow_and_update().clone()),
+                        disk_pressure: *self.disk_pressure.borrow(),
+                    };
+                    say(&send, Message::Heartbeat(heartbeat)).await?;
+                }
+                received = instructions.message() => {
+                    let instruction = received.map_err(ended)?.ok_or(SessionError::Closed)?;
+                    backoff.reset();
+                    match instruction.instruction {
+                        Some(Instruction::Desired(set)) => self.take(set)?,
                         Some(Instruction::Network(view)) => self.take_view(view)?,
-                                    Some(Instruction::OpenLogs(request)) => {
-                                        let window = windows.open(&request);
-                                        self.open_logs(&channel, &logs, &over, request, window);
-                                    }
-                                    Some(Instruction::TakeLogs(taken)) => windows.take(&taken),
-                                    Some(Instruction::OpenStream(request)) => {
-                                        if self.streams.try_send(request).is_err() {
-                                            warn!("too many streams are asked for at once; one is left out");
-                                        }
-                                    }
-                                    Some(Instruction::SampleUsage(request)) => {
-                                        let client = AgentSessionClient::new(channel.clone());
-                                        // Who asks without a pause is not answered each time.
-                                        let _ = self.usage.try_send(usage::Asked { request, client });
-                                    }
-                                    // From a control plane that is newer than this agent.
-                                    None => debug!("an instruction is not known here"),
-                                }
+                        Some(Instruction::OpenLogs(request)) => {
+                            let window = windows.open(&request);
+                            self.open_logs(&channel, &logs, &over, request, window);
+                        }
+                        Some(Instruction::TakeLogs(taken)) => windows.take(&taken),
+                        Some(Instruction::OpenStream(request)) => {
+                            if self.streams.try_send(request).is_err() {
+                                warn!("too many streams are asked for at once; one is left out");
                             }
                         }
+                        Some(Instruction::SampleUsage(request)) => {
+                            let client = AgentSessionClient::new(channel.clone());
+                            // Who asks without a pause is not answered each time.
+                            let _ = self.usage.try_send(usage::Asked { request, client });
+                        }
+                        // From a control plane that is newer than this agent.
+                        None => debug!("an instruction is not known here"),
+                    }
+                }
+            }
         }
     }
 

@@ -1,6 +1,8 @@
 //! What containers ask at 169.254.170.2: who they are, and the credentials of their task's role. The firewall leads them here, and the
 //! control plane has the answers. While it is away, what a container has heard of itself before is told again.
 
+mod stats;
+
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::error::Error;
@@ -25,6 +27,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
+pub(crate) use stats::Stats;
+
 /// Where Amazon ECS tells containers of their tasks.
 pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
 /// Amazon ECS's own port for it; containers see 80.
@@ -48,14 +52,20 @@ pub(crate) struct TaskEndpoint {
     container_instance: String,
     /// By what was asked.
     remembered: Mutex<BTreeMap<String, ContainerResponse>>,
+    stats: Arc<Stats>,
 }
 
 impl TaskEndpoint {
-    pub(crate) fn new(control_plane: ControlPlane, container_instance: String) -> Self {
+    pub(crate) fn new(
+        control_plane: ControlPlane,
+        container_instance: String,
+        stats: Stats,
+    ) -> Self {
         Self {
             control_plane,
             container_instance,
             remembered: Mutex::default(),
+            stats: Arc::new(stats),
         }
     }
 
@@ -113,6 +123,15 @@ impl TaskEndpoint {
             );
         };
         let target = head.uri.path_and_query().map_or("/", |one| one.as_str());
+        let is_metadata = METADATA.iter().any(|start| target.starts_with(start));
+        // The metadata of the same container or task proves who asks, and names the containers to measure.
+        let measured = head
+            .uri
+            .path()
+            .trim_end_matches('/')
+            .strip_suffix("/stats")
+            .filter(|_| is_metadata);
+        let target = measured.unwrap_or(target);
         let headers = head.headers.iter().map(|(name, value)| HttpHeader {
             name: name.to_string(),
             value: value.as_bytes().to_vec(),
@@ -125,10 +144,9 @@ impl TaskEndpoint {
             headers: headers.collect(),
             body: body.to_bytes().to_vec(),
         };
-        let is_metadata = METADATA.iter().any(|start| target.starts_with(start));
         let is_kept = head.method == Method::GET && is_metadata;
         let remembered = || self.remembered.lock();
-        let answered = match self.pass_on(request).await {
+        let mut answered = match self.pass_on(request).await {
             Ok(answered) => {
                 if is_kept && answered.status == 200 {
                     let mut remembered = remembered();
@@ -150,6 +168,18 @@ impl TaskEndpoint {
                 }
             },
         };
+        if measured.is_some() && answered.status == 200 {
+            let (stats, metadata) = (Arc::clone(&self.stats), answered.body);
+            match tokio::task::spawn_blocking(move || stats.for_metadata(&metadata)).await {
+                Ok(Some(body)) => answered.body = body.to_string().into_bytes(),
+                Ok(None) | Err(_) => {
+                    return refusal(
+                        StatusCode::INTERNAL_SERVER_ERROR,
+                        "the statistics cannot be read",
+                    );
+                }
+            }
+        }
         let status = u16::try_from(answered.status).ok();
         let status = status.and_then(|status| StatusCode::from_u16(status).ok());
         let mut response = Response::builder().status(status.unwrap_or(StatusCode::BAD_GATEWAY));

@@ -18,7 +18,9 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
+use crate::config::Config;
 use crate::runtime::{ContainerId, Runtime};
+use crate::volumes::Volumes;
 
 /// Nobody waits longer for an answer.
 const DEADLINE: Duration = Duration::from_secs(3);
@@ -49,7 +51,7 @@ pub(crate) struct Asked {
 /// Answers questions one after another until `stop`.
 pub(crate) async fn answer<R: Runtime>(
     runtime: Arc<R>,
-    data_dir: &Path,
+    config: &Config,
     report: watch::Receiver<TaskReport>,
     mut asked: mpsc::Receiver<Asked>,
     stop: &CancellationToken,
@@ -67,9 +69,15 @@ pub(crate) async fn answer<R: Runtime>(
             return;
         };
         let (runtime, report) = (Arc::clone(&runtime), report.borrow().clone());
-        let data_dir = data_dir.to_owned();
-        let sampled =
-            tokio::task::spawn_blocking(move || read(&*runtime, &data_dir, &report)).await;
+        let data_dir = config.data_dir.clone();
+        let volumes = request
+            .volume_copies
+            .then(|| Volumes::new(config.volumes_dir()));
+        let sample = move || InstanceUsage {
+            volume_copies: volumes.map_or_else(Vec::new, |volumes| volumes.copies()),
+            ..read(&*runtime, &data_dir, &report)
+        };
+        let sampled = tokio::task::spawn_blocking(sample).await;
         let report = ReportUsageRequest {
             request_id: request.request_id,
             usage: sampled.ok(),
@@ -171,7 +179,7 @@ fn busy(text: &str) -> Option<i64> {
 }
 
 /// Reads how much memory there is and how much of it is in use, from /proc/meminfo.
-fn host_memory(text: &str) -> (u64, u64) {
+pub(crate) fn host_memory(text: &str) -> (u64, u64) {
     let value = |name: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(name));
         let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());

@@ -6,6 +6,8 @@
 //! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
 //! ```
 
+mod copies;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

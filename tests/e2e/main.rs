@@ -15,6 +15,7 @@ mod containers_are_reached;
 mod databases_keep_their_rows;
 mod decisions_say_why;
 mod ecs_definitions_run_unchanged;
+mod faults_are_reported;
 mod files_are_applied;
 mod five_hosts;
 mod floods_are_bounded;

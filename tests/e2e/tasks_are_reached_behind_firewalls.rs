@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use roadstead_tests::http::Url;
 use roadstead_tests::web::{WEB, Web};
-use roadstead_tests::{Hosts, eventually, http};
+use roadstead_tests::{Hosts, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(10);
-/// What is dropped is never answered.
-const ATTEMPT: Duration = Duration::from_secs(1);
 const BALANCER: usize = 0;
 const AGENT: usize = 1;
 
@@ -22,9 +19,9 @@ async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Resul
     Web::start(&client, 1).await?;
     let tasks = client.tasks(WEB, "RUNNING").await?;
     let port = tasks[0].containers[0].network_bindings[0].host_port;
-    // Past the load balancer: its connections may be older than the firewall.
-    let port = u16::try_from(port.unwrap_or_default())?;
-    let url = Url::local(port, "/").at(hosts.host(AGENT).address());
+    // Only the cluster's hosts may connect to the port. Bypass the load balancer, whose connections may predate the firewall.
+    let (address, port) = (hosts.host(AGENT).address(), port.unwrap_or_default());
+    let request = format!("curl -sf --noproxy '*' --max-time 1 http://{address}:{port}/");
     // As Docker and ufw leave it, and as `systemctl reload nftables` begins.
     let forbids =
         "table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }";
@@ -33,10 +30,7 @@ async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Resul
         eventually(
             DEADLINE,
             &format!("an answer through a {what} firewall"),
-            async || {
-                let answer = http::get(&url, ATTEMPT).await.ok();
-                Ok(answer.filter(|answer| answer.status.is_success()))
-            },
+            async || Ok(hosts.host(BALANCER).shell(&request).ok()),
         )
         .await?;
     }

@@ -140,6 +140,19 @@ async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, b
     }
 }
 
+/// Registers once as a copy of a host that has another address. The copy shares the original's links.
+pub(crate) async fn register_clone(world: &Arc<World>, number: usize, server: usize) {
+    let clone = Register {
+        address: format!("192.0.2.{number}"),
+        ..register(world, number)
+    };
+    let message = Some(Message::Register(clone));
+    let messages = tokio_stream::iter([AgentMessage { message }]).chain(tokio_stream::pending());
+    if let Ok(mut instructions) = server::agent_session(world, number, server, messages).await {
+        drop(timeout(KEEPALIVE, instructions.next()).await);
+    }
+}
+
 fn register(world: &World, number: usize) -> Register {
     let machine = world.hosts[number].machine();
     Register {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::id::ContainerInstanceId;
 use tokio::time::sleep;
 
 use crate::network::Peer;
@@ -30,6 +31,8 @@ pub(crate) async fn run(world: Arc<World>) {
             90..=104 => kill_agent(&world, &mut random),
             105..=114 => cut_off_a_host(&world, &mut random),
             115..=122 => lose_a_host(&world, &mut random),
+            123..=130 if world.plan.stateful => clone_a_host(&world, &mut random),
+            131..=139 if world.plan.stateful => stall_a_host(&world, &mut random),
             _ => {
                 let host = random.index(HOSTS);
                 world.hosts[host].let_one_die(&world, &mut random);
@@ -154,6 +157,29 @@ fn cut_off_a_host(world: &Arc<World>, random: &mut Random) {
     }
     let lasts = random.milliseconds(300, 12_000);
     cut(world, random, own, &others, lasts);
+}
+
+/// For long enough that the host's tasks count as lost, while its containers keep running.
+fn stall_a_host(world: &Arc<World>, random: &mut Random) {
+    let servers: Vec<Peer> = (0..SERVERS).map(Peer::Server).collect();
+    let (host, lasts) = (random.index(HOSTS), random.milliseconds(6_000, 9_000));
+    cut(world, random, Peer::Host(host), &servers, lasts);
+}
+
+/// Only a connected host is cloned: the copy of one that has long been silent cannot be told from a host with a new address.
+fn clone_a_host(world: &Arc<World>, random: &mut Random) {
+    let host = random.index(HOSTS);
+    let id = ContainerInstanceId::new(world.hosts[host].id());
+    let is_connected = world
+        .state()
+        .container_instances
+        .get(&id)
+        .is_some_and(|one| one.agent_connected);
+    if let Some(leader) = world.log.leader().filter(|_| is_connected) {
+        world.note(format_args!("host {host} is cloned"));
+        let world = Arc::clone(world);
+        tokio::spawn(async move { agent::register_clone(&world, host, leader).await });
+    }
 }
 
 fn lose_a_host(world: &Arc<World>, random: &mut Random) {

@@ -2,6 +2,7 @@
 //! something really happens, on a host or at a load balancer.
 
 pub(crate) mod daemons_keep_their_hosts;
+pub(crate) mod data_stays_on_its_host;
 pub(crate) mod drained_means_no_new_request;
 pub(crate) mod everything_converges;
 pub(crate) mod floor_and_ceiling;
@@ -20,6 +21,7 @@ use crate::world::World;
 pub(crate) enum Name {
     NoOvercommit,
     DaemonsKeepTheirHosts,
+    DataStaysOnItsHost,
     FloorAndCeiling,
     NothingLost,
     DrainedMeansNoNewRequest,
@@ -48,6 +50,7 @@ pub(crate) fn committed(
     replicas_agree::a_rejection_changes_nothing(world, before, command, result, after);
     statuses_only_grow::check(world, before, after);
     daemons_keep_their_hosts::check(world, before, after);
+    data_stays_on_its_host::check(world, before, command, after);
     weights_follow_health::check(world, before, after);
     no_overcommit::books(world, after);
     floor_and_ceiling::check(world, before, command, after);

@@ -26,6 +26,8 @@ pub(crate) struct Plan {
     pub(crate) trouble: Trouble,
     /// Whether `web` is deployed as a canary.
     pub(crate) canary: bool,
+    /// Whether `worker` keeps data on its host like a database, and hosts are cloned.
+    pub(crate) stateful: bool,
     /// For so long there are faults.
     pub(crate) faults: Duration,
     /// Afterwards everything has to be at rest within this.
@@ -45,6 +47,7 @@ impl Plan {
                 _ => Trouble::Everything,
             },
             canary: seed.is_multiple_of(3),
+            stateful: seed % 8 == 7,
             faults: Duration::from_secs(30),
             rest: Duration::from_secs(90),
             plant: Plant::Nothing,

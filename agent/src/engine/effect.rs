@@ -153,6 +153,14 @@ impl<R: Runtime> Engine<R> {
         let taken = Taken::by(self.tasks.values()).and(places);
         let names = Names::of(&self.tasks);
         let task = self.tasks.get_mut(id)?;
+        if let Some(reason) = self.volumes.conflict(task) {
+            if task.containers[container].reason != reason {
+                warn!(task = %id, reason, "a task is waiting");
+                task.containers[container].reason = reason;
+            }
+            self.pause(action.clone());
+            return None;
+        }
         let mappings = &task.containers[container].definition.port_mappings;
         let mode = task.network_mode(container);
         let attached = match task.containers[container].network.clone() {

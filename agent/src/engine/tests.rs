@@ -47,7 +47,9 @@ impl Bench {
         let ending = Ending::default();
         let engine = {
             let ending = ending.clone();
-            tokio::spawn(async move { engine.run(wanted, &send, &ending).await })
+            tokio::spawn(
+                async move { engine.run(wanted, mpsc::channel(1).1, &send, &ending).await },
+            )
         };
         Self {
             fake,

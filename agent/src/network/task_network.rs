@@ -8,6 +8,7 @@
 //! no rule of the host's own input holds either back. Each pass compares all routes, neighbours and forwarding entries with the
 //! view, so none goes stale. Everything keeps working while the agent is away.
 
+mod host_ports;
 mod interfaces;
 mod probes;
 mod routes;
@@ -131,6 +132,7 @@ impl TaskNetwork {
                 &network.interfaces,
                 &network.bridge,
                 network.subnet,
+                &network.dynamic_ports,
             );
             network.firewall.set_network(table).await?;
             let named = silence::avoiding(view, &topology, &self.silent.borrow());

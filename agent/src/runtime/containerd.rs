@@ -276,6 +276,14 @@ impl Runtime for Containerd {
         self.cgroups.usage(id)
     }
 
+    async fn layer_size(&self, id: &ContainerId) -> Option<u64> {
+        self.client.snapshot_size(&id.to_string()).await.ok()
+    }
+
+    async fn layer_directory(&self) -> Option<PathBuf> {
+        self.images.directory().await
+    }
+
     async fn release(&self, id: &ContainerId, network: &Attachment) -> Result<(), RuntimeError> {
         let detach = async {
             if network.address.is_some() {

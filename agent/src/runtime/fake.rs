@@ -234,6 +234,14 @@ impl Runtime for Fake {
         None
     }
 
+    async fn layer_size(&self, _id: &ContainerId) -> Option<u64> {
+        None
+    }
+
+    async fn layer_directory(&self) -> Option<std::path::PathBuf> {
+        None
+    }
+
     async fn release(&self, id: &ContainerId, _network: &Attachment) -> Result<(), RuntimeError> {
         self.ask()?.containers.remove(id);
         Ok(())

@@ -144,6 +144,8 @@ impl Definition {
     ) -> Result<(Self, Option<DefinitionError>), DefinitionError> {
         // Every field by name: one that is new on the wire must not be dropped in silence.
         let DesiredTask {
+            // The disk monitor reads it from the desired set.
+            ephemeral_storage_gib: _,
             task_id,
             task_arn,
             cluster,

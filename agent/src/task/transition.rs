@@ -15,6 +15,7 @@ const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
 const VANISHED: &str = "The container is gone; its exit code is not known";
 const HOST_SHUT_DOWN: &str = "The host was shut down";
+const EVICTED: &str = "Evicted: ";
 const LOST: &str = "The container instance has lost the task";
 
 /// The time of an observation, on both clocks: one to report, one to measure with.
@@ -82,6 +83,24 @@ impl Task {
         });
         self.settle(now);
         true
+    }
+
+    /// Kills the task because of its disk usage, and returns whether that is new. A task that is already stopping loses its grace period.
+    pub(crate) fn evict(&mut self, why: &str, now: Now) -> bool {
+        if self.has_stopped() || self.is_evicted() {
+            return false;
+        }
+        self.cause = Some(StopCause {
+            code: StopCode::EssentialContainerExited,
+            reason: format!("{EVICTED}{why}"),
+        });
+        self.settle(now);
+        true
+    }
+
+    pub(crate) fn is_evicted(&self) -> bool {
+        let cause = self.cause.as_ref();
+        cause.is_some_and(|cause| cause.reason.starts_with(EVICTED))
     }
 
     /// Fails a task that has not begun and will not get its secrets, and tells whether that is new.

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::elb::{
     CreateLoadBalancerRequest, DeleteLoadBalancerRequest, DescribeLoadBalancersRequest,
-    DescribeLoadBalancersResponse,
+    DescribeLoadBalancersResponse, SetSecurityGroupsRequest,
 };
 
 use super::name;
@@ -30,9 +30,27 @@ Examples:
         /// ranges and the cluster's hosts.
         #[arg(long)]
         internal: bool,
-        /// Add the load balancer to a security group (repeatable).
+        /// Admit only the clients that this security group allows (repeatable).
         #[arg(long = "security-group", value_name = "ID")]
         security_groups: Vec<String>,
+    },
+    /// Change or enforce a load balancer's security groups.
+    #[command(group = clap::ArgGroup::new("change").required(true))]
+    Update {
+        /// Name or ARN of the load balancer.
+        #[arg(value_name = "LOAD_BALANCER")]
+        load_balancer: String,
+        /// Replace the security groups, which then restrict its clients (repeatable).
+        #[arg(long = "security-group", value_name = "ID", group = "change")]
+        security_groups: Vec<String>,
+        /// Remove all security groups, so that they no longer restrict its clients.
+        #[arg(long, group = "change")]
+        no_security_groups: bool,
+        /// Enforce security groups that were set before version 0.3.0.
+        ///
+        /// `ctl status` shows which clients they would admit.
+        #[arg(long, group = "change")]
+        enforce_security_groups: bool,
     },
     /// List load balancers.
     #[command(visible_alias = "describe")]
@@ -69,6 +87,15 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::elb::load_balancers(&response.load_balancers)
             })
         }
+        Command::Update {
+            load_balancer,
+            security_groups,
+            no_security_groups: _,
+            enforce_security_groups,
+        } => {
+            let groups = (!enforce_security_groups).then_some(security_groups);
+            set_security_groups(connection, &load_balancer, groups).await
+        }
         Command::List { names } => {
             let response = list(connection, names).await?;
             connection.show(&response, |response| {
@@ -88,6 +115,27 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+/// `None` sets the current groups again, which enforces them.
+async fn set_security_groups(
+    connection: &Connection,
+    load_balancer: &str,
+    groups: Option<Vec<String>>,
+) -> Result<(), Error> {
+    let found = list(connection, vec![load_balancer.to_owned()]).await?;
+    let found = found.load_balancers.into_iter().next().unwrap_or_default();
+    let request = SetSecurityGroupsRequest {
+        load_balancer_arn: found.load_balancer_arn,
+        security_groups: groups.unwrap_or(found.security_groups),
+    };
+    let response = connection
+        .elb(async |mut elb| elb.set_security_groups(request.clone()).await)
+        .await?;
+    connection.show(&response, |response| match response.security_group_ids.as_slice() {
+        [] => format!("load balancer {load_balancer} has no security groups, so none restricts its clients"),
+        groups => format!("load balancer {load_balancer} admits only the clients of {}", groups.join(", ")),
+    })
 }
 
 /// Returns the load balancers of these names or ARNs, or all of them.

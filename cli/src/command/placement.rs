@@ -13,8 +13,8 @@ const HEADING: &str = "Placement";
 pub(crate) struct Placement {
     /// Restrict the instances that tasks can run on (repeatable).
     ///
-    /// Use an expression such as 'attribute:disk == ssd', or `distinctInstance` to put each task on a different
-    /// instance. An instance must meet all constraints.
+    /// Use an expression such as 'attribute:disk == ssd', `distinctInstance` to put each task on a different instance,
+    /// or `sameInstance` to keep a service on the instance of its first task. An instance must meet all constraints.
     #[arg(long = "constraint", value_name = "EXPRESSION", help_heading = HEADING)]
     constraints: Vec<String>,
     /// Strategy for choosing among eligible instances (repeatable).
@@ -155,7 +155,7 @@ pub(super) fn first_count(file: &CreateServiceRequest) -> Option<i32> {
 /// Reads `distinctInstance`, or the expression of a `memberOf`.
 pub(super) fn constraint(text: &str) -> PlacementConstraint {
     let (kind, expression) = match text {
-        "distinctInstance" => (text, None),
+        "distinctInstance" | "sameInstance" => (text, None),
         _ => ("memberOf", Some(text.to_owned())),
     };
     PlacementConstraint {

@@ -8,7 +8,7 @@ use roadstead_client::proto::console::{
 use roadstead_client::proto::ecs::{ContainerOverride, RunTaskRequest};
 
 use super::task::{self, run as task_run};
-use super::{crontab, task_definition};
+use super::{crontab, service, task_definition};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::input;
@@ -64,8 +64,11 @@ pub(crate) struct Set {
     /// Task definition to run.
     ///
     /// Without a revision, each run uses the family's newest revision.
-    #[arg(value_name = "FAMILY[:REVISION]", required_unless_present = "file")]
+    #[arg(value_name = "FAMILY[:REVISION]", required_unless_present_any = ["file", "service"])]
     task_definition: Option<String>,
+    /// Run the revision that this service is running at the time of each run.
+    #[arg(long, conflicts_with = "task_definition")]
+    service: Option<String>,
     /// When to run, as a crontab or EventBridge expression.
     ///
     /// For example: '0 3 * * *', '@hourly', 'cron(0 3 * * ? *)', 'rate(15 minutes)' or 'at(2031-01-31T08:00:00)'.
@@ -219,9 +222,13 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
         Some(file) => input::read(file)?,
         None => RunTaskRequest::default(),
     };
+    let task_definition = match &set.service {
+        Some(name) => service::find(connection, name).await?.service_arn,
+        None => set.task_definition,
+    };
     let mut run_task = RunTaskRequest {
         cluster: connection.cluster.clone().or(file.cluster),
-        task_definition: set.task_definition.or(file.task_definition),
+        task_definition: task_definition.or(file.task_definition),
         count: set.count.or(file.count),
         ..file
     };

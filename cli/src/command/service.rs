@@ -5,6 +5,7 @@ mod create;
 mod deployment;
 pub(super) mod expose;
 pub(super) mod revision;
+pub(super) mod safety;
 pub(super) mod update;
 
 use clap::Subcommand;

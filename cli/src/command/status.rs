@@ -1,18 +1,58 @@
 //! `ctl status`
 
-use roadstead_client::proto::console::DescribeControlPlaneRequest;
+use roadstead_client::proto::console::{
+    DescribeControlPlaneRequest, DescribeControlPlaneResponse, ListProblemsRequest, Problem,
+};
+use serde::Serialize;
 
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
 
+#[derive(Serialize)]
+struct Status {
+    #[serde(flatten)]
+    control_plane: DescribeControlPlaneResponse,
+    /// Absent if they cannot be listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problems: Option<Vec<Problem>>,
+}
+
 pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
-    let response = connection
+    let control_plane = connection
         .console(async |mut console| {
             console
                 .describe_control_plane(DescribeControlPlaneRequest {})
                 .await
         })
         .await?;
-    connection.show(&response, output::control_plane::status)
+    let problems = problems(connection).await;
+    let page = output::control_plane::status(&control_plane)
+        + &match &problems {
+            Ok(problems) => output::control_plane::problems(problems),
+            Err(error) => format!("\n\nServices and hosts were not checked: {error}"),
+        };
+    let status = Status {
+        control_plane,
+        problems: problems.ok(),
+    };
+    connection.show(&status, |_| page.clone())
+}
+
+/// Lists the problems of all clusters, or of the current one for a user who may not view the others.
+async fn problems(connection: &Connection) -> Result<Vec<Problem>, Error> {
+    let list = async |cluster: Option<String>| {
+        let request = ListProblemsRequest { cluster };
+        connection
+            .console(async |mut console| console.list_problems(request.clone()).await)
+            .await
+    };
+    let response = match list(None).await {
+        Err(Error::Refused { .. }) => {
+            let current = connection.cluster.as_deref().unwrap_or("default");
+            list(Some(current.to_owned())).await
+        }
+        all => all,
+    };
+    Ok(response?.problems)
 }

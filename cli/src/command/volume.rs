@@ -1,6 +1,7 @@
 //! `ctl volume`
 
 mod backup;
+mod copies;
 mod free;
 pub(super) mod restore;
 
@@ -15,6 +16,20 @@ use crate::output;
 pub(crate) enum Command {
     /// List shared volumes, with their hosts and the tasks that use them.
     List,
+    /// List the copies of volumes that hosts have on disk, with their size and age.
+    ///
+    /// A volume can have more than one copy after you restore the control plane from a backup.
+    Copies,
+    /// Make a volume use another of its copies.
+    ///
+    /// No task may be running with the volume. The previous copy is kept.
+    Use {
+        /// Name of the volume.
+        #[arg(value_name = "VOLUME")]
+        name: String,
+        /// ID of the copy, from `ctl volume copies`.
+        copy: String,
+    },
     /// Back up a volume to a tar archive.
     Backup(backup::Backup),
     /// Replace a volume's files with the contents of a tar archive.
@@ -28,6 +43,9 @@ pub(crate) enum Command {
         /// Name of the volume.
         #[arg(value_name = "VOLUME")]
         name: String,
+        /// Delete only this unused copy, from `ctl volume copies`.
+        #[arg(long, value_name = "ID")]
+        copy: Option<String>,
     },
 }
 
@@ -46,7 +64,13 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Backup(backup) => backup::run(connection, backup).await,
         Command::Restore(restore) => restore::run(connection, restore).await,
-        Command::Delete { name } => {
+        Command::Copies => copies::list(connection).await,
+        Command::Use { name, copy } => copies::use_copy(connection, name, copy).await,
+        Command::Delete {
+            name,
+            copy: Some(copy),
+        } => copies::delete(connection, name, copy).await,
+        Command::Delete { name, copy: None } => {
             let request = RemoveVolumeRequest {
                 cluster: connection.cluster.clone(),
                 name: Some(name.clone()),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use roadstead_client::proto::console::{
-    DescribeControlPlaneResponse, DrillReceipt, LoadBalancerNode,
+    DescribeControlPlaneResponse, DrillReceipt, LoadBalancerNode, Problem,
 };
 
 use super::grid::{fields, grid, joined, number, text, time};
@@ -56,6 +56,26 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
         Some(warning) => format!("{servers}\n\n{warning}\n\n{rest}"),
         None => format!("{servers}\n\n{rest}"),
     }
+}
+
+/// Returns the section about what is down or degraded.
+pub(crate) fn problems(problems: &[Problem]) -> String {
+    let line = |one: &Problem| {
+        let cluster = one.cluster.iter().filter(|name| *name != "default");
+        let cluster: String = cluster.map(|name| format!(" in cluster {name}")).collect();
+        terminal::plain(&format!(
+            "{} {}{cluster} is {}: {}",
+            one.kind(),
+            one.name(),
+            one.health(),
+            one.reason()
+        ))
+    };
+    let lines: Vec<String> = problems.iter().map(line).collect();
+    if lines.is_empty() {
+        return String::new();
+    }
+    format!("\n\nProblems:\n  {}", lines.join("\n  "))
 }
 
 /// Returns when each fault was tried last, and what came of it.

@@ -1,6 +1,6 @@
 //! Volumes, for people.
 
-use roadstead_client::proto::console::Volume;
+use roadstead_client::proto::console::{Volume, VolumeCopy};
 
 use super::grid::{grid, short, text, time};
 
@@ -24,4 +24,27 @@ pub(crate) fn volumes(volumes: &[Volume]) -> String {
         ]
     });
     grid(["VOLUME", "HOST", "INSTANCE", "CREATED", "TASKS"], rows)
+}
+
+/// Returns one row for each copy.
+pub(crate) fn copies(copies: &[VolumeCopy]) -> String {
+    let rows = copies.iter().map(|copy| {
+        let size = super::registry::size(copy.size_bytes().unsigned_abs());
+        [
+            text(copy.name.as_ref()),
+            text(copy.copy.as_ref()),
+            text(copy.host_name.as_ref()),
+            if copy.partial() {
+                format!("at least {size}")
+            } else {
+                size
+            },
+            time(copy.modified_at.filter(|at| *at > 0.0)),
+            if copy.current() { "yes" } else { "no" }.to_owned(),
+        ]
+    });
+    grid(
+        ["VOLUME", "COPY", "HOST", "SIZE", "LAST CHANGED", "CURRENT"],
+        rows,
+    )
 }

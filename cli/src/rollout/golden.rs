@@ -82,6 +82,7 @@ fn view(
         }),
         tasks,
         receipts: vec![console::Receipt {
+            server_errors: Some(0),
             deployment: Some("ecs-svc/2".into()),
             duration_ms: Some(3240),
             served: Some(960),
@@ -358,6 +359,7 @@ fn the_receipt_as_one_object() {
           "retried": 2,
           "failed": 0,
           "cut": 0,
+          "serverErrors": 0,
           "deployment": "ecs-svc/2",
           "rolloutState": "COMPLETED"
         }"#]]
@@ -383,6 +385,7 @@ fn a_rollout_that_failed_has_a_receipt_that_says_so() {
           "retried": 2,
           "failed": 0,
           "cut": 0,
+          "serverErrors": 0,
           "deployment": "ecs-svc/2",
           "rolloutState": "FAILED"
         }"#]]

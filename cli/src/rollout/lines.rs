@@ -41,12 +41,14 @@ impl Lines {
         let Some(ours) = progress::find(&service, deployment) else {
             return Vec::new();
         };
-        let mut lines = vec![format!(
-            "deploying {} to {} ({})",
-            progress::short(ours.task_definition.as_deref()),
-            service.service_name(),
-            tasks(ours.desired_count().max(0).unsigned_abs() as usize, "")
-        )];
+        let mut lines = Vec::from_iter(self.printed.is_empty().then(|| {
+            format!(
+                "deploying {} to {} ({})",
+                progress::short(ours.task_definition.as_deref()),
+                service.service_name(),
+                tasks(ours.desired_count().max(0).unsigned_abs() as usize, "")
+            )
+        }));
         lines.extend(self.health(view, ours));
         lines.extend(progress::waits_for_health(ours, view).map(str::to_owned));
         let is_old = |task: &&TaskView| task.deployment() != deployment;

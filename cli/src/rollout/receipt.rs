@@ -22,6 +22,8 @@ pub(crate) struct Receipt {
     failed: i64,
     /// Requests that were broken off at the end of the deregistration delay.
     cut: i64,
+    /// 5xx responses of the deployment's tasks, which `served` includes.
+    server_errors: i64,
     deployment: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     rollout_state: Option<String>,
@@ -56,6 +58,7 @@ impl Receipt {
             retried: counted.retried.unwrap_or(0),
             failed: counted.failed.unwrap_or(0),
             cut: counted.cut.unwrap_or(0),
+            server_errors: counted.server_errors.unwrap_or(0),
             deployment: rollout.deployment.clone(),
             rollout_state: deployment.and_then(|deployment| deployment.rollout_state.clone()),
             rollout_state_reason: deployment
@@ -139,13 +142,17 @@ impl Receipt {
         if [self.served, self.retried, self.failed, self.cut] == [0; 4] {
             return end;
         }
+        let errors = match self.server_errors {
+            0 => String::new(),
+            errors => format!(" ({errors} with 5xx)"),
+        };
         let compared = self
             .comparison
             .as_ref()
             .map(|one| format!("\n{}", output::deployment::comparison(one)))
             .unwrap_or_default();
         format!(
-            "{end}\n  served {}   retried {}   failed {}   cut at the deadline {}{compared}",
+            "{end}\n  served {}{errors}   retried {}   failed {}   cut at the deadline {}{compared}",
             self.served, self.retried, self.failed, self.cut,
         )
     }

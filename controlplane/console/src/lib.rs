@@ -1,7 +1,6 @@
 //! The console: pages for people, and the rules behind them. It opens no socket; the server's `front/console.rs` does.
 //!
-//! `files` serves the application in `web/`. `overview` says of everything whether it is well and why not, and `search` finds text in a log.
+//! `files` serves the application in `web/`. `search` finds text in a log.
 
 pub mod files;
-pub mod overview;
 pub mod search;

@@ -24,10 +24,20 @@ function flatten(value, path) {
   return [[path.join(" › "), value && typeof value === "string" ? value : JSON.stringify(value)]];
 }
 
-export function differences(one, other) {
-  const [before, after] = [one, other].map((definition) => new Map(flatten(content(definition), [])));
-  const paths = [...new Set([...before.keys(), ...after.keys()])];
-  return paths.map((path) => ({ path, before: before.get(path), after: after.get(path) })).filter(({ before, after }) => before !== after);
+/** Returns a copy without the values of environment variables, which are often passwords. */
+export function masked(definition) {
+  const copy = structuredClone(definition);
+  for (const { environment = [] } of copy.containerDefinitions) for (const variable of environment) variable.value &&= "***";
+  return copy;
+}
+
+/** Lists the values that differ. A variable that has changed is listed even when its values are masked. */
+export function differences(one, other, showsValues) {
+  const values = (definition) => new Map(flatten(content(definition), []));
+  const [before, after] = [one, other].map(values);
+  const [shownBefore, shownAfter] = showsValues ? [before, after] : [one, other].map(masked).map(values);
+  const changed = [...new Set([...before.keys(), ...after.keys()])].filter((path) => before.get(path) !== after.get(path));
+  return changed.map((path) => ({ path, before: shownBefore.get(path), after: shownAfter.get(path) }));
 }
 
 /** Reads lines of KEY=VALUE. */

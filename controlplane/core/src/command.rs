@@ -17,7 +17,7 @@ use crate::id::{
 use crate::state::Identity;
 use crate::state::alarm::AlarmChange;
 use crate::state::certificate::Certificate;
-use crate::state::container_instance::{InstanceRegistration, InstanceStatus};
+use crate::state::container_instance::{InstanceCondition, InstanceRegistration, InstanceStatus};
 use crate::state::document::DocumentId;
 use crate::state::join::{JoinToken, Server};
 use crate::state::load_balancer::{
@@ -124,6 +124,10 @@ pub enum Command {
         id: ContainerInstanceId,
         connected: bool,
         at: Timestamp,
+    },
+    ReportInstanceCondition {
+        id: ContainerInstanceId,
+        condition: InstanceCondition,
     },
     SetContainerInstanceStatus {
         id: ContainerInstanceId,
@@ -310,6 +314,13 @@ pub enum Command {
     // Volumes
     /// Gives a volume other files, which are on their host already.
     RestoreVolume {
+        id: VolumeId,
+        container_instance: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    },
+    /// Points a volume at other files that a host already has. Unlike a restore, it deletes nothing.
+    UseVolumeCopy {
         id: VolumeId,
         container_instance: ContainerInstanceId,
         generation: u64,

@@ -260,7 +260,7 @@ fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Op
     }
     if let Some(deployment) = service.deployment_under_way() {
         let progress = &deployment.progress;
-        let waits = progress.paused || progress.activity().is_some();
+        let waits = progress.paused || progress.activity().is_some() || pass.on_trial;
         let is_done = !waits && (pass.settled() || pass.succeeds_early());
         return is_done.then(|| Command::CompleteDeployment {
             service: id,

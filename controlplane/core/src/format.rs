@@ -5,14 +5,17 @@
 
 use crate::Command;
 use crate::action::name_of;
+use crate::scheduler::Constraint;
 use crate::state::join::Role;
 use crate::state::load_balancer::ListenerAttribute;
-use crate::state::service::{RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate};
+use crate::state::service::{
+    CircuitBreaker, RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate,
+};
 use crate::state::target_group::Elsewhere;
 use crate::state::task_definition::NewTaskDefinition;
 
 /// The format that this version writes.
-pub const FORMAT: u32 = 11;
+pub const FORMAT: u32 = 12;
 
 const COMMANDS_OF_FORMAT_1: &str = "\
     NameControlPlane NameSealingKey CreateJoinToken DeleteJoinToken AdmitServer DismissServer Forget CreateCluster DeleteCluster \
@@ -28,6 +31,10 @@ const COMMANDS_OF_FORMAT_1: &str = "\
 pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
     if format >= FORMAT {
         return None;
+    }
+    let new = new_in_format_12(command);
+    if new.is_some() || format >= 11 {
+        return new;
     }
     let name = name_of(command);
     let part = if let Command::ChangeDocument { id, .. } = command {
@@ -49,6 +56,51 @@ pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
         return (!is_known).then_some(name);
     };
     part.map(|part| format!("{name} with {part}"))
+}
+
+fn new_in_format_12(command: &Command) -> Option<String> {
+    let of_service = |rollout: &RolloutConfiguration,
+                      breaker: Option<CircuitBreaker>,
+                      constraints: &[Constraint]| {
+        first([
+            (
+                breaker.is_some_and(|one| one.retry_first_deployment),
+                "retryFirstDeployment",
+            ),
+            (rollout.min_ready_seconds.is_some(), "minReadySeconds"),
+            (
+                constraints.contains(&Constraint::SameInstance),
+                "sameInstance",
+            ),
+        ])
+    };
+    let part = if let Command::CreateService { spec, .. } = command {
+        of_service(
+            &spec.rollout,
+            spec.deployment_configuration.circuit_breaker,
+            &spec.settings.placement_constraints,
+        )
+    } else if let Command::UpdateService { update, .. } = command {
+        let constraints = update.settings.placement_constraints.as_deref();
+        of_service(
+            &update.rollout,
+            update.circuit_breaker,
+            constraints.unwrap_or_default(),
+        )
+    } else if let Command::RegisterTaskDefinition { definition, .. } = command {
+        definition.ephemeral_storage_gib.map(|_| "ephemeralStorage")
+    } else if let Command::ModifyLoadBalancer { settings, .. } = command {
+        settings
+            .enforces_security_groups
+            .then_some("enforced security groups")
+    } else {
+        let is_new = matches!(
+            command,
+            Command::ReportInstanceCondition { .. } | Command::UseVolumeCopy { .. }
+        );
+        return is_new.then(|| name_of(command));
+    };
+    part.map(|part| format!("{} with {part}", name_of(command)))
 }
 
 fn first<const N: usize>(parts: [(bool, &'static str); N]) -> Option<&'static str> {
@@ -211,6 +263,15 @@ mod tests {
         assert_eq!(unknown_to(1, &Command::DismissServer { id: 2 }), None);
         let new = Command::FinishRestore;
         assert_eq!(unknown_to(1, &new).as_deref(), Some("FinishRestore"));
-        assert_eq!(unknown_to(FORMAT, &new), None);
+        assert_eq!(unknown_to(11, &new), None);
+        let newer = Command::ReportInstanceCondition {
+            id: crate::id::ContainerInstanceId::new("a"),
+            condition: crate::state::container_instance::InstanceCondition::DiskPressure(true),
+        };
+        assert_eq!(
+            unknown_to(11, &newer).as_deref(),
+            Some("ReportInstanceCondition")
+        );
+        assert_eq!(unknown_to(FORMAT, &newer), None);
     }
 }

@@ -16,6 +16,7 @@ pub mod deployment;
 pub mod document;
 pub mod event;
 pub mod format;
+pub mod health;
 pub mod id;
 pub mod network;
 pub mod plan;

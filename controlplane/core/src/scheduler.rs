@@ -33,6 +33,7 @@ use crate::state::task_definition::{Requirement, TaskDefinition};
 
 pub use constraint::{Constraint, check_constraints};
 pub use filter::Unfit;
+pub(crate) use filter::lacks_subnet;
 pub use places::Places;
 pub use query::{Query, QueryError};
 

@@ -7,6 +7,8 @@ use crate::state::service::SEE_TROUBLESHOOTING;
 
 /// ECS's stop reason for a task that did nothing wrong. The ID of the service's newest deployment and `)` follow.
 pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";
+/// Marks a service event that warns about the service's settings.
+pub(crate) const WARNING: &str = "warning: ";
 /// What ECS calls error "AGENT".
 pub(crate) const NO_AGENT: &str = "has no connected agent";
 const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
@@ -32,6 +34,13 @@ pub fn event(message: &str) -> String {
             "The circuit breaker tripped:",
         )
         .replace("ECS deployment ", "Deployment ")
+}
+
+/// Returns the text of a service event that is a warning.
+#[must_use]
+pub fn warning(event: &str) -> Option<&str> {
+    let (_service, message) = event.split_once(") ")?;
+    message.strip_prefix(WARNING)
 }
 
 /// Rewords a text that starts with a task's stop reason. `deployment` is the ID of the task's own deployment.

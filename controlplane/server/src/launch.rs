@@ -5,7 +5,7 @@ pub(crate) mod scheduled;
 
 use prost::Message;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::id::{ClusterName, ContainerInstanceId};
+use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId};
 use roadstead_core::scheduler::{Constraint, Demand, Kind, Nowhere, Scratch, Strategy, capacity};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{
@@ -31,6 +31,8 @@ const LONGEST_TOKEN: usize = 64;
 pub(crate) struct Wanted {
     pub(crate) cluster: ClusterName,
     pub(crate) definition: Option<String>,
+    /// The service whose revision the tasks run. If it is pinned to a host, they need that host's files too.
+    pub(crate) service: Option<ServiceId>,
     pub(crate) count: i32,
     pub(crate) group: Option<String>,
     pub(crate) started_by: Option<String>,
@@ -50,6 +52,11 @@ impl Wanted {
     pub(crate) fn read(request: RunTaskRequest) -> Result<Self, Rejection> {
         let (propagate_tags, settings) = read_settings(&request)?;
         let constraints = placement::constraints(&request.placement_constraints)?;
+        if constraints.contains(&Constraint::SameInstance) {
+            return Err(Rejection::invalid(
+                "The sameInstance placement constraint is only for services.",
+            ));
+        }
         let count = request.count.unwrap_or(1);
         if !(1..=MOST_TASKS).contains(&count) {
             return Err(Rejection::invalid("count must be 1 to 10."));
@@ -87,6 +94,10 @@ impl Wanted {
         };
         Ok(Self {
             cluster: name::cluster(request.cluster.as_deref()),
+            service: request
+                .task_definition
+                .as_deref()
+                .and_then(name::service_arn),
             definition: request.task_definition,
             count,
             group: request.group,
@@ -154,6 +165,7 @@ impl Wanted {
             .group
             .clone()
             .unwrap_or_else(|| format!("family:{}", definition.id.family));
+        let service = self.service.as_ref().and_then(|id| state.services.get(id));
         let demand = Demand {
             cluster: &self.cluster,
             kind: Kind::Group(&group),
@@ -170,7 +182,7 @@ impl Wanted {
                 self.launch_type,
                 &self.capacity_providers,
             ),
-            instance: None,
+            instance: service.and_then(|service| service.pinned_to.as_ref()),
         };
         if !self.instances.is_empty() {
             return self.place_where_chosen(state, definition, &demand);
@@ -317,7 +329,7 @@ pub(crate) fn resolve(
     state: &ClusterState,
     reference: Option<&str>,
 ) -> Result<TaskDefinitionId, Rejection> {
-    let (family, revision) = name::task_definition(reference)?;
+    let (family, revision) = name::revision(state, reference)?;
     let usable = state.usable_task_definition(&family, revision);
     let usable = usable.map_err(|rejection| {
         // ECS's words first: clients look for them.

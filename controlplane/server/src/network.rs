@@ -30,7 +30,11 @@ const MOST_PROBLEMS: usize = 20;
 pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
     told(
         state,
-        problems::of_hosts(state, |_| true),
+        [
+            SecurityGroups::listener_problems(state),
+            problems::of_hosts(state, |_| true),
+        ]
+        .concat(),
         state.services.values().map(AsRef::as_ref),
     )
 }

@@ -371,6 +371,7 @@ fn add(sum: &mut Counts, more: Counts) {
     sum.retried += more.retried;
     sum.failed += more.failed;
     sum.cut += more.cut;
+    sum.server_errors += more.server_errors;
 }
 
 #[cfg(test)]

@@ -33,10 +33,6 @@ const MESSAGES: [Message; 12] = [
                 "inferenceAccelerators",
                 "not supported: Elastic Inference is a service of AWS",
             ),
-            (
-                "ephemeralStorage",
-                "not supported yet; a task has the space of its host's disk",
-            ),
             ("enableFaultInjection", NOT_YET),
             (
                 "trustedExecutionConfiguration",
@@ -120,7 +116,7 @@ const MESSAGES: [Message; 12] = [
         &[
             (
                 "ephemeralStorage",
-                "not supported yet; a task has the space of its host's disk",
+                "not supported as an override; set it in the task definition",
             ),
             (
                 "inferenceAcceleratorOverrides",

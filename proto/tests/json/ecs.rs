@@ -281,7 +281,10 @@ fn a_container_instance() {
 
 #[test]
 fn a_field_that_is_not_supported_is_refused_by_name() {
-    let given = json!({"family": "web", "ephemeralStorage": {"sizeInGiB": 30}});
+    let given = json!({"family": "web", "inferenceAccelerators": [{"deviceName": "one"}]});
     let error = serde_json::from_value::<ecs::RegisterTaskDefinitionRequest>(given).unwrap_err();
-    assert!(error.to_string().contains("ephemeralStorage"), "{error}");
+    assert!(
+        error.to_string().contains("inferenceAccelerators"),
+        "{error}"
+    );
 }

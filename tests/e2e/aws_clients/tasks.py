@@ -29,6 +29,11 @@ task = ecs.list_tasks(cluster="default", serviceName="worker")["taskArns"][0]
 assert execute(task, "cat /srv/index.html") == "from inside"
 told = json.loads(execute(task, "wget -qO- $ECS_CONTAINER_METADATA_URI_V4/task"))
 assert (told["TaskARN"], told["Family"], told["KnownStatus"]) == (task, "worker", "RUNNING"), told
+stats = json.loads(execute(task, "wget -qO- $ECS_CONTAINER_METADATA_URI_V4/task/stats"))
+assert set(stats) == {container["DockerId"] for container in told["Containers"]}, stats
+stats = json.loads(execute(task, "wget -qO- $ECS_CONTAINER_METADATA_URI_V4/stats"))
+assert stats["cpu_stats"]["cpu_usage"]["total_usage"] > stats["precpu_stats"]["cpu_usage"]["total_usage"] > 0, stats
+assert 0 < stats["memory_stats"]["usage"] < stats["memory_stats"]["limit"], stats
 told = json.loads(execute(task, "wget -qO- $ECS_CONTAINER_METADATA_URI_V4"))
 assert told["Name"] == "main" and told["Networks"][0]["IPv4Addresses"], told
 

@@ -231,7 +231,7 @@ fn redeploy(hosts: &Hosts) -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs release 0.2.0: `make test-long`"]
-async fn release_0_2_0_upgrades_to_this_version_and_back() -> anyhow::Result<()> {
+async fn release_0_2_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
     let released = PathBuf::from(
         std::env::var_os("ROADSTEAD_CTL_0_2_0").context("ROADSTEAD_CTL_0_2_0 is not set")?,
     );
@@ -247,9 +247,12 @@ async fn release_0_2_0_upgrades_to_this_version_and_back() -> anyhow::Result<()>
 
     upgrade_all_roles(&mut hosts, &binaries::ctl()).await?;
     redeploy(&hosts)?;
-    // `ctl upgrade` accepts 0.2.0 for as long as this version writes the same format, 11.
-    upgrade_all_roles(&mut hosts, &released).await?;
-    redeploy(&hosts)?;
+    let downgrade = ctl(
+        &hosts[0],
+        &format!("upgrade --binary {}", released.display()),
+    );
+    let error = format!("{:#}", downgrade.expect_err("0.2.0 cannot read format 12"));
+    assert!(error.contains("reads data format 11"), "{error}");
 
     assert_none_failed(load);
     hosts.finish().await

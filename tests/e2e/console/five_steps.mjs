@@ -122,7 +122,7 @@ await story(async (open) => {
   await fill(page, "Environment", "PORT=80");
   await see(page, "It becomes my-app-task:2.");
   await press(page, "Register task definition");
-  await see(region(page, "Revision").locator("del"), ODD);
+  await see(region(page, "Revision").locator("del"), "***");
   await see(region(page, "Revision"), "Would start 2 tasks and stop 2, with never fewer than 2 running.");
   await look(page, "change");
   await press(page, "Deploy my-app-task:2");
@@ -139,4 +139,12 @@ await story(async (open) => {
   await press(page, "Yes, delete service");
   await title(page, "All is well");
   await page.getByRole("link", { name: "twin-service" }).waitFor({ state: "detached" });
+
+  // Variables are masked until you ask for them.
+  await follow(page, "Definitions");
+  await follow(page, "my-app-task");
+  await see(region(page, "Compare").locator("del"), "***");
+  assert.doesNotMatch(await region(page, "my-app-task:2").innerText(), /"value": "80"/);
+  await press(page, "Show environment values");
+  await see(region(page, "Compare").locator("del"), ODD);
 });

@@ -111,6 +111,7 @@ async function rollBack(page) {
   const before = await requests();
   await eventually("counts that go on after the verdict", async () => (await requests()) !== before);
   await see(region(page, "What changes"), "FAIL_EVERY");
+  assert.match(await region(page, "What changes").innerText(), /FAIL_EVERY[^]*\*\*\*/);
   await eventually("three charts of both revisions", async () => (await page.locator(".curve.old, .curve.new").count()) === 6);
   const segments = async () => (await page.locator(".curve.new").first().getAttribute("d")).split("L").length - 1;
   if (pictures) await eventually("curves that are worth a picture", async () => (await segments()) >= 4);
@@ -121,7 +122,7 @@ async function rollBack(page) {
   await see(region(page, "Steps"), "Paused");
   await press(page, "Roll back to web:1");
   await see(page.locator(".title"), "Rolled back");
-  assert.match(await region(page, "Receipt").innerText(), /Served\s+[1-9][^]*Unanswered\s+0/);
+  assert.match(await region(page, "Receipt").innerText(), /Served\s+[1-9][^]*5xx from this revision\s+[1-9][^]*Unanswered\s+0/);
   await look(page, "receipt");
   await follow(page, "web");
   await see(page, "Rolled back");

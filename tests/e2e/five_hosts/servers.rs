@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{self, Web};
 use roadstead_tests::{Client, Host, Hosts, eventually, http};
@@ -177,6 +178,37 @@ async fn a_follower_that_comes_back_deposes_nobody() -> anyhow::Result<()> {
             "after {name}"
         );
     }
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_leader_that_stalls_keeps_its_term_and_a_frozen_one_is_replaced() -> anyhow::Result<()> {
+    /// Three election timeouts.
+    const STALL: Duration = Duration::from_millis(900);
+    let (mut hosts, client) = three().await?;
+    let (leader, term) = (hosts.leader().await?, client.term().await?);
+    for round in 0..3 {
+        let server = hosts.host(leader).role(Role::Server)?;
+        server.signal(Signal::SIGSTOP)?;
+        // The length of the fault, not a wait for a result.
+        tokio::time::sleep(STALL).await;
+        server.signal(Signal::SIGCONT)?;
+        write(&client, &format!("after-stall-{round}")).await?;
+    }
+    assert_eq!(
+        (hosts.leader().await?, client.term().await?),
+        (leader, term)
+    );
+
+    hosts
+        .host(leader)
+        .role(Role::Server)?
+        .signal(Signal::SIGSTOP)?;
+    write(&hosts.client_of((leader + 1) % 3)?, "without-the-leader").await?;
+    hosts
+        .host(leader)
+        .role(Role::Server)?
+        .signal(Signal::SIGCONT)?;
     hosts.finish().await
 }
 

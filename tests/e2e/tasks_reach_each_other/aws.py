@@ -16,9 +16,11 @@ def port_8080(group):
 
 
 def create():
-    """The load balancer may ask web, and web the database."""
+    """Anyone may connect to the load balancer, the load balancer to web, and web to the database."""
     ec2, cloud_map = client("ec2"), client("servicediscovery")
     made = {name: ec2.create_security_group(GroupName=name, Description=name)["GroupId"] for name in ["front", "web", "db"]}
+    anyone = [{"IpProtocol": "tcp", "FromPort": 80, "ToPort": 80, "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}]
+    ec2.authorize_security_group_ingress(GroupId=made["front"], IpPermissions=anyone)
     ec2.authorize_security_group_ingress(GroupId=made["web"], IpPermissions=port_8080(made["front"]))
     ec2.authorize_security_group_ingress(GroupId=made["db"], IpPermissions=port_8080(made["web"]))
     operation = cloud_map.create_private_dns_namespace(Name="shop.local", Vpc="vpc-1")["OperationId"]

@@ -6,7 +6,7 @@ use roadstead_core::id::{
     Family, ListenerId, ListenerRef, LoadBalancerName, TargetGroupName, TaskDefinitionId,
 };
 use roadstead_core::resources::Protocol;
-use roadstead_core::scheduler::default_strategy;
+use roadstead_core::scheduler::{Constraint, default_strategy};
 use roadstead_core::state::load_balancer::{Action, ListenerProtocol};
 use roadstead_core::state::service::{
     AdvancedConfiguration, CircuitBreaker, DeploymentConfiguration, DeploymentStrategy,
@@ -140,6 +140,7 @@ pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
         tags: Vec::new(),
         volumes: Vec::new(),
         pid_mode: None,
+        ephemeral_storage_gib: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,
@@ -149,7 +150,9 @@ pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
 /// Returns the service of that name as the user first wants it.
 pub(super) fn spec(name: &str, task_definition: TaskDefinitionId, plan: Plan) -> ServiceSpec {
     let is_canary = plan.canary && name == "web";
+    let is_stateful = plan.stateful && name == "worker";
     let (minimum_healthy_percent, maximum_percent) = match name {
+        _ if is_stateful => (0, 100),
         "web" => (100, 200),
         "shop" => (50, 150),
         _ => (50, 200),
@@ -195,7 +198,8 @@ pub(super) fn spec(name: &str, task_definition: TaskDefinitionId, plan: Plan) ->
         placement_strategy: default_strategy(),
         health_check_grace_period_seconds: 0,
         settings: ServiceSettings {
-            availability_zone_rebalancing: Some(name == "worker"),
+            availability_zone_rebalancing: Some(name == "worker" && !is_stateful),
+            placement_constraints: Vec::from_iter(is_stateful.then_some(Constraint::SameInstance)),
             ..ServiceSettings::default()
         },
     }

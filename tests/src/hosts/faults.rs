@@ -105,6 +105,21 @@ impl Host {
         network::run("mount", &["-o", "loop", &from, &to])
     }
 
+    /// Puts the data of all roles of this host on one file system of this size. Call it before any role starts.
+    ///
+    /// # Errors
+    /// Fails when the file system cannot be created or mounted.
+    pub fn share_one_disk(&self, mib: u64) -> anyhow::Result<()> {
+        let image = self.directory().with_extension("img");
+        File::create(&image)?.set_len(mib << 20)?;
+        let (from, to) = (
+            image.display().to_string(),
+            self.directory().display().to_string(),
+        );
+        network::run("mkfs.ext4", &["-q", "-m", "0", &from])?;
+        network::run("mount", &["-o", "loop", &from, &to])
+    }
+
     /// Leaves no byte free on the disk of [`Host::limit_disk`].
     ///
     /// # Errors
@@ -179,6 +194,19 @@ impl Host {
         })
         .await?;
         Ok(slow)
+    }
+
+    /// Undoes [`Host::share_one_disk`], if it was called.
+    pub(super) fn unmount_shared_disk(&self) -> anyhow::Result<()> {
+        let image = self.directory().with_extension("img");
+        if fs::exists(&image)? {
+            network::run(
+                "umount",
+                &["--lazy", &self.directory().display().to_string()],
+            )?;
+            fs::remove_file(image)?;
+        }
+        Ok(())
     }
 
     /// Takes the disk away again, if it has one of its own.

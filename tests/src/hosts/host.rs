@@ -238,7 +238,7 @@ impl Host {
             let remove = ["agent", "remove", "--with-volumes", "--data-dir", &data];
             self.ctl(&remove, "")?;
         }
-        Ok(())
+        self.unmount_shared_disk()
     }
 
     pub(super) fn log_tails(&self) -> String {

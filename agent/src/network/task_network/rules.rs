@@ -1,11 +1,12 @@
 //! The table of nftables for a view: which source addresses are believed, which are translated, and where security groups act.
 
 use std::net::Ipv4Addr;
+use std::ops::RangeInclusive;
 
 use roadstead_client::proto::agent::{NetworkView, Transport};
 
 use super::topology::{Host, Topology, network};
-use super::{Interfaces, probes, security_groups, vxlan};
+use super::{Interfaces, host_ports, probes, security_groups, vxlan};
 use crate::network::firewall::Table;
 use crate::subnet::Subnet;
 use crate::task_endpoint;
@@ -16,6 +17,7 @@ pub(super) fn table(
     interfaces: &Interfaces,
     bridge: &str,
     bridge_subnet: Subnet,
+    dynamic_ports: &RangeInclusive<u16>,
 ) -> Table {
     let mut table = Table::default();
     let peers = topology.peers.iter();
@@ -38,6 +40,9 @@ pub(super) fn table(
         bridge_subnet,
     );
     security_groups::add(&mut table, view, topology.own, bridge_subnet);
+    if let Some(access) = &view.host_ports {
+        host_ports::add(&mut table, access, [&tasks, bridge], dynamic_ports);
+    }
     table
 }
 

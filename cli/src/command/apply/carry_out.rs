@@ -6,6 +6,7 @@ use roadstead_client::proto::elb::{
 };
 
 use super::plan::{Action, Change};
+use crate::command::service::safety;
 use crate::command::{name, task_definition};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -100,6 +101,7 @@ pub(super) async fn carry_out(
         }
         Action::CreateService(mut request) => {
             request.cluster = cluster;
+            safety::add_defaults(&mut request);
             for balancer in &mut request.load_balancers {
                 let group = balancer.target_group_arn.take().unwrap_or_default();
                 balancer.target_group_arn = Some(name::target_group(connection, &group).await?);
@@ -107,6 +109,7 @@ pub(super) async fn carry_out(
             let response = connection
                 .ecs(async |mut ecs| ecs.create_service((*request).clone()).await)
                 .await?;
+            safety::print_warnings(response.service.as_ref());
             return Ok(response.service.map(|service| (service, None)));
         }
         Action::UpdateService(mut request) => {
@@ -114,6 +117,7 @@ pub(super) async fn carry_out(
             let response = connection
                 .ecs(async |mut ecs| ecs.update_service((*request).clone()).await)
                 .await?;
+            safety::print_warnings(response.service.as_ref());
             return Ok(response.service.map(|service| (service, before)));
         }
         Action::DeleteService => {

@@ -29,7 +29,15 @@ pub(crate) struct Rollout {
     /// Seconds to ignore a new task's failing health checks [default: 0].
     #[arg(long, value_name = "SECONDS", value_parser = config::seconds)]
     pub(super) health_check_grace_period: Option<i32>,
-    /// Action to take when too many of a deployment's tasks fail [default: off].
+    /// How long a new task must stay healthy before it replaces old tasks.
+    ///
+    /// The default for a new service is 10s. A deployment does not complete until one of its tasks has been healthy for
+    /// this long. 0 turns the wait off.
+    #[arg(long, value_name = "TIME", value_parser = config::seconds)]
+    min_ready: Option<i32>,
+    /// Action to take when too many of a deployment's tasks fail.
+    ///
+    /// By default, a new service retries its first deployment indefinitely, and rolls later ones back.
     #[arg(long, value_enum, value_name = "ACTION")]
     circuit_breaker: Option<CircuitBreaker>,
     /// Failed tasks that trip the circuit breaker, such as 5 or 20%.
@@ -149,7 +157,7 @@ impl Rollout {
                 enable: Some(breaker != CircuitBreaker::Off),
                 rollback: Some(breaker == CircuitBreaker::Rollback),
                 threshold_configuration: self.failure_threshold.clone(),
-                reset_on_healthy_task: None,
+                ..DeploymentCircuitBreaker::default()
             });
         let canary = self.canary.map(|step| CanaryConfiguration {
             canary_percent: Some(step.percent),
@@ -184,6 +192,7 @@ impl Rollout {
             canary_configuration: canary.or(below.canary_configuration),
             linear_configuration: linear.or(below.linear_configuration),
             early_success_criteria: early_success.or(below.early_success_criteria),
+            min_ready_seconds: self.min_ready.or(below.min_ready_seconds),
             traffic_analysis: self.analysis(below.traffic_analysis.unwrap_or_default()),
         };
         (configuration != DeploymentConfiguration::default()).then_some(configuration)

@@ -3,7 +3,7 @@
 use roadstead_client::proto::ecs::{CreateServiceRequest, CreateServiceResponse, LoadBalancer};
 
 use super::configuration::Rollout;
-use super::find;
+use super::{find, safety};
 use crate::command::task::run::size::Size;
 use crate::command::task_definition::from_flags::{self, Edits};
 use crate::command::{name, placement};
@@ -79,9 +79,11 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
         load_balancer.target_group_arn = Some(name::target_group(connection, named).await?);
     }
     request.task_definition = definition(connection, &request, &edits, ports, size).await?;
+    safety::add_defaults(&mut request);
     let response = connection
         .ecs(async |mut ecs| ecs.create_service(request.clone()).await)
         .await?;
+    safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {
         connection.show(response, |response| {
             output::service::services(response.service.as_slice())

@@ -29,7 +29,7 @@ pub(crate) struct Expose {
     /// Name for the target group, if one is created [default: CLUSTER-SERVICE-PORT].
     #[arg(long, value_name = "NAME")]
     target_group: Option<String>,
-    /// Health check path for a new target group [default: a TCP check].
+    /// Health check path for a new target group [default: `/`, and any status below 500].
     #[arg(long, value_name = "PATH")]
     health_check_path: Option<String>,
     /// Load balancer for new listeners; created if it does not exist.
@@ -151,7 +151,6 @@ pub(in crate::command) fn group_name(service: &Service, port: i32) -> String {
     format!("{cluster}-{}-{port}", service.service_name())
 }
 
-/// No path is guessed for the health check: a wrong one would have running tasks replaced.
 async fn create_group(
     connection: &Connection,
     expose: &Expose,
@@ -161,7 +160,10 @@ async fn create_group(
     let name = group_name(service, port);
     let request = CreateTargetGroupRequest {
         name: expose.target_group.clone().or(Some(name)),
-        health_check_protocol: expose.health_check_path.is_none().then(|| "TCP".to_owned()),
+        matcher: expose
+            .health_check_path
+            .is_none()
+            .then(super::safety::any_but_server_errors),
         health_check_path: expose.health_check_path.clone(),
         health_check_interval_seconds: Some(10),
         ..CreateTargetGroupRequest::default()

@@ -34,6 +34,7 @@ pub(crate) fn with_images(
         runtime_platform,
         pid_mode,
         ipc_mode,
+        ephemeral_storage,
         task_definition_arn: _,
         revision: _,
         status: _,
@@ -59,6 +60,7 @@ pub(crate) fn with_images(
         tags,
         pid_mode,
         ipc_mode,
+        ephemeral_storage,
     })
 }
 

@@ -5,7 +5,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::configuration::Rollout;
-use super::{deployment, find};
+use super::{deployment, find, safety};
 use crate::command::placement;
 use crate::command::task_definition::from_flags::{self, Edits};
 use crate::connection::Connection;
@@ -166,7 +166,7 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
     let Some(target) = view.rollback_task_definition else {
         let current = before.task_definition.as_deref().unwrap_or("-");
         return Err(Error::Unfit(format!(
-            "service {} has nothing to roll back to: no revision other than {} has completed a rollout",
+            "service {} has nothing to roll back to: no revision other than {} is known to work\nhint: to deploy a specific revision, run `ctl service update {0} --task-definition FAMILY:REVISION`",
             rollback.service,
             current.rsplit('/').next().unwrap_or(current)
         )));
@@ -190,6 +190,7 @@ pub(crate) async fn send(
     let response: UpdateServiceResponse = connection
         .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
         .await?;
+    safety::print_warnings(response.service.as_ref());
     show(connection, before, &response, watch).await
 }
 

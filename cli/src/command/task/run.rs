@@ -9,7 +9,7 @@ use roadstead_client::proto::ecs::{
 use super::wait;
 use crate::command::placement::Placement;
 use crate::command::task_definition::from_flags::{self, Edits};
-use crate::command::{show_found, task_definition, words};
+use crate::command::{service, show_found, task_definition, words};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::{input, output};
@@ -22,7 +22,7 @@ pub(crate) struct Run {
     /// Without a revision, the task uses the family's newest active revision.
     #[arg(
         value_name = "FAMILY[:REVISION]",
-        required_unless_present_any = ["file", "task_definition", "images"],
+        required_unless_present_any = ["file", "task_definition", "images", "service"],
         conflicts_with = "task_definition"
     )]
     named: Option<String>,
@@ -34,6 +34,11 @@ pub(crate) struct Run {
     /// Task definition to run, as an alternative to the positional argument.
     #[arg(long, value_name = "FAMILY[:REVISION]")]
     task_definition: Option<String>,
+    /// Run the revision that this service runs now, instead of naming a task definition.
+    ///
+    /// A family's newest revision may be one that was rolled back.
+    #[arg(long, conflicts_with_all = ["named", "task_definition"])]
+    service: Option<String>,
     /// Image to run (repeatable).
     ///
     /// Registers a task definition in the family `run-NAME`, where NAME is the image's. If you also name a task
@@ -95,6 +100,9 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     };
     let (wait, size) = (run.wait, run.size);
     run.task_definition = run.task_definition.take().or(run.named.take());
+    if let Some(service) = &run.service {
+        run.task_definition = service::find(connection, service).await?.service_arn;
+    }
     let images = std::mem::take(&mut run.images);
     let mut request = overlaid(file, run, connection.cluster.clone());
     if wait && request.count.is_some_and(|count| count > 1) {

@@ -57,12 +57,18 @@ function Steps({ deployment: { steps, stepsDone, stepEndsAt, status }, isPaused 
 }
 
 function Receipt({ deployment: { createdAt, finishedAt, report } }) {
-  const counts = { Served: report.served, Retried: report.retried, Unanswered: report.failed, "Cut at the deadline": report.cut };
+  const counts = {
+    Served: report.served,
+    "5xx from this revision": report.serverErrors,
+    Retried: report.retried,
+    Unanswered: report.failed,
+    "Cut at the deadline": report.cut,
+  };
   const told = Object.entries(counts).map(([name, value]) => [name, value === undefined ? "not known" : count(value)]);
   return html`
     <${Section} title="Receipt">
       <${Facts} of=${{ Began: time(createdAt), Took: duration(finishedAt - createdAt), ...Object.fromEntries(told) }} />
-      <small>These are all requests to the service meanwhile. A task's own 5xx is served, and is an error of its revision.</small>
+      <small>These are all requests to the service during the deployment. Served includes 5xx responses.</small>
     <//>
   `;
 }

@@ -19,9 +19,9 @@ export function useRevisions(family, refresh) {
 export const useDefinition = (taskDefinition) =>
   useCall("ecs:DescribeTaskDefinition", taskDefinition && { taskDefinition, include: ["TAGS"] });
 
-export function Comparison({ from, to }) {
+export function Comparison({ from, to, showsValues }) {
   const [before, after] = [useDefinition(from), useDefinition(to)];
-  const data = before.data && after.data && differences(before.data.taskDefinition, after.data.taskDefinition);
+  const data = before.data && after.data && differences(before.data.taskDefinition, after.data.taskDefinition, showsValues);
   const absent = html`<span class="muted">not set</span>`;
   const columns = {
     Member: (row) => row.path,

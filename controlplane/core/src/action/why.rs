@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, Kind, instance, status, task};
 use crate::deployment::{PROBATION, healthy_by_time};
+use crate::health::running_tasks;
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
 use crate::state::service::Service;
-use crate::state::task::LastStatus;
 use crate::{ClusterState, Timestamp, arn, wording};
 
 /// A shorter text is not taken for the beginning of an id.
@@ -91,10 +91,7 @@ impl Subject {
 
 fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
     let service = state.services.get(id)?;
-    let running = state
-        .live_tasks_of(id)
-        .filter(|task| task.last_status == LastStatus::Running)
-        .count();
+    let (running, unreachable) = running_tasks(state, service);
     let mut text = format!(
         "Service {} is {} with {}: {running} running, {} desired.",
         id.service,
@@ -102,6 +99,11 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         service.spec.task_definition,
         service.spec.desired_count
     );
+    if unreachable > 0 {
+        text.push_str(&format!(
+            " Tasks on hosts whose agent is not connected: {unreachable}."
+        ));
+    }
     match service.deployment_under_way().map(|one| &one.progress) {
         Some(progress) if progress.paused => text.push_str(" Its deployment is paused."),
         Some(progress) if progress.activity().is_some() => {

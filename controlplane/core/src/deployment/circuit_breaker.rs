@@ -9,7 +9,9 @@ const MOST: u32 = 200;
 /// Returns whether so many tasks of the newest deployment have failed that it is given up.
 pub(crate) fn is_open(service: &Service) -> bool {
     let breaker = service.spec.deployment_configuration.circuit_breaker;
-    let enabled = breaker.filter(|breaker| breaker.enable);
+    let enabled = breaker.filter(|breaker| {
+        breaker.enable && !(breaker.retry_first_deployment && service.completed.is_empty())
+    });
     enabled
         .zip(service.deployment_under_way())
         .is_some_and(|(breaker, deployment)| {

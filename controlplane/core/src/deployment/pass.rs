@@ -11,8 +11,9 @@ use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
 use crate::id::TaskId;
 use crate::scheduler::daemon::Reach;
+use crate::scheduler::{Demand, Scratch};
 use crate::state::ClusterState;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::InstanceStatus;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus, Stage};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::wording::SCALING_ACTIVITY;
@@ -69,10 +70,10 @@ pub(super) struct Pass<'a> {
     leaving: usize,
     /// Tasks that shall run and are no members: those of the service's other side.
     others: usize,
-    /// Whether a new task waits until the old one is gone: both would write to one volume.
+    /// Whether a new task waits until the old one is gone: both would write to one volume or host path.
     alone: bool,
-    /// Whether any instance of the cluster takes tasks.
-    has_room: bool,
+    /// Whether the deployment in progress has healthy tasks, none of which has completed its minimum ready time.
+    pub(super) on_trial: bool,
     /// Whether hosts still fetch the images that are to replace its healthy tasks.
     pub(super) awaits_images: bool,
     /// Until when the same state looks the same; `None` is for ever.
@@ -137,17 +138,17 @@ impl<'a> Pass<'a> {
         let desired = service.spec.desired_count as usize;
         // A daemon is replaced in its own place, so one instance at a time may always be without it.
         let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some())));
-        let takes_tasks = |one: &Arc<ContainerInstance>| {
-            one.cluster == service.id.cluster
-                && one.status == InstanceStatus::Active
-                && one.agent_connected
-        };
+        let healthy = members.iter().filter(|one| one.healthy());
+        let ready_at = healthy.filter_map(|one| service.ready_at(one.task)).min();
+        let trial_ends = ready_at.filter(|at| now < *at);
         let definition = state.task_definitions.get(&spec.task_definition);
-        let writes = definition.is_some_and(|one| one.content.writes_to_shared_volume());
+        let writes = definition.is_some_and(|one| {
+            one.content.writes_to_shared_volume() || one.content.writable_host_path().is_some()
+        });
         Self {
             awaits_images: awaits_images.is_some(),
             alone: writes && ceiling <= desired,
-            has_room: state.container_instances.values().any(takes_tasks),
+            on_trial: trial_ends.is_some(),
             incumbent: incumbent(state, service).filter(|_| !progress.keeps_old_tasks()),
             service,
             now,
@@ -157,7 +158,7 @@ impl<'a> Pass<'a> {
             members,
             leaving,
             others,
-            until,
+            until: until.into_iter().chain(trial_ends).min(),
             reach,
             state,
         }
@@ -165,11 +166,33 @@ impl<'a> Pass<'a> {
 
     /// Returns how long a pass that had nothing to do may rest.
     pub(super) fn rest(&self) -> Rest {
-        if !self.may_start().is_empty() {
+        if !self.may_start().is_empty() || self.is_stranded() {
             // It waits for room, which others may make.
             return Rest::No;
         }
         self.until.map_or(Rest::UntilChange, Rest::Until)
+    }
+
+    /// Returns whether the service lacks healthy tasks, has some on a silent host, and cannot replace them anywhere else.
+    ///
+    /// Those tasks may be running well. Stopping them would gain nothing, and would kill them when their agent returns.
+    fn is_stranded(&self) -> bool {
+        let (state, service) = (self.state, self.service);
+        let is_silent = |one: &Member<'_>| !one.healthy() && self.is_on_silent_host(one);
+        if self.healthy_home() >= self.desired || !self.members.iter().any(is_silent) {
+            return false;
+        }
+        let Some(definition) = state.task_definitions.get(&service.spec.task_definition) else {
+            return false;
+        };
+        let demand = Demand::of_service(state, service, service.primary().id, definition);
+        Scratch::new(state).places(&demand).take().is_err()
+    }
+
+    fn is_on_silent_host(&self, member: &Member<'_>) -> bool {
+        let instances = &self.state.container_instances;
+        let instance = instances.get(&member.task.container_instance);
+        instance.is_some_and(|instance| !instance.agent_connected)
     }
 
     /// Returns how many tasks may be started before there are too many.
@@ -273,7 +296,8 @@ impl<'a> Pass<'a> {
         let wanted = self.desired > self.staying()
             && self.desired > 0
             && !self.is_held()
-            && !self.awaits_images;
+            && !self.awaits_images
+            && !self.on_trial;
         let quiet = self.leaving == 0 && self.members.iter().all(Member::healthy);
         let full = self.members.len() >= self.ceiling;
         (wanted && quiet && full && self.may_stop(0).is_empty()).then(|| {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use imbl::ordmap::DiffItem;
 
 use super::Rest;
-use crate::id::{ClusterName, ServiceId};
+use crate::id::ServiceId;
 use crate::state::container_instance::ContainerInstance;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
@@ -48,16 +48,11 @@ impl Rest {
 impl Resting {
     /// Begins a pass: wakes those whose time has come, and those that something has happened to.
     pub fn wake(&mut self, state: &ClusterState, now: Timestamp) {
-        match Changed::between(&self.seen, state) {
-            Changed::Everything => self.wake_all(),
-            Changed::Services(changed) => {
-                for service in &changed {
-                    self.services.remove(service);
-                }
-                self.services
-                    .retain(|_, one| one.until.is_none_or(|until| now < until));
-            }
+        for service in &changed_services(&self.seen, state) {
+            self.services.remove(service);
         }
+        self.services
+            .retain(|_, one| one.until.is_none_or(|until| now < until));
         self.seen = state.clone();
     }
 
@@ -121,59 +116,45 @@ pub(super) fn next_sweep(service: &ServiceId, earliest: Timestamp) -> Timestamp 
     Timestamp(earliest.0 + (moment(service) - earliest.0).rem_euclid(SWEEP_MILLISECONDS))
 }
 
-/// The services that a pass may now decide otherwise for.
-#[derive(Debug)]
-enum Changed {
-    Everything,
-    Services(BTreeSet<ServiceId>),
-}
-
-impl Changed {
-    /// Compares two snapshots; what they share is not looked at.
-    fn between(before: &ClusterState, after: &ClusterState) -> Self {
-        let mut services = BTreeSet::new();
-        let mut clusters = BTreeSet::new();
-        for item in before.container_instances.diff(&after.container_instances) {
-            let instance = match item {
-                DiffItem::Update {
-                    old: (_, old),
-                    new: (_, new),
-                } if is_same_host(old, new) => continue,
-                DiffItem::Update { new: (_, one), .. }
-                | DiffItem::Add(_, one)
-                | DiffItem::Remove(_, one) => one,
-            };
-            clusters.insert(&instance.cluster);
-            services.extend(
-                after
-                    .live_tasks_on(&instance.id)
-                    .filter_map(|task| task.service_id()),
-            );
-        }
-        for cluster in clusters {
-            // Lost tasks are given up only while another instance could take their place.
-            if takes_tasks(before, cluster) != takes_tasks(after, cluster) {
-                return Self::Everything;
-            }
-            let all = after.services.values();
-            let daemons =
-                all.filter(|one| one.spec.settings.is_daemon() && one.id.cluster == *cluster);
-            services.extend(daemons.map(|one| one.id.clone()));
-        }
-        for item in before.services.diff(&after.services) {
-            let (DiffItem::Add(id, _)
-            | DiffItem::Update { new: (id, _), .. }
-            | DiffItem::Remove(id, _)) = item;
-            services.insert(id.clone());
-        }
-        for item in before.tasks.diff(&after.tasks) {
-            let (DiffItem::Add(_, task)
-            | DiffItem::Update { new: (_, task), .. }
-            | DiffItem::Remove(_, task)) = item;
-            services.extend(task.service_id());
-        }
-        Self::Services(services)
+/// Returns the services that a pass may now decide differently for. What the two snapshots share is not looked at.
+fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<ServiceId> {
+    let mut services = BTreeSet::new();
+    let mut clusters = BTreeSet::new();
+    for item in before.container_instances.diff(&after.container_instances) {
+        let instance = match item {
+            DiffItem::Update {
+                old: (_, old),
+                new: (_, new),
+            } if is_same_host(old, new) => continue,
+            DiffItem::Update { new: (_, one), .. }
+            | DiffItem::Add(_, one)
+            | DiffItem::Remove(_, one) => one,
+        };
+        clusters.insert(&instance.cluster);
+        services.extend(
+            after
+                .live_tasks_on(&instance.id)
+                .filter_map(|task| task.service_id()),
+        );
     }
+    for cluster in clusters {
+        let all = after.services.values();
+        let daemons = all.filter(|one| one.spec.settings.is_daemon() && one.id.cluster == *cluster);
+        services.extend(daemons.map(|one| one.id.clone()));
+    }
+    for item in before.services.diff(&after.services) {
+        let (DiffItem::Add(id, _)
+        | DiffItem::Update { new: (id, _), .. }
+        | DiffItem::Remove(id, _)) = item;
+        services.insert(id.clone());
+    }
+    for item in before.tasks.diff(&after.tasks) {
+        let (DiffItem::Add(_, task)
+        | DiffItem::Update { new: (_, task), .. }
+        | DiffItem::Remove(_, task)) = item;
+        services.extend(task.service_id());
+    }
+    services
 }
 
 /// Returns whether an instance is the same to the services that wait for no room.
@@ -183,9 +164,4 @@ fn is_same_host(old: &ContainerInstance, new: &ContainerInstance) -> bool {
         && old.drained_by == new.drained_by
         && old.attributes == new.attributes
         && old.given_attributes == new.given_attributes
-}
-
-fn takes_tasks(state: &ClusterState, cluster: &ClusterName) -> bool {
-    let mut instances = state.container_instances.values();
-    instances.any(|one| one.cluster == *cluster && one.takes_tasks())
 }

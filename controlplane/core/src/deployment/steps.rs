@@ -57,7 +57,8 @@ pub(crate) fn may_go_on(state: &ClusterState, service: &Service, now: Timestamp)
     let pass = Pass::new(state, service, now);
     let is_up =
         pass.healthy_home() >= pass.desired || (!progress.side_by_side && pass.succeeds_early());
-    is_up && sides::abandoned(state, service, now).is_empty()
+    let must_wait = pass.on_trial && progress.side_by_side && progress.stage() == Stage::ScaleUp;
+    is_up && !must_wait && sides::abandoned(state, service, now).is_empty()
 }
 
 fn failed_hook(progress: &Progress) -> Option<Failure> {

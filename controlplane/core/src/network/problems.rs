@@ -37,10 +37,10 @@ fn of_host(
         let host = state.network.hosts.get(&instance.id);
         if host.is_some_and(|host| host.facts.is_some()) {
             return Some(format!(
-                "Host {name} has no subnet, so security groups do not guard its tasks: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
+                "Host {name} has no subnet, so it gets no tasks in awsvpc mode: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
             ));
         }
-        return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so security groups do not guard its tasks: upgrade its agent."));
+        return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so it gets no tasks in awsvpc mode: upgrade its agent."));
     };
     if let Some(trouble) = &member.facts.trouble {
         return Some(format!(
@@ -68,6 +68,10 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
                 name(other.instance)
             ));
         }
+    }
+    // No probe reaches a host that is down or has moved, whatever its firewall allows.
+    if !one.instance.agent_connected || !other.instance.agent_connected {
+        return None;
     }
     let Link::Down { dropped_at } = state.link(one, other)? else {
         return None;

@@ -15,12 +15,14 @@ pub enum Constraint {
     DistinctInstance,
     /// Tasks go only to instances that the query chooses.
     MemberOf(Query),
+    /// A service's tasks stay on the instance of its first task. ECS has no such constraint.
+    SameInstance,
 }
 
 impl Constraint {
     pub(super) fn query(&self) -> Option<&Query> {
         match self {
-            Self::DistinctInstance => None,
+            Self::DistinctInstance | Self::SameInstance => None,
             Self::MemberOf(query) => Some(query),
         }
     }

@@ -60,7 +60,7 @@ impl<'a> Reach<'a> {
             groups
         };
         let holds = |constraint: &&Constraint| match constraint {
-            Constraint::DistinctInstance => true,
+            Constraint::DistinctInstance | Constraint::SameInstance => true,
             Constraint::MemberOf(query) => query.matches_with(instance, &groups),
         };
         let managed = self.spec.settings.managed_daemon();

@@ -18,8 +18,14 @@ pub enum Unfit {
     MemberOf,
     /// Another host has a volume that the task needs.
     VolumeElsewhere,
+    /// The `sameInstance` constraint keeps the service on another host.
+    PinnedElsewhere,
     Draining,
     AgentDisconnected,
+    /// Its disk is nearly full.
+    DiskPressure,
+    /// The task has security groups, and the host has no subnet in the task network.
+    NoSecurityGroups,
     /// Of another platform, or its agent cannot do what the definition asks for.
     MissingAttribute(Requirement),
     /// It has a task of the same service or group already.
@@ -39,7 +45,10 @@ impl Unfit {
             Self::Inactive => "INACTIVE",
             Self::OtherCapacityProvider => "CAPACITY",
             Self::VolumeElsewhere => "VOLUME",
+            Self::PinnedElsewhere => "SameInstance placement constraint unsatisfied.",
             Self::Draining => "DRAINING",
+            Self::DiskPressure => "RESOURCE:DISK",
+            Self::NoSecurityGroups => "RESOURCE:ENI",
             Self::AgentDisconnected => "AGENT",
             Self::MissingAttribute(_) => "ATTRIBUTE",
             Self::MemberOf => "MemberOf placement constraint unsatisfied.",
@@ -66,7 +75,9 @@ impl Unfit {
                 "a load balancer on this host listens on port {port}"
             )),
             Self::AwaitsDaemon => Some("a critical daemon does not run there yet".to_owned()),
+            Self::DiskPressure | Self::NoSecurityGroups => Some(format!("it {self}")),
             Self::MemberOf
+            | Self::PinnedElsewhere
             | Self::DistinctInstance
             | Self::Inactive
             | Self::Draining
@@ -82,7 +93,14 @@ impl fmt::Display for Unfit {
             Self::Inactive => "is deregistered",
             Self::OtherCapacityProvider => "is in none of the capacity providers of your task",
             Self::VolumeElsewhere => "does not have a volume that your task needs",
+            Self::PinnedElsewhere => {
+                "is not the instance that the sameInstance placement constraint keeps the service on"
+            }
             Self::Draining => "is draining",
+            Self::DiskPressure => "is low on disk space",
+            Self::NoSecurityGroups => {
+                "has no subnet in the task network, so it cannot enforce security groups"
+            }
             Self::MemberOf => "does not satisfy a memberOf placement constraint",
             Self::DistinctInstance => {
                 "already has a task that the distinctInstance placement constraint keeps apart"
@@ -119,9 +137,27 @@ pub(super) fn unfit(
         InstanceStatus::Active if !instance.agent_connected => Some(Unfit::AgentDisconnected),
         InstanceStatus::Active => match missing {
             Some(required) => Some(Unfit::MissingAttribute(*required)),
+            None if lacks_subnet(state, instance, required) => Some(Unfit::NoSecurityGroups),
             None => lack(state, instance, reserved, needed),
         },
     }
+}
+
+/// Returns whether a task in `awsvpc` mode would run on `instance` without its security groups.
+///
+/// A control plane in which no host has joined the task network predates security groups.
+pub(crate) fn lacks_subnet(
+    state: &ClusterState,
+    instance: &ContainerInstance,
+    required: &[Requirement],
+) -> bool {
+    required.iter().any(Requirement::is_task_address)
+        && state.member(&instance.id).is_none()
+        && state
+            .network
+            .hosts
+            .values()
+            .any(|host| host.facts.is_some())
 }
 
 /// Returns the resource or the port that `instance`, with `reserved` taken, lacks for `needed`.

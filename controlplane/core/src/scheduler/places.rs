@@ -13,7 +13,9 @@ use std::sync::Arc;
 
 use super::query::groups_on;
 use super::zone::{Tally, Zone};
-use super::{Constraint, Demand, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter};
+use super::{
+    Constraint, Demand, Kind, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter,
+};
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 
@@ -34,7 +36,7 @@ pub struct Places<'p, 'a> {
     group: Arc<str>,
     /// With `distinctInstance`, the instances that have a task of the group in the snapshot.
     occupied: Option<BTreeSet<&'a ContainerInstanceId>>,
-    /// Where the volumes of the demand begin with its first task.
+    /// The instance of the first task, if volumes or `sameInstance` tie the others to it.
     begun: Option<&'a ContainerInstanceId>,
 }
 
@@ -109,7 +111,8 @@ impl<'p, 'a> Places<'p, 'a> {
         let instance = &self.scratch.state.container_instances[id];
         self.scratch
             .take(instance, Arc::clone(&self.group), &self.demand.needed);
-        if !self.demand.volumes.is_empty() {
+        let is_pinned = self.demand.constraints.contains(&&Constraint::SameInstance);
+        if is_pinned || !self.demand.volumes.is_empty() {
             self.begun = Some(id);
             for (_, fitting) in &mut self.zones {
                 fitting.clear();
@@ -151,12 +154,29 @@ impl<'p, 'a> Places<'p, 'a> {
             .constraints
             .iter()
             .filter_map(|one| self.breaks(one, instance));
-        let farthest = broken.chain(own).min();
+        let farthest = broken.chain(own).chain(self.lacks_disk(instance)).min();
         farthest.or_else(|| {
             self.scratch
                 .awaits_daemon(instance)
                 .then_some(Unfit::AwaitsDaemon)
         })
+    }
+
+    /// A task whose data is on this host may start there anyway: it has nowhere else to go, and may be needed to free space.
+    fn lacks_disk(&self, instance: &ContainerInstance) -> Option<Unfit> {
+        if !instance.disk_pressure {
+            return None;
+        }
+        let mut volumes = self.demand.volumes.iter();
+        let has_volume = volumes.any(|id| self.scratch.state.volumes.contains_key(id));
+        (!has_volume && self.pinned_to().is_none()).then_some(Unfit::DiskPressure)
+    }
+
+    fn pinned_to(&self) -> Option<&'a ContainerInstanceId> {
+        let Kind::Deployment(service, _) = self.demand.kind else {
+            return None;
+        };
+        self.scratch.state.services.get(service)?.pinned_to.as_ref()
     }
 
     fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Unfit> {
@@ -165,6 +185,9 @@ impl<'p, 'a> Places<'p, 'a> {
             Constraint::DistinctInstance => {
                 let occupied = self.occupied.as_ref()?.contains(&instance.id);
                 (occupied || placed.contains(&self.group)).then_some(Unfit::DistinctInstance)
+            }
+            Constraint::SameInstance => {
+                (*self.pinned_to()? != instance.id).then_some(Unfit::PinnedElsewhere)
             }
             Constraint::MemberOf(query) => {
                 let groups = || {

@@ -28,6 +28,8 @@ pub(super) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> Container
         desired_version: 0,
         given_attributes: BTreeMap::new(),
         drained_by: BTreeSet::new(),
+        disk_pressure: false,
+        rejected_clone: None,
     }
 }
 

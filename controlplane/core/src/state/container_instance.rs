@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
@@ -67,7 +68,44 @@ pub struct ContainerInstance {
     /// drained it.
     #[serde(default)]
     pub drained_by: BTreeSet<ServiceName>,
+    /// Whether its agent reports a nearly full disk. It then gets no new tasks, except those of daemons.
+    #[serde(default)]
+    pub disk_pressure: bool,
+    /// The last agent that was rejected because it claimed this instance from another address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rejected_clone: Option<RejectedClone>,
 }
+
+/// An agent that has the identity of an instance, but another address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RejectedClone {
+    pub address: String,
+    pub first_seen_at: Timestamp,
+    pub seen_at: Timestamp,
+}
+
+impl RejectedClone {
+    /// A clone keeps trying to register, and is recorded again at most this often.
+    pub const RECORDED_EVERY: Duration = Duration::from_secs(30);
+
+    /// Returns whether the clone is probably still running.
+    #[must_use]
+    pub fn is_recent(&self, now: Timestamp) -> bool {
+        now.since(self.seen_at) < 2 * Self::RECORDED_EVERY
+    }
+}
+
+/// Something that the leader has learned about an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum InstanceCondition {
+    DiskPressure(bool),
+    Cloned(RejectedClone),
+}
+
+/// An agent that stalls for less than this keeps its instance, even while a clone is trying to register.
+pub const SILENT_BEFORE_MOVING: Duration = Duration::from_secs(15);
+/// Longer than a new leader takes to notice that the old address of a moved host is silent.
+const CERTAIN_OVERLAP: Duration = Duration::from_secs(30);
 
 const MOST_ATTRIBUTES: usize = 50;
 const LONGEST_ATTRIBUTE: usize = 128;
@@ -117,6 +155,29 @@ impl ContainerInstance {
     #[must_use]
     pub fn takes_daemons(&self) -> bool {
         self.is_in_service() && self.agent_connected
+    }
+
+    /// Returns whether an agent that registers as this instance from `address` must be taken for a copy of it.
+    ///
+    /// A host that has a new address looks the same, until its old address has been silent for a while.
+    #[must_use]
+    pub fn is_cloned_at(&self, address: &str, now: Timestamp) -> bool {
+        let may_be_alive =
+            self.agent_connected || now.since(self.connection_changed_at) < SILENT_BEFORE_MOVING;
+        // A clone that has run beside the original must not take over while the original reboots.
+        let ran_beside = self.clone_at(address, now).is_some_and(|clone| {
+            self.connection_changed_at.since(clone.first_seen_at) > CERTAIN_OVERLAP
+        });
+        self.status != InstanceStatus::Inactive
+            && self.address != address
+            && (may_be_alive || ran_beside)
+    }
+
+    /// Returns the rejected clone at this address, while it keeps trying to register.
+    #[must_use]
+    pub fn clone_at(&self, address: &str, now: Timestamp) -> Option<&RejectedClone> {
+        let clone = self.rejected_clone.as_ref();
+        clone.filter(|clone| clone.address == address && clone.is_recent(now))
     }
 
     /// Returns the value of a custom or built-in attribute.
@@ -189,6 +250,8 @@ impl ClusterState {
             attributes: registration.attributes,
             network_namespace: registration.network_namespace,
             drained_by: kept.map_or_else(BTreeSet::new, |known| known.drained_by.clone()),
+            disk_pressure: kept.is_some_and(|known| known.disk_pressure),
+            rejected_clone: kept.and_then(|known| known.rejected_clone.clone()),
             given_attributes: kept
                 .map_or_else(BTreeMap::new, |known| known.given_attributes.clone()),
         };
@@ -212,6 +275,19 @@ impl ClusterState {
         instance.connection_changed_at = at;
         // Its targets are looked at more closely, or no longer.
         self.routing_version = self.version;
+        Ok(vec![Event::ContainerInstanceChanged(id.clone())])
+    }
+
+    pub(super) fn report_instance_condition(
+        &mut self,
+        id: &ContainerInstanceId,
+        condition: InstanceCondition,
+    ) -> Result<Vec<Event>, Rejection> {
+        let instance = self.usable_instance(id)?;
+        match condition {
+            InstanceCondition::DiskPressure(pressure) => instance.disk_pressure = pressure,
+            InstanceCondition::Cloned(clone) => instance.rejected_clone = Some(clone),
+        }
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])
     }
 

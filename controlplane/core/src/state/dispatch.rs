@@ -53,6 +53,9 @@ impl ClusterState {
             Command::RegisterContainerInstance { instance, at } => {
                 self.register_container_instance(instance, at)
             }
+            Command::ReportInstanceCondition { id, condition } => {
+                self.report_instance_condition(&id, condition)
+            }
             Command::SetAgentConnected { id, connected, at } => {
                 self.set_agent_connected(&id, connected, at)
             }
@@ -174,6 +177,12 @@ impl ClusterState {
                 generation,
                 at,
             } => self.restore_volume(id, container_instance, generation, at),
+            Command::UseVolumeCopy {
+                id,
+                container_instance,
+                generation,
+                at,
+            } => self.use_volume_copy(id, container_instance, generation, at),
             Command::DiscardVolume { volume, at } => Ok(self.discard_files(volume, at)),
             Command::RemoveVolume { id, at } => self.remove_volume(&id, at),
 

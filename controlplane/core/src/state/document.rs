@@ -106,6 +106,9 @@ impl ClusterState {
         if [DocumentKind::CertificateOrder, DocumentKind::HostedZone].contains(&id.kind) {
             self.routing_version = self.version;
         }
+        if id.kind == DocumentKind::SecurityGroup {
+            self.security_groups_changed();
+        }
         vec![Event::DocumentChanged(id)]
     }
 }

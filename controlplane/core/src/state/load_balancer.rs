@@ -114,9 +114,20 @@ impl ClusterState {
         if changed.settings == settings {
             return Ok(Vec::new());
         }
+        if settings.enforces_security_groups || before.enforces_security_groups {
+            self.routing_version = self.version;
+        }
         changed.settings = settings;
         self.load_balancers.insert(name.clone(), Arc::new(changed));
         Ok(vec![Event::LoadBalancerChanged(name.clone())])
+    }
+
+    /// Records that the rules or the members of a security group have changed. Routing tables list the clients that groups admit.
+    pub(super) fn security_groups_changed(&mut self) {
+        let mut balancers = self.load_balancers.values();
+        if balancers.any(|one| one.settings.enforces_security_groups) {
+            self.routing_version = self.version;
+        }
     }
 
     pub(super) fn delete_load_balancer(

@@ -7,6 +7,7 @@ mod discovery;
 mod events;
 mod failure;
 mod history;
+mod host_path;
 mod image;
 mod lifecycle;
 mod pause;
@@ -21,6 +22,7 @@ mod validate;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
@@ -29,7 +31,7 @@ use super::task::Task;
 use super::task_definition::TaskDefinition;
 use crate::Timestamp;
 use crate::deployment::analysis::Comparison;
-use crate::id::{DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
+use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::scheduler::Strategy;
 
 pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
@@ -74,6 +76,9 @@ pub struct CircuitBreaker {
     /// `None` is a bounded 50 percent.
     #[serde(default)]
     pub threshold: Option<(ThresholdType, u32)>,
+    /// Whether it stays closed until the service has completed a deployment. A new application may fail until its database is up.
+    #[serde(default)]
+    pub retry_first_deployment: bool,
 }
 
 /// What the threshold of a circuit breaker counts.
@@ -209,6 +214,9 @@ pub struct Counts {
     pub retried: u64,
     pub failed: u64,
     pub cut: u64,
+    /// The 5xx responses of the deployment's own tasks. They also count as `served`.
+    #[serde(default)]
+    pub server_errors: u64,
 }
 
 /// One rollout of one task definition. The first in the list is PRIMARY, the others are ACTIVE.
@@ -291,6 +299,9 @@ pub struct Service {
     /// How the tasks start that replace those of older deployments during a rollout.
     #[serde(default)]
     pub older_starts: Attempts,
+    /// With the `sameInstance` constraint, the instance that runs its tasks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pinned_to: Option<ContainerInstanceId>,
 }
 
 impl Service {
@@ -334,12 +345,27 @@ impl Service {
         of.is_some_and(|of| of.deployment == self.primary().id)
     }
 
-    /// Returns where a rollback goes: the revision that completed last before the one wanted now.
+    /// Returns the minimum ready time of the deployment in progress. A rollback has none, because its revision has worked.
+    pub(crate) fn min_ready(&self) -> Option<Duration> {
+        self.deployment_under_way().filter(|one| !one.rolls_back)?;
+        let seconds = self.spec.rollout.min_ready_seconds?;
+        (seconds > 0).then(|| Duration::from_secs(seconds.into()))
+    }
+
+    /// Returns when a task of the deployment in progress completes its minimum ready time, if there is one.
+    pub(crate) fn ready_at(&self, task: &Task) -> Option<Timestamp> {
+        let since = task.healthy_since.or(task.running_since)?;
+        let wait = self.min_ready().filter(|_| self.is_primary(task))?;
+        Some(since.after(wait))
+    }
+
+    /// Returns the revision that serves now. A deployment's revision counts only once the deployment has completed.
     #[must_use]
-    pub fn rollback_target(&self) -> Option<&TaskDefinitionId> {
-        self.completed
-            .iter()
-            .find(|one| **one != self.spec.task_definition)
+    pub fn serving_revision(&self) -> &TaskDefinitionId {
+        let mut deployments = self.deployments.iter();
+        let proven =
+            deployments.find(|one| one.rolls_back || one.rollout_state == RolloutState::Completed);
+        proven.map_or(&self.spec.task_definition, |one| &one.task_definition)
     }
 }
 

@@ -215,6 +215,9 @@ pub struct Task {
     /// Whether it ever was healthy.
     #[serde(default)]
     pub was_healthy: bool,
+    /// When it first passed its checks. Recorded only while its service has a minimum ready time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub healthy_since: Option<Timestamp>,
     /// Until then its service stops it neither to shrink nor for a newer deployment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected_until: Option<Timestamp>,
@@ -301,6 +304,7 @@ impl Task {
             address: None,
             assigned_address: None,
             was_healthy: false,
+            healthy_since: None,
             protected_until: None,
         }
     }

@@ -33,7 +33,7 @@ pub use linux_parameters::{Device, LinuxParameters, Tmpfs};
 pub use log_configuration::{LogConfiguration, LogDriver};
 pub use requirement::Requirement;
 pub use runtime_platform::{CpuArchitecture, OperatingSystemFamily, RuntimePlatform};
-pub use volume::{DockerVolume, MountPoint, Volume, VolumeFrom, VolumeSource};
+pub use volume::{DockerVolume, MountPoint, Volume, VolumeFrom, VolumeSource, may_hold_data};
 
 /// The network of a task's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,6 +155,9 @@ pub struct NewTaskDefinition {
     /// Whether it was registered as a daemon task definition; the two kinds are listed apart.
     #[serde(default)]
     pub for_daemons: bool,
+    /// The limit on what a task writes outside its shared volumes and host paths.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ephemeral_storage_gib: Option<u32>,
 }
 
 /// A registered revision.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::task::{DesiredStatus, Task};
+use crate::state::task::{DesiredStatus, LastStatus, StopCode, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Rejection, Timestamp};
@@ -128,16 +128,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         id.check()?;
         self.unused(&id)?;
-        let instance = self.container_instances.get(&container_instance);
-        let of_cluster = |one: &Arc<ContainerInstance>| {
-            one.cluster == id.cluster && one.status != InstanceStatus::Inactive
-        };
-        if !instance.is_some_and(of_cluster) {
-            return Err(Rejection::client(format!(
-                "Container instance {container_instance} has left cluster {}.",
-                id.cluster
-            )));
-        }
+        self.check_volume_host(&id, &container_instance)?;
         let restored = Volume {
             container_instance,
             generation,
@@ -147,6 +138,55 @@ impl ClusterState {
             self.discard(replaced.removed(&id), at);
         }
         Ok(vec![Event::VolumeRestored(id)])
+    }
+
+    /// Points a volume at another copy, and stops the tasks that are waiting for it so that their replacements get that copy.
+    pub(super) fn use_volume_copy(
+        &mut self,
+        id: VolumeId,
+        container_instance: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        id.check()?;
+        self.check_volume_host(&id, &container_instance)?;
+        let waiting: Vec<TaskId> = self.tasks_with_volume(&id).cloned().collect();
+        let has_started = |task: &TaskId| {
+            let mut containers = self.tasks[task].containers.iter();
+            containers.any(|one| one.last_status != LastStatus::Pending)
+        };
+        if waiting.iter().any(has_started) {
+            self.unused(&id)?;
+        }
+        let reason = format!("Volume {} was switched to another copy", id.name);
+        let mut events = self.stop_tasks(&waiting, StopCode::UserInitiated, &reason, at)?;
+        let volume = Volume {
+            container_instance,
+            generation,
+            created_at: at,
+        };
+        self.removed_volumes.remove(&volume.clone().removed(&id));
+        self.touch_instance(&volume.container_instance);
+        self.volumes.insert(id.clone(), volume);
+        events.push(Event::VolumeRestored(id));
+        Ok(events)
+    }
+
+    fn check_volume_host(
+        &self,
+        id: &VolumeId,
+        host: &ContainerInstanceId,
+    ) -> Result<(), Rejection> {
+        let of_cluster = |one: &Arc<ContainerInstance>| {
+            one.cluster == id.cluster && one.status != InstanceStatus::Inactive
+        };
+        if self.container_instances.get(host).is_some_and(of_cluster) {
+            return Ok(());
+        }
+        Err(Rejection::client(format!(
+            "Container instance {host} has left cluster {}.",
+            id.cluster
+        )))
     }
 
     /// Fails while a task has the volume.
@@ -196,11 +236,12 @@ impl ClusterState {
 
     /// Has a host remove files, unless they have become a volume.
     pub(super) fn discard_files(&mut self, files: VolumeFiles, at: Timestamp) -> Vec<Event> {
-        let is_volume = |volume: &Volume| {
-            volume.generation == files.generation
+        let is_volume = |(id, volume): (&VolumeId, &Volume)| {
+            id.name == files.name
+                && volume.generation == files.generation
                 && volume.container_instance == files.container_instance
         };
-        if self.volumes.values().any(is_volume) {
+        if self.volumes.iter().any(is_volume) {
             return Vec::new();
         }
         self.discard(files.clone(), at);

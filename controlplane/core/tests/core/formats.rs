@@ -13,7 +13,7 @@ use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 12;
+const NEWEST: u32 = 13;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -61,6 +61,7 @@ fn eventful() -> World {
     world.keep_what_terraform_makes();
     world.keep_images().expect("no rule refuses them");
     world.keep_a_console_session();
+    world.keep_what_format_12_adds();
     world.rotate_revoke_and_restore();
     let minute = std::time::Duration::from_secs(60);
     world
@@ -116,6 +117,23 @@ fn every_stored_state_and_log_still_loads() {
             );
             assert_eq!(state.trust.predecessor().is_none(), version < 12);
             assert_eq!(state.restore.is_none(), version < 12);
+            let mut instances = state.container_instances.values();
+            assert_eq!(
+                instances.any(|one| one.disk_pressure && one.rejected_clone.is_some()),
+                version >= 13
+            );
+            let mut services = state.services.values();
+            assert_eq!(
+                services
+                    .any(|one| one.pinned_to.is_some()
+                        && one.spec.rollout.min_ready_seconds.is_some()),
+                version >= 13
+            );
+            let mut balancers = state.load_balancers.values();
+            assert_eq!(
+                balancers.any(|one| one.settings.enforces_security_groups),
+                version >= 13
+            );
             let mut tasks = state.tasks.values();
             assert_eq!(
                 tasks.all(|task| task.assigned_address.is_none()),

@@ -234,6 +234,7 @@ fn failures_add_up_where_a_healthy_task_does_not_reset_them() {
         world.set_circuit_breaker(
             0,
             CircuitBreaker {
+                retry_first_deployment: false,
                 enable: true,
                 rollback: false,
                 reset_on_healthy_task: Some(resets),

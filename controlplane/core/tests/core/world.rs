@@ -3,6 +3,7 @@
 mod agents;
 mod aws;
 mod daemon;
+mod format_12;
 mod network;
 pub(crate) mod registry;
 mod scaling;

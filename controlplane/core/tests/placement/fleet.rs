@@ -64,6 +64,10 @@ impl Fleet {
 
     /// Registers a host, whose zone and capacity provider are the first letter of its name.
     pub(crate) fn join(&mut self, name: &str) {
+        self.join_with(name, &[]);
+    }
+
+    pub(crate) fn join_with(&mut self, name: &str, capabilities: &[&str]) {
         let attribute = |of: &str| (of.to_owned(), name[..1].to_owned());
         let instance = InstanceRegistration {
             id: ContainerInstanceId::new(name),
@@ -79,12 +83,15 @@ impl Fleet {
                 memory_mib: MEMORY_MIB,
                 ..Resources::default()
             },
-            attributes: BTreeMap::from(
+            attributes: BTreeMap::from_iter(
                 [
                     "ecs.availability-zone",
                     "capacity-provider",
                     "ecs.capability.task-eni",
                 ]
+                .iter()
+                .chain(capabilities)
+                .copied()
                 .map(attribute),
             ),
             network_namespace: String::new(),

@@ -7,5 +7,8 @@ mod network;
 mod plans;
 mod prefetch;
 mod rebalancing;
+mod releases;
+mod running;
+mod stateful;
 mod stories;
 mod turns;

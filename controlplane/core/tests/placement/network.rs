@@ -354,3 +354,37 @@ fn the_tasks_of_a_silent_host_are_named_only_when_no_other_is_left() {
         assert_eq!(fleet.named().len(), named);
     }
 }
+
+#[test]
+fn a_host_that_is_down_is_not_blamed_for_dropping_packets() {
+    let mut fleet = Fleet::of_two();
+    fleet.probe(30, &[], &[]);
+    assert!(fleet.problems().contains("UDP 8472"));
+    let (id, at) = (id("b"), fleet.now);
+    fleet.apply(Command::SetAgentConnected {
+        id,
+        connected: false,
+        at,
+    });
+    assert_eq!(fleet.problems(), "");
+}
+
+#[test]
+fn a_task_with_security_groups_does_not_go_to_a_host_without_a_subnet() {
+    let mut fleet = Fleet::networked(&[("a", "10.0.0.0/8"), ("b", "100.64.0.0/10")]);
+    let revision = fleet.register("db", |one| one.network_mode = NetworkMode::Awsvpc);
+    fleet.create("db", 2, |spec| {
+        spec.task_definition = revision;
+        spec.settings.placement_constraints = vec![crate::fleet::member_of("ec2InstanceId == b")];
+    });
+    fleet.run_well_for(5);
+    assert_eq!(fleet.wanted("db"), []);
+    let problem = fleet.state.services[&service("db")]
+        .problem
+        .clone()
+        .unwrap();
+    assert!(
+        problem.contains("cannot enforce security groups"),
+        "{problem}"
+    );
+}

@@ -18,6 +18,7 @@ pub(crate) mod metrics;
 pub(super) mod network;
 pub(super) mod operator;
 pub(super) mod placement;
+pub(crate) mod problems;
 pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
@@ -42,6 +43,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     network::OPERATIONS,
     operator::OPERATIONS,
     placement::OPERATIONS,
+    problems::OPERATIONS,
     registry::OPERATIONS,
     scaling::OPERATIONS,
     schedule::OPERATIONS,

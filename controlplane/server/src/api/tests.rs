@@ -4,6 +4,8 @@ mod alarms;
 mod bad_requests;
 mod dialects;
 mod doctor;
+mod listener_access;
 mod logs;
 mod permissions;
 mod server;
+mod service_revision;

@@ -2,10 +2,12 @@
 
 use std::num::NonZeroU32;
 
+use roadstead_core::ClusterState;
 use roadstead_core::id::{
     CertificateId, ClusterName, ContainerInstanceId, Family, ListenerId, ListenerRef,
-    LoadBalancerName, RuleId, ServiceName, TargetGroupName, TaskId,
+    LoadBalancerName, RuleId, ServiceId, ServiceName, TargetGroupName, TaskId,
 };
+use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::{Exception, Rejection, arn};
 
 /// Reads a cluster; ECS takes a missing one as `default`.
@@ -44,6 +46,37 @@ pub(crate) fn task_definition(
         .parse()
         .map_err(|_| Rejection::client(format!("Invalid revision number. Number: {revision}")))?;
     Ok((Family::new(family), Some(number)))
+}
+
+/// Reads a reference to a task definition like [`task_definition`]. A service's ARN stands for the revision that it runs now.
+pub(crate) fn revision(
+    state: &ClusterState,
+    reference: Option<&str>,
+) -> Result<(Family, Option<NonZeroU32>), Rejection> {
+    let Some(id) = reference.and_then(service_arn) else {
+        return task_definition(reference);
+    };
+    let found = state.services.get(&id);
+    let found = found.filter(|one| one.status == ServiceStatus::Active);
+    let missing = || {
+        Rejection::new(
+            Exception::ServiceNotFoundException,
+            format!("Service {} not found.", id.service),
+        )
+    };
+    let revision = found.ok_or_else(missing)?.serving_revision();
+    Ok((revision.family.clone(), Some(revision.revision)))
+}
+
+/// Returns `None` for anything but the ARN of a service.
+pub(crate) fn service_arn(text: &str) -> Option<ServiceId> {
+    let ["service", cluster, service] = arn::resource(text)?[..] else {
+        return None;
+    };
+    Some(ServiceId {
+        cluster: ClusterName::new(cluster),
+        service: ServiceName::new(service),
+    })
 }
 
 /// Reads a load balancer's ARN or name.

@@ -32,6 +32,7 @@ pub(crate) fn constraints(
         one.expression(),
     ) {
         ("distinctInstance", "") => Ok(Constraint::DistinctInstance),
+        ("sameInstance", "") => Ok(Constraint::SameInstance),
         ("memberOf", text) => {
             query(text, &format!("placementConstraints[{at}].expression")).map(Constraint::MemberOf)
         }
@@ -46,6 +47,7 @@ pub(crate) fn constraints_to_proto(constraints: &[Constraint]) -> Vec<ecs::Place
     let described = constraints.iter().map(|constraint| {
         let (kind, expression) = match constraint {
             Constraint::DistinctInstance => ("distinctInstance", None),
+            Constraint::SameInstance => ("sameInstance", None),
             Constraint::MemberOf(query) => ("memberOf", Some(query.as_str().to_owned())),
         };
         ecs::PlacementConstraint {

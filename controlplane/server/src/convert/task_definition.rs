@@ -40,6 +40,7 @@ pub(crate) fn from_request(
         tags,
         pid_mode,
         ipc_mode,
+        ephemeral_storage,
     } = request;
     let known = ["EC2", "FARGATE"];
     if let Some(other) = requires_compatibilities
@@ -87,6 +88,9 @@ pub(crate) fn from_request(
         ipc_mode: ipc_mode_from_proto(given(ipc_mode).as_deref())?,
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
+        // A missing or negative size becomes 0, which validation rejects.
+        ephemeral_storage_gib: ephemeral_storage
+            .map(|one| u32::try_from(one.size_in_gi_b()).unwrap_or(0)),
     })
 }
 
@@ -194,6 +198,11 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
         runtime_platform: content.runtime_platform.map(platform_to_proto),
         pid_mode: content.pid_mode.map(|mode| pid_mode_name(mode).to_owned()),
         ipc_mode: content.ipc_mode.map(|mode| ipc_mode_name(mode).to_owned()),
+        ephemeral_storage: content
+            .ephemeral_storage_gib
+            .map(|gib| ecs::EphemeralStorage {
+                size_in_gi_b: Some(count(gib)),
+            }),
     }
 }
 

@@ -9,7 +9,7 @@ use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::principal::Session;
-use roadstead_core::state::task::Task;
+use roadstead_core::state::task::{HealthStatus, Task};
 use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
 use roadstead_core::{ClusterState, Command, Timestamp};
 use serde::Deserialize;
@@ -160,6 +160,8 @@ fn metadata(state: &ClusterState, asking: &Asking<'_>, rest: &[&str]) -> Option<
                 "PullStartedAt": date(task.times.pull_started),
                 "PullStoppedAt": date(task.times.pull_stopped),
                 "AvailabilityZone": zone,
+                "ExecutionStoppedAt": date(task.times.execution_stopped),
+                "Limits": task_limits(task, definition),
                 "LaunchType": convert::service::settings::launch_type_name(task.launch_type()),
                 "Containers": containers.collect::<Vec<_>>(),
             });
@@ -174,6 +176,18 @@ fn metadata(state: &ClusterState, asking: &Asking<'_>, rest: &[&str]) -> Option<
         }
         _ => None,
     }
+}
+
+/// As in ECS, a task's CPU is in vCPUs, while a container's is in CPU units.
+fn task_limits(task: &Task, definition: &TaskDefinition) -> Option<Value> {
+    let (size, content) = (task.settings.size, &definition.content);
+    let cpu = size
+        .cpu_units
+        .or(content.cpu_units)
+        .map(|units| f64::from(units) / 1024.0);
+    let memory = size.memory_mib.or(content.memory_mib);
+    (cpu.is_some() || memory.is_some())
+        .then(|| without_nothing(json!({"CPU": cpu, "Memory": memory})))
 }
 
 fn container(
@@ -200,19 +214,39 @@ fn container(
         "IPv4Addresses": task.address.iter().map(ToString::to_string).collect::<Vec<_>>(),
     });
     let arn = state.arns().task(&task.cluster, &task.id);
+    let own_labels = [
+        ("cluster", task.cluster.to_string()),
+        ("container-name", container.name.clone()),
+        ("task-arn", arn),
+        ("task-definition-family", definition.id.family.to_string()),
+        (
+            "task-definition-version",
+            definition.id.revision.to_string(),
+        ),
+    ];
+    let mut labels = container.docker_labels.clone();
+    labels.extend(own_labels.map(|(key, value)| (format!("com.amazonaws.ecs.{key}"), value)));
+    let health = container.health_check.as_ref().map(|_| {
+        let status = match observed.map(|one| one.health) {
+            Some(HealthStatus::Healthy) => "HEALTHY",
+            Some(HealthStatus::Unhealthy) => "UNHEALTHY",
+            Some(HealthStatus::Unknown) | None => "UNKNOWN",
+        };
+        json!({"status": status})
+    });
+    let volumes = container.advanced.mount_points.iter();
+    let volumes = volumes
+        .map(|one| json!({"DockerName": one.source_volume, "Destination": one.container_path}));
+    let volumes: Vec<Value> = volumes.collect();
     without_nothing(json!({
         "DockerId": runtime_id,
         "DockerName": runtime_id,
         "Name": container.name,
         "Image": container.image,
         "ImageID": observed.and_then(|one| one.image_digest.clone()),
-        "Labels": {
-            "com.amazonaws.ecs.cluster": task.cluster.as_str(),
-            "com.amazonaws.ecs.container-name": container.name,
-            "com.amazonaws.ecs.task-arn": arn,
-            "com.amazonaws.ecs.task-definition-family": definition.id.family.as_str(),
-            "com.amazonaws.ecs.task-definition-version": definition.id.revision.to_string(),
-        },
+        "Labels": labels,
+        "Health": health,
+        "Volumes": (!volumes.is_empty()).then_some(volumes),
         "DesiredStatus": convert::task::desired_status(task.desired_status),
         "KnownStatus": status,
         "ExitCode": observed.and_then(|one| one.exit_code),

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::{AgentInstruction, ReportUsageRequest, SampleUsage};
-use roadstead_proto::console::InstanceUsage;
+use roadstead_proto::console::{InstanceUsage, VolumeCopy};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -31,6 +31,24 @@ impl UsageRelay {
         reign: &Reign,
         instance: &ContainerInstanceId,
     ) -> Result<InstanceUsage, &'static str> {
+        self.sample(reign, instance, false).await
+    }
+
+    /// Returns the copies of shared volumes on an instance's disk, or why they are not known.
+    pub(crate) async fn volume_copies(
+        &self,
+        reign: &Reign,
+        instance: &ContainerInstanceId,
+    ) -> Result<Vec<VolumeCopy>, &'static str> {
+        Ok(self.sample(reign, instance, true).await?.volume_copies)
+    }
+
+    async fn sample(
+        &self,
+        reign: &Reign,
+        instance: &ContainerInstanceId,
+        volume_copies: bool,
+    ) -> Result<InstanceUsage, &'static str> {
         let agent = reign.presence.agent(instance);
         let agent = agent.ok_or("its agent is not connected")?;
         let request_id = id::hex32();
@@ -38,6 +56,7 @@ impl UsageRelay {
         self.waiting.lock().insert(request_id.clone(), answer);
         let sample = Instruction::SampleUsage(SampleUsage {
             request_id: request_id.clone(),
+            volume_copies,
         });
         let asked = async {
             let instruction = Some(sample);

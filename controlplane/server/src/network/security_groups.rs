@@ -3,7 +3,9 @@
 //! As in a VPC, what names no group is in the default one: tasks, load balancers, and the hosts with their bridges. A group that
 //! does not exist counts as the default one too, because files that come from AWS name groups that are there.
 
+mod host_ports;
 mod in_force;
+mod listeners;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -24,6 +26,7 @@ pub(super) struct SecurityGroups {
     rules: BTreeMap<String, Vec<SecurityGroupRule>>,
     members: BTreeMap<String, BTreeSet<Ipv4Addr>>,
     load_balancers: BTreeSet<Ipv4Addr>,
+    hosts: BTreeSet<Ipv4Addr>,
 }
 
 impl SecurityGroups {
@@ -35,12 +38,14 @@ impl SecurityGroups {
             rules,
             members: BTreeMap::new(),
             load_balancers: load_balancers.clone(),
+            hosts: BTreeSet::new(),
         };
         let instances = state
             .container_instances
             .values()
             .filter(|one| one.status != InstanceStatus::Inactive);
         for address in instances.filter_map(|one| one.address.parse().ok()) {
+            groups.hosts.insert(address);
             groups.join(&[], address);
         }
         for host in state.members() {

@@ -10,6 +10,8 @@ use roadstead_core::resources::Protocol;
 use roadstead_core::state::load_balancer::Action;
 use roadstead_proto::lb::{Table, Target};
 
+use super::security_groups::SecurityGroups;
+
 /// Who is not on the internet. An internal load balancer of AWS is reached from these networks too.
 const PRIVATE: [&str; 7] = [
     "10.0.0.0/8",
@@ -22,11 +24,9 @@ const PRIVATE: [&str; 7] = [
 ];
 
 pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
-    if let Some(host) = state
-        .load_balancer_nodes
-        .get(node)
-        .and_then(|node| nodes::host_of(state, node))
-    {
+    let node = state.load_balancer_nodes.get(node);
+    let host = node.and_then(|node| nodes::host_of(state, node));
+    if let Some(host) = host {
         for target in table
             .target_groups
             .iter_mut()
@@ -38,6 +38,7 @@ pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
         }
     }
     keep_internal(table, state);
+    SecurityGroups::restrict_listeners(table, state, host.as_ref());
 }
 
 /// Returns the task's own address and port, where the node's host reaches them.

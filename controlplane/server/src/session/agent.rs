@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use roadstead_core::Command;
 use roadstead_core::id::ClusterName;
-use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::container_instance::{
+    InstanceCondition, InstanceRegistration, RejectedClone, SILENT_BEFORE_MOVING,
+};
 use roadstead_core::state::join::Role;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::agent_session_server::AgentSession;
@@ -138,6 +140,7 @@ impl<L: Log> Agents<L> {
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
         itself(id.as_str())?;
+        Box::pin(self.reject_clone(&instance)).await?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
         let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
@@ -180,6 +183,46 @@ impl<L: Log> Agents<L> {
             reign.presence.agent_left(&id, &instructions);
         });
         Ok(ReceiverStream::new(outgoing))
+    }
+
+    /// Fails if another agent holds this identity. Both would otherwise run the instance's tasks, each on its own copy of the volumes.
+    async fn reject_clone(&self, agent: &InstanceRegistration) -> Result<(), Status> {
+        let now = clock::now();
+        let known = self
+            .log
+            .newest()
+            .container_instances
+            .get(&agent.id)
+            .cloned();
+        let Some(known) = known.filter(|known| known.is_cloned_at(&agent.address, now)) else {
+            return Ok(());
+        };
+        let recorded = known.rejected_clone.as_ref();
+        if recorded.is_none_or(|one| now.since(one.seen_at) >= RejectedClone::RECORDED_EVERY) {
+            warn!(instance = %agent.id, registered = known.address, rejected = agent.address, "two agents have the same identity");
+            let clone = RejectedClone {
+                address: agent.address.clone(),
+                first_seen_at: known
+                    .clone_at(&agent.address, now)
+                    .map_or(now, |one| one.first_seen_at),
+                seen_at: now,
+            };
+            let command = Command::ReportInstanceCondition {
+                id: agent.id.clone(),
+                condition: InstanceCondition::Cloned(clone),
+            };
+            // The agent is rejected even if an older server cannot record it.
+            drop(self.log.write(command).await);
+        }
+        Err(Status::already_exists(format!(
+            "container instance {} is registered at {}, and this agent at {} has the same identity. If this host is a clone, run \
+             `ctl agent delete` here and join it again. If its address has changed, it is accepted once the old address has been \
+             silent for {} s",
+            agent.id,
+            known.address,
+            agent.address,
+            SILENT_BEFORE_MOVING.as_secs()
+        )))
     }
 
     /// Registers the instance and gives it its subnet in one entry of the log, so that no task is placed in between.

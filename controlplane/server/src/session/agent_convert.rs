@@ -141,6 +141,7 @@ fn desired_task(
         network_mode: network_mode(content.network_mode).to_owned(),
         cpu_units: content.cpu_units.unwrap_or(0),
         memory_mib: content.memory_mib.unwrap_or(0),
+        ephemeral_storage_gib: content.ephemeral_storage_gib.unwrap_or(0),
         containers: containers.collect(),
         group: task.group.clone(),
         assigned_address: task.assigned_address.map(Ipv4Addr::to_bits),

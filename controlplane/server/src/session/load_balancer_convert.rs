@@ -224,6 +224,12 @@ pub(super) fn report(
             target_view(target)?,
         );
     }
+    let mut server_errors = BTreeMap::<&str, u64>::new();
+    for traffic in &report.deployments {
+        if let [.., errors] = traffic.by_target[..] {
+            *server_errors.entry(&traffic.name).or_default() += errors;
+        }
+    }
     let counted = report.counts.iter().filter_map(|one| {
         // Requests to a group that no service uses are counted for nobody.
         let deployment = one.deployment.strip_prefix("ecs-svc/")?.parse().ok()?;
@@ -232,6 +238,10 @@ pub(super) fn report(
             retried: one.retried,
             failed: one.failed,
             cut: one.cut,
+            server_errors: server_errors
+                .get(one.deployment.as_str())
+                .copied()
+                .unwrap_or(0),
         };
         Some((DeploymentId(deployment), counts))
     });

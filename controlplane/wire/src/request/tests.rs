@@ -135,7 +135,7 @@ fn what_run_task_cannot_change_is_refused_with_the_way_that_there_is() {
     assert_eq!(
         told,
         [
-            "overrides.ephemeralStorage: not supported yet; a task has the space of its host's disk",
+            "overrides.ephemeralStorage: not supported as an override; set it in the task definition",
             "overrides.containerOverrides[0].environmentFiles: not supported yet; environment takes the variables themselves"
         ]
     );

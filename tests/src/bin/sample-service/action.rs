@@ -22,6 +22,10 @@ pub(crate) enum Action {
     Write {
         file: String,
     },
+    /// Write so much to `/filler`, at about 100 MiB a second.
+    Fill {
+        mib: u32,
+    },
     Unknown,
 }
 
@@ -45,6 +49,7 @@ pub(crate) fn action(path: &str, query: &str) -> Action {
         "/write" => value(query, "file").map_or(Action::Unknown, |file| Action::Write {
             file: file.to_owned(),
         }),
+        "/fill" => number(query, "mib").map_or(Action::Unknown, |mib| Action::Fill { mib }),
         _ => Action::Unknown,
     }
 }
@@ -79,8 +84,23 @@ pub(crate) async fn carry_out(action: Action) {
                 std::process::exit(1);
             }
         }
+        Action::Fill { mib } => {
+            if let Err(error) = fill(mib).await {
+                eprintln!("cannot write /filler: {error}");
+            }
+        }
         Action::Greet | Action::Headers | Action::LogIn | Action::Unknown => {}
     }
+}
+
+async fn fill(mib: u32) -> std::io::Result<()> {
+    let (mut file, block) = (std::fs::File::create("/filler")?, vec![1; 1 << 20]);
+    for _ in 0..mib {
+        file.write_all(&block)?;
+        file.sync_data()?;
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

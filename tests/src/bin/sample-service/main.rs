@@ -53,6 +53,9 @@ struct Args {
     /// A path that is carried out once before anything is served, such as `/exit?code=3`.
     #[arg(long, env = "AT_START")]
     at_start: Option<String>,
+    /// Exits with code 3 after serving for this many seconds.
+    #[arg(long, env = "CRASH_AFTER")]
+    crash_after: Option<u64>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -92,6 +95,12 @@ async fn serve(args: Args) -> anyhow::Result<()> {
         .await
         .with_context(|| format!("cannot listen on port {}", args.port))?;
     eprintln!("{} serves on port {}", args.version, args.port);
+    if let Some(seconds) = args.crash_after {
+        tokio::spawn(async move {
+            tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
+            std::process::exit(3);
+        });
+    }
     let host = nix::unistd::gethostname()?;
     let greeting = Bytes::from(format!("{} {}\n", args.version, host.display()));
 

@@ -10,6 +10,7 @@ use roadstead_client::proto::elb::{
 
 use super::{Notes, text};
 use crate::command::apply::project::{Listener, LoadBalancer, Project};
+use crate::command::service::safety;
 use crate::input::Value;
 
 /// How long a connection may go on when its task is to stop; Compose cuts it at once.
@@ -49,6 +50,12 @@ pub(super) fn convert(
             );
             continue;
         };
+        // Only a listener can keep a port to its host. A mapping alone would get a host port that everyone reaches.
+        if reach(&port) != Reach::Everywhere && (port.published.is_none() || port.protocol != "tcp")
+        {
+            notes.leave_out(&path, "only a published TCP port can be bound to one address, so the port is open on the container only");
+            continue;
+        }
         let target = i32::from(port.target);
         let mapping = PortMapping {
             container_port: Some(target),
@@ -153,6 +160,10 @@ fn speaks_http(port: &Port) -> bool {
 
 fn target_group(name: &str, port: &Port) -> CreateTargetGroupRequest {
     let http = speaks_http(port);
+    let answers_http = matches!(
+        (port.application.as_deref(), port.target),
+        (Some("http" | "http2"), _) | (None, 80)
+    );
     let version = match port.application.as_deref() {
         Some("http2") => Some("HTTP2"),
         Some("grpc") => Some("GRPC"),
@@ -162,8 +173,9 @@ fn target_group(name: &str, port: &Port) -> CreateTargetGroupRequest {
         name: Some(name.to_owned()),
         protocol: Some(if http { "HTTP" } else { "TCP" }.to_owned()),
         protocol_version: version.map(str::to_owned),
-        // Whether it listens; the health check of the service says more.
-        health_check_protocol: Some("TCP".to_owned()),
+        // Any other port is checked only for accepting connections.
+        health_check_protocol: Some(if answers_http { "HTTP" } else { "TCP" }.to_owned()),
+        matcher: answers_http.then(safety::any_but_server_errors),
         health_check_interval_seconds: Some(5),
         health_check_timeout_seconds: Some(4),
         healthy_threshold_count: Some(2),

@@ -8,6 +8,7 @@ use roadstead_client::proto::ecs::{
     ContainerDefinition, CreateServiceRequest, KernelCapabilities, KeyValuePair, LinuxParameters,
     LogConfiguration, RegisterTaskDefinitionRequest, RuntimePlatform, Secret,
 };
+use roadstead_core::state::task_definition::may_hold_data;
 
 use super::amount::{cpu_units, mebibytes, seconds};
 use super::{Names, Notes, Surroundings, environment, linux, members, ports, storage, text, texts};
@@ -86,6 +87,7 @@ pub(super) fn convert(
         variables: BTreeMap::new(),
         linux: LinuxParameters::default(),
         keeps_files: false,
+        writes_to_host: false,
         starts_first: false,
         names,
     };
@@ -135,6 +137,8 @@ struct Service<'a> {
     linux: LinuxParameters,
     /// Whether it has a named volume: two tasks at once may spoil its files.
     keeps_files: bool,
+    /// Whether it has a bind mount that it may write data to.
+    writes_to_host: bool,
     starts_first: bool,
     names: &'a Names,
 }
@@ -259,6 +263,12 @@ impl Service<'_> {
                 continue;
             };
             self.keeps_files |= volume.docker_volume_configuration.is_some();
+            let host_path = volume
+                .host
+                .as_ref()
+                .and_then(|host| host.source_path.as_deref());
+            self.writes_to_host |=
+                point.read_only != Some(true) && host_path.is_some_and(may_hold_data);
             if !self.definition.volumes.contains(&volume) {
                 self.definition.volumes.push(volume);
             }
@@ -376,13 +386,7 @@ impl Service<'_> {
         {
             self.container.memory_reservation = Some(MEMORY_RESERVATION);
         }
-        // A daemon never has two tasks on a host.
-        if self.starts_first && self.request.scheduling_strategy.is_none() {
-            self.replace(100, 200);
-        } else if self.keeps_files {
-            // As Compose itself does.
-            self.replace(0, 100);
-        }
+        self.protect_files();
         // As Compose marks its containers: by these, agents let the services of a project find each other.
         let name = self.container.name.clone().unwrap_or_default();
         let labels = [("project", self.names.prefix.clone()), ("service", name)];

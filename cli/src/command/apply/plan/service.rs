@@ -9,7 +9,7 @@ use super::{Action, Change, json};
 use crate::command::apply::difference::{self, Difference, Scope};
 use crate::command::apply::found::{Found, Revision};
 use crate::command::apply::project::Project;
-use crate::command::placement::{DAEMON, first_count};
+use crate::command::placement::{DAEMON, constraint, first_count};
 use crate::command::service::expose;
 use crate::output::arn::{last_part, target_group_name};
 
@@ -150,6 +150,16 @@ fn placement(
     request
         .placement_constraints
         .clone_from(&wanted.placement_constraints);
+    // A bind mount implies this constraint, so the file does not mean to replace the others.
+    let pin = constraint("sameInstance");
+    if wanted.placement_constraints == [pin.clone()] {
+        request
+            .placement_constraints
+            .clone_from(&service.placement_constraints);
+        if !service.placement_constraints.contains(&pin) {
+            request.placement_constraints.push(pin);
+        }
+    }
     request.placement_strategy = wanted.placement_strategy.iter().map(as_described).collect();
     request
         .capacity_provider_strategy

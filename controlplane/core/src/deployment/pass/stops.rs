@@ -41,9 +41,11 @@ impl<'a> Pass<'a> {
             }
             _ => usize::MAX,
         };
+        let stranded = self.is_stranded();
         for member in &self.members {
             match &member.fitness {
                 Fitness::Healthy => {}
+                _ if stranded && self.is_on_silent_host(member) => {}
                 Fitness::Pending if member.at_home || member.protected => {}
                 // It runs but is not checked yet: it may be what serves now.
                 Fitness::Pending if member.runs() && healthy < self.floor => {}
@@ -70,6 +72,9 @@ impl<'a> Pass<'a> {
         // then the oldest.
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
+        // A new task that has only just become healthy may still crash, so it replaces no old one yet.
+        let unproven = |one: &&Member<'_>| self.on_trial && one.newest && one.healthy();
+        let proven = healthy - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
             // Beside a deployment that failed or is held they are what serves, and one goes only to be replaced in its own place.
             let goes_first = member.drains && (full || self.incumbent.is_none());
@@ -78,7 +83,7 @@ impl<'a> Pass<'a> {
             } else {
                 self.floor
             };
-            healthy.saturating_sub(needed)
+            proven.saturating_sub(needed)
         };
         let mut outgoing: Vec<_> = self
             .members
@@ -106,7 +111,7 @@ impl<'a> Pass<'a> {
         let healthy_home = self.healthy_home();
         if healthy_home >= self.desired {
             lost
-        } else if self.members.len() >= self.ceiling && self.has_room {
+        } else if self.members.len() >= self.ceiling {
             lost.min(self.desired - healthy_home)
         } else {
             0

@@ -15,6 +15,9 @@ const LONGEST: usize = 1024;
 pub struct LoadBalancerSettings {
     pub subnets: Vec<String>,
     pub security_groups: Vec<String>,
+    /// Whether the groups restrict clients. False for groups that version 0.2.0 stored, until the operator confirms them.
+    #[serde(default)]
+    pub enforces_security_groups: bool,
     pub internal: bool,
     pub ip_address_type: Option<String>,
     /// Those that somebody has set, by their names in ELB.

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{LaunchType, RolloutState, Service, ServiceSpec, ServiceStatus};
 use crate::id::{ContainerInstanceId, ServiceId};
-use crate::scheduler::check_constraints;
 use crate::scheduler::daemon::Reach;
+use crate::scheduler::{Constraint, check_constraints};
 use crate::state::ClusterState;
 use crate::state::container_instance::InstanceStatus;
 use crate::state::task::{HealthStatus, StopCode, Task};
@@ -103,6 +103,13 @@ impl ClusterState {
             (
                 definition.is_some_and(|one| one.shared_volumes().next().is_some()),
                 "a shared volume, which is on one instance only; give the volume a host sourcePath",
+            ),
+            (spec.rollout.min_ready_seconds > Some(0), "minReadySeconds"),
+            (
+                settings
+                    .placement_constraints
+                    .contains(&Constraint::SameInstance),
+                "the sameInstance constraint",
             ),
             (
                 spec.deployment_configuration.maximum_percent != 100,

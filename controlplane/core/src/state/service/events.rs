@@ -46,6 +46,7 @@ impl ClusterState {
             service.steady = false;
             service.problem = None;
         });
+        self.update_pin(&id);
     }
 
     pub(in crate::state) fn note_stopped(&mut self, stopped: &[TaskId], at: Timestamp) {
@@ -86,11 +87,16 @@ impl ClusterState {
         if !self.is_healthy(task, at) {
             return;
         }
-        if let Some(task) = self.tasks.get_mut(&task.id) {
-            Arc::make_mut(task).was_healthy = true;
+        let must_wait = self
+            .service_of(task)
+            .is_some_and(|one| one.min_ready().is_some());
+        if let Some(task) = self.tasks.get_mut(&task.id).map(Arc::make_mut) {
+            task.was_healthy = true;
+            task.healthy_since = task.healthy_since.or(must_wait.then_some(at));
         }
         self.with_service(&id, |service| {
-            if service.is_primary(task) {
+            // A task that listens and then crashes passes a check first, and must not reset the circuit breaker.
+            if service.is_primary(task) && !must_wait {
                 service.note_healthy();
             }
         });
@@ -131,7 +137,8 @@ impl ClusterState {
                 if others_are_healthy {
                     service.note_healthy();
                 }
-                let counts = failed || !task.was_healthy;
+                let ended_early = service.ready_at(task).is_some_and(|ready| at < ready);
+                let counts = failed || !task.was_healthy || ended_early;
                 service.note_failure(task, counts, task.why_it_ended(), at);
             }
             if !failed {

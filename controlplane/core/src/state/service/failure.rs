@@ -87,7 +87,10 @@ impl ClusterState {
             service.primary().progress.keeps_old_tasks(),
         );
         // Stored logs have rollbacks of the circuit breaker that replace every task, and must replay as they ran.
-        let adopts = shifted || failure != Failure::CircuitBreaker;
+        // They predate the minimum ready time.
+        let adopts = shifted
+            || failure != Failure::CircuitBreaker
+            || service.spec.rollout.min_ready_seconds.is_some();
         self.tell(
             id,
             &format!("(deployment {deployment}) deployment failed: {failure}."),
@@ -190,7 +193,7 @@ impl ClusterState {
 }
 
 impl ClusterState {
-    /// Returns whether a task of the newest deployment that nothing checks has run for long enough since another one failed.
+    /// Returns whether a task of the newest deployment has proved itself since another one failed, where only time shows that.
     pub(super) fn became_healthy_since_a_failure(&self, id: &ServiceId, now: Timestamp) -> bool {
         let Some(service) = self.services.get(id) else {
             return false;
@@ -199,7 +202,7 @@ impl ClusterState {
             return false;
         };
         self.live_tasks_of(id).any(|task| {
-            let healthy_at = healthy_by_time(self, service, task);
+            let healthy_at = healthy_by_time(self, service, task).max(service.ready_at(task));
             service.is_primary(task)
                 && healthy_at.is_some_and(|at| failed_at < at && at <= now)
                 && self.is_healthy(task, now)

@@ -62,6 +62,9 @@ impl Service {
     /// Keeps the primary deployment, which has ended or is about to be replaced.
     pub(super) fn archive(&mut self, at: Timestamp) {
         if self.is_archived() {
+            // Tasks may have failed since it completed, and a rollback must know that.
+            let failed_tasks = self.primary().failed_tasks;
+            Arc::make_mut(&mut self.history[0]).deployment.failed_tasks = failed_tasks;
             return;
         }
         let mut deployment = self.primary().clone();

@@ -88,6 +88,8 @@ impl ClusterState {
         self.check_spec(&id, &spec)?;
         let first = Deployment::new(deployment, spec.task_definition.clone(), 0, at);
         let deployments = VecDeque::from([first.with_steps(&spec, None)]);
+        // A service that is deleted and created again finds its data where it was.
+        let pinned_to = self.services.get(&id).and_then(|old| old.pinned_to.clone());
         let service = Service {
             id: id.clone(),
             spec,
@@ -103,8 +105,11 @@ impl ClusterState {
             completed: Vec::new(),
             paused_until: None,
             older_starts: Attempts::default(),
+            pinned_to,
         };
         self.services.insert(id.clone(), Arc::new(service));
+        self.update_pin(&id);
+        self.warn_of_two_writers(&id, at);
         self.routing_version = self.version;
         Ok(vec![
             Event::ServiceCreated(id.clone()),
@@ -282,7 +287,9 @@ impl ClusterState {
             service.deployments.push_front(next);
             self.routing_version = self.version;
             events.push(Event::DeploymentStarted(id.clone(), deployment));
+            self.warn_of_two_writers(id, at);
         }
+        self.update_pin(id);
         Ok(events)
     }
 
@@ -373,6 +380,10 @@ impl ClusterState {
             return Err(Rejection::stale(format!(
                 "deployment {deployment} cannot complete now"
             )));
+        }
+        if service.min_ready().is_some() {
+            // Only now has a task proved itself.
+            service.note_healthy();
         }
         service.deployments.truncate(1);
         let primary = &mut service.deployments[0];

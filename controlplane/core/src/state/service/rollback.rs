@@ -1,7 +1,14 @@
 //! Chooses how a service is rolled back. `ctl service rollback` and the console both follow this choice.
 
-use super::{Deployment, Service};
+use std::time::Duration;
+
+use super::{Deployment, RolloutState, Service};
 use crate::id::TaskDefinitionId;
+
+/// A deployment that completed did not work if this many of its tasks failed, and it was replaced within [`SOON`].
+const CRASH_LOOP: u32 = 3;
+/// Failures over a longer time more likely come from an outage of something else.
+const SOON: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Clone, Copy)]
 pub enum Rollback<'a> {
@@ -29,5 +36,25 @@ impl Service {
             Some(Rollback::StopDeployment { deployment, to })
         });
         stop.or_else(|| self.rollback_target().map(Rollback::Redeploy))
+    }
+
+    /// Returns the newest revision that worked, other than the current one.
+    #[must_use]
+    pub fn rollback_target(&self) -> Option<&TaskDefinitionId> {
+        let mut completed = self.completed.iter();
+        completed.find(|one| **one != self.spec.task_definition && self.has_worked(one))
+    }
+
+    /// Judges a revision that has completed a deployment by how its last deployment ended.
+    fn has_worked(&self, revision: &TaskDefinitionId) -> bool {
+        let deployments = self.all_deployments(self.primary().created_at);
+        let successors = deployments.clone().map(|(deployment, _)| deployment);
+        let mut pairs = deployments.skip(1).zip(successors);
+        let last = pairs.find(|((one, _), _)| one.task_definition == *revision);
+        last.is_none_or(|((deployment, _), successor)| {
+            let crashed = deployment.failed_tasks >= CRASH_LOOP
+                && successor.created_at.since(deployment.updated_at) < SOON;
+            !crashed && !successor.rolls_back && deployment.rollout_state != RolloutState::Failed
+        })
     }
 }

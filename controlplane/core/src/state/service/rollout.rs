@@ -8,6 +8,7 @@ use crate::Rejection;
 pub const ALL_TRAFFIC: u32 = 1000;
 
 const LONGEST_BAKE_SECONDS: u32 = 24 * 60 * 60;
+const MAX_MIN_READY_SECONDS: u32 = 300;
 const LONGEST_HOOK_MINUTES: u32 = 14 * 24 * 60;
 const MOST_HOOKS: usize = 10;
 const MOST_ALARMS: usize = 100;
@@ -150,6 +151,9 @@ pub struct RolloutConfiguration {
     pub alarms: Option<DeploymentAlarms>,
     pub early_success: Option<EarlySuccess>,
     pub analysis: TrafficAnalysis,
+    /// How long a new task must stay healthy before it can replace an old one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_ready_seconds: Option<u32>,
 }
 
 impl RolloutConfiguration {
@@ -202,6 +206,7 @@ impl RolloutConfiguration {
             hooks: update.hooks.or(self.hooks),
             alarms: update.alarms.or(self.alarms),
             early_success: update.early_success.or(self.early_success),
+            min_ready_seconds: update.min_ready_seconds.or(self.min_ready_seconds),
             analysis: TrafficAnalysis {
                 rollback: new.rollback.or(old.rollback),
                 error_permille: new.error_permille.or(old.error_permille),
@@ -216,6 +221,10 @@ impl RolloutConfiguration {
         require(
             bakes.all(|seconds| seconds <= LONGEST_BAKE_SECONDS),
             "A bake time must be 0 to 1440 minutes.",
+        )?;
+        require(
+            self.min_ready_seconds <= Some(MAX_MIN_READY_SECONDS),
+            "minReadySeconds must be 0 to 300.",
         )?;
         let from = |least| move |step: TrafficStep| (least..=ALL_TRAFFIC).contains(&step.permille);
         require(

@@ -33,6 +33,9 @@ impl ClusterState {
         self.check_distinct(&tasks)?;
         crate::deployment::check_ceiling(self, &tasks)?;
         let addresses = self.assign_addresses(&tasks, &definitions, at)?;
+        if addresses.iter().any(Option::is_some) {
+            self.security_groups_changed();
+        }
         let mut events = Vec::new();
         let started: Vec<_> = tasks
             .iter()

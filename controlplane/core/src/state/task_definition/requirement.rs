@@ -17,6 +17,9 @@ const ROOT_FILESYSTEM: &str = "roadstead.capability.root-filesystem";
 /// The agent knows the parameters of containers that came with volumes.
 const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 
+/// The agent enforces `ephemeralStorage`.
+const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
+
 /// An attribute that an instance must have: with this value, or with any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement {
@@ -35,6 +38,10 @@ impl fmt::Display for Requirement {
 }
 
 impl Requirement {
+    pub(crate) fn is_task_address(&self) -> bool {
+        self.attribute == TASK_ADDRESS
+    }
+
     /// Returns whether `instance` has it.
     #[must_use]
     pub fn met_by(&self, instance: &ContainerInstance) -> bool {
@@ -90,6 +97,11 @@ impl TaskDefinition {
             .into_iter()
             .chain(files.then(|| capability(ROOT_FILESYSTEM)))
             .chain(advanced.then(|| capability(ADVANCED_PARAMETERS)))
+            .chain(
+                content
+                    .ephemeral_storage_gib
+                    .map(|_| capability(EPHEMERAL_STORAGE)),
+            )
             .chain(drivers.map(|driver| capability(driver.capability())))
             .chain(architecture)
             .chain(system)

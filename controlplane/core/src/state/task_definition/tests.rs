@@ -49,6 +49,7 @@ fn shop() -> NewTaskDefinition {
         tags: Vec::new(),
         volumes: Vec::new(),
         pid_mode: None,
+        ephemeral_storage_gib: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

@@ -6,6 +6,7 @@ use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefin
 use crate::Rejection;
 use crate::scheduler::{Constraint, check_constraints};
 
+const MAX_STORAGE_GIB: u32 = 65_536;
 const MOST_CONTAINERS: usize = 10;
 const LONGEST_NAME: usize = 255;
 /// The smallest hard limit, in MiB, that a container runtime accepts.
@@ -41,14 +42,18 @@ impl NewTaskDefinition {
             self.check_container(container)?;
         }
         self.check_uniqueness()?;
+        if self
+            .ephemeral_storage_gib
+            .is_some_and(|gib| !(1..=MAX_STORAGE_GIB).contains(&gib))
+        {
+            return refuse("ephemeralStorage.sizeInGiB must be 1 to 65536.");
+        }
         self.check_sums()?;
         self.check_volumes()?;
         self.check_order()?;
         self.check_fargate()?;
-        if self
-            .placement_constraints
-            .contains(&Constraint::DistinctInstance)
-        {
+        let mut constraints = self.placement_constraints.iter();
+        if !constraints.all(|one| matches!(one, Constraint::MemberOf(_))) {
             return refuse(
                 "placementConstraints of a task definition must be memberOf; give distinctInstance to the service or to RunTask.",
             );

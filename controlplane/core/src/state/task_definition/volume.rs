@@ -1,6 +1,7 @@
 //! Volumes: directories that containers share, and that may outlive their task.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
@@ -52,6 +53,22 @@ pub struct DockerVolume {
     pub labels: BTreeMap<String, String>,
 }
 
+/// Returns whether a path on a host can hold an application's data.
+#[must_use]
+pub fn may_hold_data(host_path: &str) -> bool {
+    const SYSTEM_PATHS: [&str; 7] = [
+        "/dev",
+        "/proc",
+        "/sys",
+        "/run",
+        "/var/run",
+        "/etc/localtime",
+        "/etc/timezone",
+    ];
+    let path = Path::new(host_path);
+    !SYSTEM_PATHS.iter().any(|system| path.starts_with(system))
+}
+
 impl NewTaskDefinition {
     /// Returns the names of the volumes that outlive their tasks. Each has one host, but for those that are mounted from
     /// elsewhere, such as NFS.
@@ -81,17 +98,26 @@ impl NewTaskDefinition {
 
     /// Tells whether a task may keep files that a task on another host would not find.
     pub(crate) fn keeps_files_on_host(&self) -> bool {
-        let is_path = |name: &String| {
-            self.volumes
-                .iter()
-                .any(|one| one.name == *name && matches!(one.source, VolumeSource::HostPath(_)))
-        };
-        let mut points = self
-            .containers
-            .iter()
-            .flat_map(|one| &one.advanced.mount_points);
-        self.shared_volumes().next().is_some()
-            || points.any(|one| one.read_only != Some(true) && is_path(&one.source_volume))
+        self.shared_volumes().next().is_some() || self.writable_host_paths().next().is_some()
+    }
+
+    /// Returns a host path in which a task may store data. Sockets, devices and kernel interfaces do not count.
+    #[must_use]
+    pub fn writable_host_path(&self) -> Option<&str> {
+        self.writable_host_paths().find(|path| may_hold_data(path))
+    }
+
+    fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
+        let containers = self.containers.iter();
+        let points = containers.flat_map(|one| &one.advanced.mount_points);
+        let writable = points.filter(|point| point.read_only != Some(true));
+        writable.filter_map(|point| {
+            let mut volumes = self.volumes.iter();
+            match &volumes.find(|one| one.name == point.source_volume)?.source {
+                VolumeSource::HostPath(path) => Some(path.as_str()),
+                VolumeSource::Task | VolumeSource::Docker(_) => None,
+            }
+        })
     }
 
     pub(super) fn check_volumes(&self) -> Result<(), Rejection> {

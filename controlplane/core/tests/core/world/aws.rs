@@ -88,6 +88,7 @@ impl World {
         self.must(&Command::ModifyLoadBalancer {
             name: balancer.clone(),
             settings: LoadBalancerSettings {
+                enforces_security_groups: false,
                 subnets: vec!["subnet-1".into()],
                 security_groups: vec!["sg-1".into()],
                 internal: true,

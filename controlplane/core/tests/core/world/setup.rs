@@ -80,6 +80,7 @@ pub(super) fn definition(family: &str, host_port: u16) -> NewTaskDefinition {
         tags: Vec::new(),
         volumes: Vec::new(),
         pid_mode: None,
+        ephemeral_storage_gib: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

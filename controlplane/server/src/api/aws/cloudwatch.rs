@@ -191,12 +191,15 @@ async fn describe(
     })
 }
 
-/// Keeps the requested page, and returns the token of the next one. Without `MaxRecords` a page has no limit, because `ctl` reads
-/// only one.
+/// Keeps the requested page, and returns the token of the next one. Pages are sorted by name. Without `MaxRecords` a page has no
+/// limit, because `ctl` reads only one.
 fn keep_page(
     alarms: &mut Vec<MetricAlarm>,
     request: &DescribeAlarmsRequest,
 ) -> Result<Option<String>, Rejection> {
+    if request.max_records.is_none() && request.next_token.is_none() {
+        return Ok(None);
+    }
     alarms.sort_by(|left, right| left.said.alarm_name.cmp(&right.said.alarm_name));
     if let Some(token) = &request.next_token {
         let last = token.strip_prefix(TOKEN_PREFIX).ok_or_else(|| {

@@ -2,6 +2,8 @@
 
 mod findings;
 
+use std::cmp::Reverse;
+
 use roadstead_proto::console::hosts_client::HostsClient;
 use roadstead_proto::console::{
     ControlPlaneMember, DescribeControlPlaneRequest, DiagnoseRequest, DiagnoseResponse, Finding,
@@ -9,7 +11,7 @@ use roadstead_proto::console::{
 };
 use tonic::Status;
 
-use super::{control_plane, hosts};
+use super::{control_plane, hosts, problems};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
@@ -31,7 +33,14 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
         Vec::new()
     };
     let has_listeners = !roles.is_empty() && !api.read().await?.listeners.is_empty();
-    let findings = findings::of(&status, &roles, has_listeners, seconds(clock::now()));
+    let mut findings = findings::of(&status, &roles, has_listeners, seconds(clock::now()));
+    findings.extend(
+        problems::current(api)
+            .await
+            .into_iter()
+            .filter_map(findings::from_health),
+    );
+    findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
         check: Some(finding.check.to_owned()),

@@ -4,6 +4,7 @@ mod service_views;
 mod streams;
 mod task_logs;
 mod usage;
+mod volume_copies;
 mod volume_files;
 mod volumes;
 
@@ -41,6 +42,9 @@ operations! {
         ListLogGroups: list_log_groups, read(Global(Viewer));
         ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
         RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
+        ListVolumeCopies: volume_copies::list, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
+        UseVolumeCopy: volume_copies::use_copy, write(InCluster(Admin)).on(&[on::clusters]).on_leader();
+        DeleteVolumeCopy: volume_copies::delete, write(InCluster(Admin)).on(&[on::clusters]).on_leader();
         DescribeUsage: usage::describe, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
         PauseService: pause_service, same_as("ecs:UpdateService");
         ResumeService: resume_service, same_as("ecs:UpdateService");

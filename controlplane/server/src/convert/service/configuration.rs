@@ -68,6 +68,7 @@ pub(super) fn circuit_breaker(
         rollback: given.rollback(),
         reset_on_healthy_task: given.reset_on_healthy_task,
         threshold: threshold.transpose()?,
+        retry_first_deployment: given.retry_first_deployment(),
     }))
 }
 
@@ -112,6 +113,7 @@ pub(super) fn rollout(
             .as_ref()
             .map(early_success)
             .transpose()?,
+        min_ready_seconds: unsigned(given.min_ready_seconds, "minReadySeconds")?,
         analysis: TrafficAnalysis {
             rollback: analysis.rollback,
             error_permille: permille("errorPercent", analysis.error_percent)?,
@@ -223,6 +225,7 @@ pub(super) fn to_proto(spec: &ServiceSpec) -> ecs::DeploymentConfiguration {
                 enable: Some(one.enable),
                 rollback: Some(one.rollback),
                 reset_on_healthy_task: one.reset_on_healthy_task,
+                retry_first_deployment: one.retry_first_deployment.then_some(true),
                 threshold_configuration: one.threshold.map(|(kind, value)| {
                     ecs::ThresholdConfiguration {
                         r#type: name_of(&THRESHOLDS, kind),
@@ -257,6 +260,7 @@ pub(super) fn to_proto(spec: &ServiceSpec) -> ecs::DeploymentConfiguration {
                 source_service_revision_cleanup: name_of(&CLEANUPS, one.defers_cleanup),
             }
         }),
+        min_ready_seconds: rollout.min_ready_seconds.map(count),
         traffic_analysis: (analysis != TrafficAnalysis::default()).then(|| ecs::TrafficAnalysis {
             rollback: analysis.rollback,
             error_percent: analysis.error_permille.map(percent),

@@ -279,6 +279,7 @@ impl Entry<'_> {
             retried: counts.map(|counts| counts.retried.cast_signed()),
             failed: counts.map(|counts| counts.failed.cast_signed()),
             cut: counts.map(|counts| counts.cut.cast_signed()),
+            server_errors: counts.map(|counts| counts.server_errors.cast_signed()),
             comparison: still_worse
                 .or(deployment.comparison)
                 .or(compared)

@@ -40,6 +40,7 @@ pub(crate) fn view(
             retried: number(counts.retried),
             failed: number(counts.failed),
             cut: number(counts.cut),
+            server_errors: number(counts.server_errors),
         }
     };
     let reported = |one: Entry<'_>| {

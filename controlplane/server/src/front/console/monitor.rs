@@ -7,28 +7,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_console::overview::{self, Observed, Rows, Server};
-use roadstead_core::alarm::Action;
-use roadstead_core::document;
-use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::health::{self, Observed, Rows};
 use roadstead_proto::console::console_client::ConsoleClient;
-use roadstead_proto::console::{DescribeControlPlaneRequest, QueryMetricsRequest};
 use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use crate::api::Api;
-use crate::api::roadstead::metrics;
+use crate::api::roadstead::problems;
 use crate::clock;
-use crate::error::Refusal;
 
 const BETWEEN_OBSERVATIONS: Duration = Duration::from_secs(3);
 /// Longer than an election.
 const TIME_TO_CONFIRM: Duration = Duration::from_secs(3);
 const SHORTEST_REST: Duration = Duration::from_millis(50);
-const REQUESTS: &str =
-    "sum by (cluster, service, code) (increase(roadstead_deployment_answers_total[1m]))";
 
 /// Whether a majority of the servers confirms what this one knows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -101,7 +94,7 @@ impl Monitor {
             let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
             let (majority, observed) = observations.borrow_and_update().clone();
             let rows =
-                Arc::new(elsewhere(move || overview::rows(&state, &observed, clock::now())).await);
+                Arc::new(elsewhere(move || health::rows(&state, &observed, clock::now())).await);
             overviews.send_replace(Some(Overview { rows, majority }));
             rest(began).await;
             tokio::select! {
@@ -121,90 +114,12 @@ impl Monitor {
                     Majority::Lost
                 }
             };
-            let mut observed = Observed::default();
-            let outcomes = [
-                ("servers", self.observe_servers(&mut observed).await),
-                ("metrics", self.observe_traffic(&mut observed).await),
-                ("alarms", self.observe_state(&mut observed).await),
-            ];
-            for (part, outcome) in outcomes {
-                let problem = outcome
-                    .err()
-                    .map(|refusal| format!("They cannot be read: {}", refusal.into_message()));
-                observed.problems.insert(part, Vec::from_iter(problem));
-            }
+            let mut observed = problems::observe(&self.api).await;
+            let state = self.api.newest();
+            observed.without_room = elsewhere(move || health::without_room(&state)).await;
             observations.send_replace((majority, Arc::new(observed)));
             sleep(BETWEEN_OBSERVATIONS).await;
         }
-    }
-
-    async fn observe_servers(&self, observed: &mut Observed) -> Result<(), Refusal> {
-        let status = self
-            .client()
-            .await?
-            .describe_control_plane(DescribeControlPlaneRequest {})
-            .await?
-            .into_inner();
-        let servers = status.members.into_iter().map(|one| Server {
-            id: one.id(),
-            leads: one.leader(),
-            votes: one.voter(),
-            trouble: one.trouble,
-        });
-        observed.servers = servers.collect();
-        observed.load_balancers = status
-            .load_balancers
-            .into_iter()
-            .map(|one| (one.id().to_owned(), one.trouble))
-            .collect();
-        observed.problems.extend([
-            ("task network", status.network_problems),
-            ("registry", status.registry_problems),
-        ]);
-        Ok(())
-    }
-
-    async fn observe_traffic(&self, observed: &mut Observed) -> Result<(), Refusal> {
-        let request = QueryMetricsRequest {
-            query: Some(REQUESTS.to_owned()),
-            ..Default::default()
-        };
-        for series in metrics::query(&self.api, request).await?.series {
-            let label = |name| series.labels.get(name).map_or("", String::as_str);
-            let id = ServiceId {
-                cluster: ClusterName::new(label("cluster")),
-                service: ServiceName::new(label("service")),
-            };
-            let (traffic, count) = (
-                observed.traffic.entry(id).or_default(),
-                series.values.iter().sum::<f64>(),
-            );
-            traffic.requests += count;
-            if label("code") == "5xx" {
-                traffic.errors += count;
-            }
-        }
-        Ok(())
-    }
-
-    async fn observe_state(&self, observed: &mut Observed) -> Result<(), Refusal> {
-        let state = self.api.newest();
-        let (without_room, alarms) = elsewhere(move || {
-            (
-                overview::without_room(&state),
-                document::alarm::rules(&state),
-            )
-        })
-        .await;
-        observed.without_room = without_room;
-        let for_people = alarms?.into_iter().filter(|alarm| {
-            !alarm
-                .actions
-                .iter()
-                .any(|(_, action)| matches!(action, Action::Scale { .. }))
-        });
-        observed.alarms = for_people.map(|alarm| alarm.name).collect();
-        Ok(())
     }
 }
 

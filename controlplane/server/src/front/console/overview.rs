@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use roadstead_console::overview::{Kind, Row, changes};
+use roadstead_core::health::{Kind, Row, changes};
 use roadstead_core::id::ClusterName;
 use roadstead_core::principal::Principal;
 use serde::Serialize;

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_console::overview::{self, Kind};
+use roadstead_core::health::{self, Kind};
 use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, ServiceName, TaskId};
 use roadstead_core::state::service::Service;
 use roadstead_core::state::service::rollback::Rollback;
@@ -78,7 +78,7 @@ pub(super) async fn service(asked: &Asked) -> Outcome {
 pub(super) async fn task(asked: &Asked) -> Outcome {
     watch(asked, Kind::Task, |_, state, named| {
         let task = state.tasks.get(&TaskId::new(&named.name)).filter(|task| task.cluster == named.cluster())?;
-        Some(json!({"task": convert::task::to_proto(state, task), "row": overview::task(state, task, clock::now())}))
+        Some(json!({"task": convert::task::to_proto(state, task), "row": health::task(state, task, clock::now())}))
     })
     .await
 }
@@ -170,7 +170,7 @@ async fn watch(
 fn tasks<'a>(tab: &Tab, state: &ClusterState, tasks: impl Iterator<Item = &'a Arc<Task>>) -> Value {
     let now = clock::now();
     let mut all: Vec<_> = tasks
-        .map(|task| (task, overview::task(state, task, now)))
+        .map(|task| (task, health::task(state, task, now)))
         .collect();
     all.sort_by_key(|(task, row)| (task.stopped(), row.health, Reverse(task.created_at)));
     let shown = all

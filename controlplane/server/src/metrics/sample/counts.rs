@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::ClusterState;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::LastStatus;
+use roadstead_core::{ClusterState, health};
 
 use super::Round;
 
@@ -21,19 +21,18 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
             ("cluster", id.cluster.as_str()),
             ("service", id.service.as_str()),
         ];
-        let count = |status| {
-            state
-                .live_tasks_of(id)
-                .filter(|task| task.last_status == status)
-                .count() as f64
-        };
+        let (running, _unreachable) = health::running_tasks(state, service);
+        let tasks = state.live_tasks_of(id);
+        let pending = tasks
+            .filter(|task| task.last_status == LastStatus::Pending)
+            .count();
         round.gauge(
             "service_desired_tasks",
             &labels,
             service.spec.desired_count.into(),
         );
-        round.gauge("service_running_tasks", &labels, count(LastStatus::Running));
-        round.gauge("service_pending_tasks", &labels, count(LastStatus::Pending));
+        round.gauge("service_running_tasks", &labels, running as f64);
+        round.gauge("service_pending_tasks", &labels, pending as f64);
         let [services, ..] = clusters.entry(&id.cluster).or_default();
         *services += 1;
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentInstruction, AgentMessage, TaskReport};
@@ -132,6 +132,7 @@ impl<L: Log> Session<L> {
                         self.write(command).await?;
                     }
                 }
+                self.note_disk_pressure(heartbeat.disk_pressure).await;
                 if !heartbeat.end_notice.is_empty() {
                     self.drain(heartbeat.end_notice).await?;
                 }
@@ -140,6 +141,23 @@ impl<L: Log> Session<L> {
             Some(Message::Register(_)) | None => Err(Status::invalid_argument(
                 "a session registers once, with its first message",
             )),
+        }
+    }
+
+    async fn note_disk_pressure(&self, pressure: bool) {
+        let known = self
+            .log
+            .newest()
+            .container_instances
+            .get(&self.id)
+            .map(|one| one.disk_pressure);
+        if known == Some(!pressure) {
+            let command = Command::ReportInstanceCondition {
+                id: self.id.clone(),
+                condition: InstanceCondition::DiskPressure(pressure),
+            };
+            // The next heartbeat retries. The write fails for as long as an older server is a member.
+            drop(self.write(command).await);
         }
     }
 

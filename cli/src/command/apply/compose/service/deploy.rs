@@ -164,9 +164,17 @@ impl Service<'_> {
             match (name.as_str(), text(value).as_deref()) {
                 ("order", Some("start-first")) => self.starts_first = true,
                 ("order", Some("stop-first")) => self.replace(0, 100),
-                ("failure_action", Some(action @ ("rollback" | "pause"))) => {
+                ("monitor", _) => {
+                    let seconds = self.amount(&member, value, seconds, "10s");
+                    let configuration = self
+                        .request
+                        .deployment_configuration
+                        .get_or_insert_default();
+                    configuration.min_ready_seconds = seconds.map(|seconds| seconds.min(300));
+                }
+                ("failure_action", Some(action @ ("rollback" | "pause" | "continue"))) => {
                     let breaker = DeploymentCircuitBreaker {
-                        enable: Some(true),
+                        enable: Some(action != "continue"),
                         rollback: Some(action == "rollback"),
                         ..DeploymentCircuitBreaker::default()
                     };
@@ -184,8 +192,42 @@ impl Service<'_> {
         }
     }
 
+    /// Keeps two tasks from writing to the same files, and a service with a bind mount on the host that has its data.
+    pub(super) fn protect_files(&mut self) {
+        let is_daemon = self.request.scheduling_strategy.is_some();
+        let is_single = !is_daemon && self.request.desired_count <= Some(1);
+        // A daemon never has two tasks on a host.
+        if self.starts_first && !is_daemon {
+            self.replace(100, 200);
+        } else if self.keeps_files || (self.writes_to_host && is_single) {
+            // As Compose itself does.
+            self.replace(0, 100);
+        }
+        if self.writes_to_host && is_single {
+            self.request
+                .placement_constraints
+                .push(constraint("sameInstance"));
+        } else if self.writes_to_host && !is_daemon {
+            self.leave_out(
+                "volumes",
+                "replicas on different hosts do not share a writable bind mount; use a named volume, or add `:ro`",
+            );
+        }
+        let configuration = self
+            .request
+            .deployment_configuration
+            .as_mut()
+            .filter(|_| is_daemon);
+        if configuration.is_some_and(|one| one.min_ready_seconds.take().is_some()) {
+            self.leave_out(
+                "deploy.update_config.monitor",
+                "not supported with `mode: global`",
+            );
+        }
+    }
+
     /// Says how many tasks a deployment keeps, and how many there may be meanwhile.
-    pub(super) fn replace(&mut self, minimum_healthy_percent: i32, maximum_percent: i32) {
+    fn replace(&mut self, minimum_healthy_percent: i32, maximum_percent: i32) {
         let configuration = &mut self.request.deployment_configuration;
         let configuration = configuration.get_or_insert_default();
         configuration.minimum_healthy_percent = Some(minimum_healthy_percent);

@@ -82,11 +82,11 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeTaskDefinitionRequest,
 ) -> Result<DescribeTaskDefinitionResponse, Refusal> {
-    let (family, revision) = name::task_definition(request.task_definition.as_deref())?;
     if let Some(other) = request.include.iter().find(|one| *one != "TAGS") {
         return Err(unknown("include", other, "TAGS").into());
     }
     let state = api.read().await?;
+    let (family, revision) = name::revision(&state, request.task_definition.as_deref())?;
     let found = match revision {
         Some(revision) => state
             .task_definitions

@@ -24,10 +24,12 @@ use crate::convert::within;
 use crate::error::Refusal;
 
 operations! {
+    [aws(ElasticLoadBalancing), grpc(elb::elb_rpc)] {
+        SetSecurityGroups: network::set_security_groups, write(Global(Operator)).on(&[on::elb::load_balancer]);
+    }
     [aws(ElasticLoadBalancing)] {
         ModifyLoadBalancerAttributes: attribute::modify, write(Global(Operator)).on(&[on::elb::load_balancer]);
         DescribeLoadBalancerAttributes: attribute::describe, read(InAnyCluster(Viewer)).on(&[on::elb::load_balancer]);
-        SetSecurityGroups: network::set_security_groups, write(Global(Operator)).on(&[on::elb::load_balancer]);
         SetSubnets: network::set_subnets, write(Global(Operator)).on(&[on::elb::load_balancer]);
         SetIpAddressType: network::set_ip_address_type, write(Global(Operator)).on(&[on::elb::load_balancer]);
         DescribeTags: super::tag::describe, read(InAnyCluster(Viewer)).on(&[on::elb::any]);
@@ -61,6 +63,7 @@ pub(super) async fn create(
             }
         },
         subnets: request.subnets,
+        enforces_security_groups: !request.security_groups.is_empty(),
         security_groups: request.security_groups,
         ip_address_type: network::ip_address_type(request.ip_address_type)?,
         attributes: std::collections::BTreeMap::new(),

@@ -319,10 +319,7 @@ async fn read(
         bytes += message.len();
         found.push(Event {
             // The same each time, so that clients can tell what they have seen.
-            event_id: format!(
-                "{}/{}/{timestamp}/{number:06}",
-                stream.task, stream.container
-            ),
+            event_id: format!("{}/{}/{timestamp}/{number}", stream.task, stream.container),
             log_stream_name: stream.name.clone(),
             timestamp,
             message,

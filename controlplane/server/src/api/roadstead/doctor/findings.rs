@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
+use roadstead_core::health::{Health, Kind, Row};
 use roadstead_proto::console::{
     AgentFacts, ControlPlaneMember, DescribeControlPlaneResponse, RoleFacts, RoleReport,
 };
 
 use crate::convert::date;
 
-pub(super) const CHECKS: [&str; 10] = [
+pub(super) const CHECKS: [&str; 11] = [
     "roles",
+    "health",
     "versions",
     "clocks",
     "disks",
@@ -138,6 +140,31 @@ pub(super) fn of(
         .0
         .sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     findings.0
+}
+
+/// Turns a row that is down or degraded into a finding. A one-off task that has failed is its owner's concern.
+pub(super) fn from_health(row: Row) -> Option<Finding> {
+    let cluster = row
+        .cluster
+        .as_ref()
+        .filter(|name| name.as_str() != "default");
+    let cluster = cluster.map_or_else(String::new, |name| format!(" --cluster {name}"));
+    let advice = match row.kind {
+        Kind::Task => return None,
+        Kind::Service | Kind::Instance => format!("Run `ctl why {}{cluster}`.", row.name),
+        Kind::Alarm => format!("Run `ctl alarm describe {}`.", row.name),
+        Kind::Certificate => "Run `ctl certificate list`.".to_owned(),
+        Kind::Server | Kind::LoadBalancer | Kind::ControlPlane => {
+            "Check the servers' journals.".to_owned()
+        }
+    };
+    Some(Finding {
+        severity: Severity::of(row.health == Health::Down),
+        check: "health",
+        about: format!("{} {}", row.kind.name(), row.name),
+        found: row.reason?,
+        advice,
+    })
 }
 
 fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneResponse, now: f64) {
@@ -367,7 +394,8 @@ mod tests {
             ..status
         };
         let found = of(&status, &[sound, sick], false, 0.0);
-        for check in CHECKS {
+        // `from_health` makes the findings of the health check.
+        for check in CHECKS.into_iter().filter(|check| *check != "health") {
             assert_eq!(
                 found.iter().filter(|one| one.check == check).count(),
                 1,

@@ -32,7 +32,7 @@ pub(in crate::api::table) fn registered<'a>(
     state: &'a ClusterState,
     name: &str,
 ) -> Option<&'a Arc<TaskDefinition>> {
-    let (family, revision) = name::task_definition(Some(name)).ok()?;
+    let (family, revision) = name::revision(state, Some(name)).ok()?;
     match revision {
         Some(revision) => {
             let id = TaskDefinitionId { family, revision };
@@ -91,14 +91,16 @@ pub(crate) fn instance(subject: &Subject<'_>) -> Vec<String> {
 }
 
 pub(crate) fn definition(subject: &Subject<'_>) -> Vec<String> {
-    by_name(
-        subject,
-        &["taskDefinition", "taskDefinitions"],
-        &|name| match registered(subject.state, name) {
+    // The whole text is resolved, because a service's ARN stands for its revision.
+    subject.each(&["taskDefinition", "taskDefinitions"], |text| {
+        Some(match registered(subject.state, text) {
             Some(known) => subject.state.arns().task_definition(&known.id),
-            None => ecs_arn(subject, &format!("task-definition/{name}")),
-        },
-    )
+            None => ecs_arn(
+                subject,
+                &format!("task-definition/{}", arn::short_name(text)),
+            ),
+        })
+    })
 }
 
 pub(crate) fn family(subject: &Subject<'_>) -> Vec<String> {

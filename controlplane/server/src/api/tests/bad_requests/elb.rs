@@ -45,6 +45,7 @@ fn load_balancers(fixture: &Fixture) -> Vec<Case> {
         ),
         refused("DeleteLoadBalancer", unknown(), NO_BALANCER, "nothing"),
         refused("DeleteLoadBalancer", used, IN_USE, "service"),
+        refused("SetSecurityGroups", unknown(), NO_BALANCER, "nothing"),
         refused("DescribeListeners", unknown(), NO_BALANCER, "nothing"),
     ]
 }

@@ -31,7 +31,7 @@ pub(super) async fn call(server: &Server, name: &str, request: &Value) -> Result
             DeleteLoadBalancer DeleteRule DeleteTargetGroup DescribeListenerAttributes DescribeListenerCertificates
             DescribeListeners DescribeLoadBalancers DescribeRules DescribeTargetGroupAttributes DescribeTargetGroups
             DescribeTargetHealth ModifyListener ModifyListenerAttributes ModifyRule ModifyTargetGroup
-            ModifyTargetGroupAttributes RemoveListenerCertificates SetRulePriorities
+            ModifyTargetGroupAttributes RemoveListenerCertificates SetRulePriorities SetSecurityGroups
         }
         acm::acm_rpc {
             DeleteCertificate DescribeCertificate ImportCertificate ListCertificates RenewCertificate RequestCertificate

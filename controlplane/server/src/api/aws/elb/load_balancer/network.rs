@@ -1,8 +1,8 @@
-//! Subnets and security groups of a load balancer. They are checked and kept: every host that balances load serves every listener.
+//! Subnets and security groups of a load balancer. Subnets are only checked and stored, because every node serves every listener.
 
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::{ClusterState, Rejection};
-use roadstead_proto::elb::AvailabilityZone;
+use roadstead_proto::elb::{AvailabilityZone, SetSecurityGroupsRequest, SetSecurityGroupsResponse};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
@@ -41,19 +41,7 @@ pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, R
     }
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct SetSecurityGroupsRequest {
-    load_balancer_arn: Option<String>,
-    security_groups: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct SetSecurityGroupsResponse {
-    security_group_ids: Vec<String>,
-}
-
+/// Also confirms groups that version 0.2.0 stored without enforcing them.
 pub(super) async fn set_security_groups(
     api: &Api,
     request: SetSecurityGroupsRequest,
@@ -66,6 +54,7 @@ pub(super) async fn set_security_groups(
     check(&*api.read().await?, &wanted)?;
     let settings = change(api, &name, |_, settings| {
         settings.security_groups.clone_from(&wanted.security_groups);
+        settings.enforces_security_groups = !wanted.security_groups.is_empty();
         Ok(())
     });
     Ok(SetSecurityGroupsResponse {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::action::why::Subject;
-use roadstead_core::deployment::passes_checks;
-use roadstead_core::state::service::{Failure, Service, ServiceStatus};
-use roadstead_core::wording;
-use roadstead_core::{ClusterState, Timestamp};
+use crate::action::why::Subject;
+use crate::deployment::passes_checks;
+use crate::state::service::{Failure, Service, ServiceStatus};
+use crate::state::task::LastStatus;
+use crate::wording;
+use crate::{ClusterState, Timestamp};
 
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
 
@@ -46,6 +47,27 @@ impl Facts {
     }
 }
 
+/// Counts the tasks of a service that are known to run, and those that last ran on a host whose agent is not connected.
+///
+/// A task on such a host counts as running while load balancers find it healthy.
+#[must_use]
+pub fn running_tasks(state: &ClusterState, service: &Service) -> (usize, usize) {
+    let is_checked =
+        !service.spec.load_balancers.is_empty() && !state.load_balancer_nodes.is_empty();
+    let (mut running, mut unreachable) = (0, 0);
+    let tasks = state.live_tasks_of(&service.id);
+    for task in tasks.filter(|task| task.last_status == LastStatus::Running) {
+        let host = state.container_instances.get(&task.container_instance);
+        let is_connected = host.is_some_and(|host| host.agent_connected);
+        if is_connected || (is_checked && passes_checks(state, service, task)) {
+            running += 1;
+        } else {
+            unreachable += 1;
+        }
+    }
+    (running, unreachable)
+}
+
 /// Returns `None` for a service that is gone.
 pub(super) fn row(
     state: &ClusterState,
@@ -58,12 +80,14 @@ pub(super) fn row(
     }
     let (id, spec) = (&service.id, &service.spec);
     let is_balanced = !spec.load_balancers.is_empty();
+    let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let (mut serving, mut hosts, mut of_task) = (0, BTreeSet::new(), None);
     for one in state.live_tasks_of(id) {
         let host = state.container_instances.get(&one.container_instance);
         // Load balancers see for themselves whether a task on a silent host answers.
         match host.filter(|host| {
-            (is_balanced || host.agent_connected) && passes_checks(state, service, one)
+            ((is_balanced && !lacks_balancer) || host.agent_connected)
+                && passes_checks(state, service, one)
         }) {
             Some(host) => {
                 serving += 1;
@@ -72,7 +96,6 @@ pub(super) fn row(
             None => of_task = of_task.or_else(|| task::trouble(state, one, now)),
         }
     }
-    let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let errors = error_percent(traffic);
     let troubles = [
         lacks_balancer.then(|| {

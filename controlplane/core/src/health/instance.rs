@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::action::why::Subject;
-use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
-use roadstead_core::{ClusterState, cost};
+use crate::action::why::Subject;
+use crate::id::ContainerInstanceId;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::{ClusterState, Timestamp, cost};
 
 use super::{Health, Kind, Observed, Row};
 
@@ -14,10 +14,13 @@ pub(super) fn row(
     state: &ClusterState,
     host: &ContainerInstance,
     observed: &Observed,
+    now: Timestamp,
 ) -> Option<Row> {
+    let conditions = conditions(host, now);
     let health = match host.status {
         InstanceStatus::Inactive => return None,
         _ if !host.agent_connected => Health::Down,
+        _ if !conditions.is_empty() => Health::Degraded,
         InstanceStatus::Active => Health::Healthy,
         InstanceStatus::Draining if !host.drained_by.is_empty() => Health::Degraded,
         InstanceStatus::Draining if state.live_tasks_on(&host.id).next().is_some() => {
@@ -31,6 +34,7 @@ pub(super) fn row(
             .iter()
             .map(|daemon| format!("Its critical daemon {daemon} has failed. "));
         daemons
+            .chain(conditions.iter().map(|condition| format!("{condition} ")))
             .chain([Subject::Instance(host.id.clone()).summary(state, &host.cluster)])
             .collect()
     });
@@ -55,6 +59,24 @@ pub(super) fn row(
             detail,
         )
     })
+}
+
+/// Describes the conditions that were reported for an instance and still hold.
+fn conditions(host: &ContainerInstance, now: Timestamp) -> Vec<String> {
+    let disk = host
+        .disk_pressure
+        .then(|| "Its disk is nearly full, so it gets no new tasks.".to_owned());
+    let clone = host
+        .rejected_clone
+        .as_ref()
+        .filter(|one| one.is_recent(now));
+    let clone = clone.filter(|one| one.address != host.address).map(|one| {
+        format!(
+            "It is registered at {}, and an agent at {} claims the same identity. If that host is a clone, run `ctl agent delete` there and join it again.",
+            host.address, one.address
+        )
+    });
+    disk.into_iter().chain(clone).collect()
 }
 
 /// Has the scheduler place the tasks of each cluster's fullest instances on the others, and returns those for which it cannot.

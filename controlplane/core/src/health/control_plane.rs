@@ -1,8 +1,8 @@
 //! The health of what all clusters share: servers, load balancers, certificates, alarms, the task network and the registry.
 
-use roadstead_core::state::alarm::AlarmState;
-use roadstead_core::state::certificate::Certificate;
-use roadstead_core::{ClusterState, Timestamp};
+use crate::state::alarm::AlarmState;
+use crate::state::certificate::Certificate;
+use crate::{ClusterState, Timestamp};
 
 use super::{Health, Kind, Observed, Row, sentence};
 
@@ -142,7 +142,7 @@ fn alarm(state: &ClusterState, name: &str) -> Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::overview::Server;
+    use crate::health::Server;
 
     #[test]
     fn a_server_is_a_risk_when_the_majority_has_none_to_spare() {

@@ -1,6 +1,7 @@
-//! Says of everything that runs whether it is well, and if not, why: a pure function of a snapshot and of what a server has observed.
+//! The health of every service, task, host and part of the control plane, with the reason when it is not healthy.
 //!
-//! `service`, `task` and `instance` judge the things of clusters, and `control_plane` what they share.
+//! The console, `ctl status` and `ctl doctor` all show these rows, so they cannot disagree. The rows are a pure function of a snapshot
+//! and of a server's observations. `service`, `task` and `instance` judge the resources of clusters, and `control_plane` what they share.
 
 mod control_plane;
 mod instance;
@@ -10,11 +11,13 @@ mod task;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
-use roadstead_core::{ClusterState, Timestamp};
+use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
+use crate::{ClusterState, Timestamp};
 use serde::Serialize;
 
 pub use instance::without_room;
+pub use service::running_tasks;
+
 pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
@@ -48,6 +51,22 @@ pub enum Kind {
     Alarm,
     /// A part of it, such as the registry.
     ControlPlane,
+}
+
+impl Kind {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Service => "service",
+            Self::Task => "task",
+            Self::Instance => "instance",
+            Self::Server => "server",
+            Self::LoadBalancer => "load balancer",
+            Self::Certificate => "certificate",
+            Self::Alarm => "alarm",
+            Self::ControlPlane => "control plane",
+        }
+    }
 }
 
 /// One thing with its health.
@@ -177,9 +196,18 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
         state
             .container_instances
             .values()
-            .filter_map(|one| instance::row(state, one, observed)),
+            .filter_map(|one| instance::row(state, one, observed, now)),
     );
     rows.into_iter().map(|row| (row.key(), row)).collect()
+}
+
+/// Returns the rows that are down or degraded, the worst first.
+#[must_use]
+pub fn problems(rows: Rows) -> Vec<Row> {
+    let all = rows.into_values();
+    let mut problems: Vec<Row> = all.filter(|row| row.health <= Health::Degraded).collect();
+    problems.sort_by_key(|row| row.health);
+    problems
 }
 
 /// Returns what turns `old` into `new`: a row, or `None` for one that is gone.

@@ -1,10 +1,8 @@
 //! The health of a task.
 
-use roadstead_core::deployment::{Fitness, fitness, passes_checks};
-use roadstead_core::state::task::{
-    DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task,
-};
-use roadstead_core::{ClusterState, Timestamp};
+use crate::deployment::{Fitness, fitness, passes_checks};
+use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task};
+use crate::{ClusterState, Timestamp};
 
 use super::{Health, Kind, Row, sentence};
 
@@ -76,7 +74,15 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
     let is_in_grace = state
         .service_of(task)
         .is_some_and(|service| fitness(state, service, task, now) == Fitness::Pending);
-    let what = if host.agent_connected {
+    let mut containers = task.containers.iter();
+    let blocked = containers.find_map(|one| {
+        one.reason
+            .as_ref()
+            .filter(|_| one.last_status == LastStatus::Pending)
+    });
+    let what = if let Some(reason) = blocked.filter(|_| host.agent_connected) {
+        format!("cannot start: {reason}")
+    } else if host.agent_connected {
         failed_check(task).filter(|_| !is_in_grace)?
     } else {
         format!("is on {}, whose agent is not connected", host.host_name)

@@ -1,0 +1,178 @@
+//! Decides when a disk is too full, and which tasks are to blame.
+
+use crate::task::TaskId;
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+/// What Fargate gives every task.
+const MIN_DEFAULT_LIMIT: u64 = 20 * GIB;
+
+/// A task to kill, with the reason that its user sees.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Eviction {
+    pub(crate) task: TaskId,
+    pub(crate) reason: String,
+}
+
+/// A file system, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Space {
+    pub(super) free: u64,
+    pub(super) total: u64,
+}
+
+/// What a task has written to its containers' writable layers and its task volumes.
+#[derive(Debug)]
+pub(super) struct Usage {
+    pub(super) task: TaskId,
+    pub(super) bytes: u64,
+    /// When the disk last had enough space.
+    pub(super) earlier_bytes: u64,
+    /// 0 is the default. `None` until the control plane has sent the task, because its limit may be above the default.
+    pub(super) limit_gib: Option<u32>,
+}
+
+impl Space {
+    /// Returns the space that tasks must leave to servers, the agent and the rest of the host.
+    fn reserve(self) -> u64 {
+        (self.total / 10).min(GIB)
+    }
+
+    /// Orders file systems by how close they are to their reserve.
+    pub(super) fn headroom(self) -> i128 {
+        i128::from(self.free) - i128::from(self.reserve())
+    }
+
+    pub(super) fn is_low(self) -> bool {
+        self.free < self.reserve()
+    }
+
+    /// Pressure ends later than it begins, so that it does not flap.
+    pub(super) fn is_under_pressure(self, was_under_pressure: bool) -> bool {
+        let halves = if was_under_pressure { 4 } else { 3 };
+        self.free < self.reserve() * halves / 2
+    }
+
+    fn limit(self, gib: u32) -> u64 {
+        match gib {
+            0 => (self.total / 2).max(MIN_DEFAULT_LIMIT),
+            gib => u64::from(gib) * GIB,
+        }
+    }
+}
+
+/// Returns the tasks that exceed their limit and, if space is low, those that are using it up.
+///
+/// When something else fills the disk, such as a database's volume, killing small or steady tasks would cause an outage and free little.
+/// The largest steady task goes only when almost no space is left.
+pub(super) fn evictions(space: Space, tasks: &[Usage]) -> Vec<Eviction> {
+    let is_large = |task: &&Usage| space.is_low() && task.bytes >= space.reserve() / 8;
+    let large = || tasks.iter().filter(is_large);
+    let mut offenders: Vec<&Usage> = large()
+        .filter(|task| task.bytes >= task.earlier_bytes + MIB)
+        .collect();
+    if offenders.is_empty() && space.free < space.reserve() / 8 {
+        offenders.extend(large().max_by_key(|task| task.bytes));
+    }
+    let evict = |task: &Usage| {
+        let used = task.bytes / MIB;
+        let limit = task.limit_gib.map(|gib| space.limit(gib));
+        let reason = if let Some(limit) = limit.filter(|limit| task.bytes > *limit) {
+            format!(
+                "the task wrote {used} MiB to its own file systems, and its limit is {} GiB. Raise ephemeralStorage, or store the data in a shared volume",
+                limit / GIB
+            )
+        } else if offenders.iter().any(|one| one.task == task.task) {
+            format!(
+                "the task wrote {used} MiB to its own file systems, and its host had only {} MiB of disk space left",
+                space.free / MIB
+            )
+        } else {
+            return None;
+        };
+        Some(Eviction {
+            task: task.task.clone(),
+            reason,
+        })
+    };
+    tasks.iter().filter_map(evict).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn disk(free_mib: u64) -> Space {
+        Space {
+            free: free_mib * MIB,
+            total: 100 * GIB,
+        }
+    }
+
+    fn task(name: &str, earlier_mib: u64, mib: u64) -> Usage {
+        Usage {
+            task: TaskId::parse(name).unwrap(),
+            bytes: mib * MIB,
+            earlier_bytes: earlier_mib * MIB,
+            limit_gib: Some(0),
+        }
+    }
+
+    fn evicted(space: Space, tasks: &[Usage]) -> Vec<String> {
+        evictions(space, tasks)
+            .iter()
+            .map(|one| one.task.to_string())
+            .collect()
+    }
+
+    #[test]
+    fn a_task_is_evicted_above_its_own_limit_or_half_of_the_disk() {
+        let limited = |limit_gib| {
+            [Usage {
+                limit_gib,
+                ..task("a", 0, 60_000)
+            }]
+        };
+        assert!(evicted(disk(30_000), &[task("a", 0, 50_000)]).is_empty());
+        assert!(evicted(disk(30_000), &limited(Some(80))).is_empty());
+        assert!(evicted(disk(30_000), &limited(None)).is_empty());
+        let [eviction] = evictions(disk(30_000), &limited(Some(0)))
+            .try_into()
+            .unwrap();
+        assert!(
+            eviction.reason.contains("60000 MiB") && eviction.reason.contains("limit is 50 GiB")
+        );
+    }
+
+    #[test]
+    fn low_space_evicts_every_large_task_that_grows() {
+        let tasks = [
+            task("a", 0, 900),
+            task("b", 800, 850),
+            task("steady", 5000, 5000),
+            task("small", 0, 20),
+        ];
+        assert!(evicted(disk(1100), &tasks).is_empty());
+        assert_eq!(evicted(disk(900), &tasks), ["a", "b"]);
+    }
+
+    #[test]
+    fn a_steady_task_is_evicted_only_from_a_disk_that_is_almost_full() {
+        let tasks = [
+            task("a", 300, 300),
+            task("b", 5000, 5000),
+            task("small", 20, 20),
+        ];
+        assert!(evicted(disk(500), &tasks).is_empty());
+        assert_eq!(evicted(disk(50), &tasks), ["b"]);
+        assert!(evicted(disk(0), &tasks[2..]).is_empty());
+    }
+
+    #[test]
+    fn pressure_begins_before_evictions_and_does_not_flap() {
+        let pressure = |free_mib, before| disk(free_mib).is_under_pressure(before);
+        assert!(pressure(1500, false) && !disk(1500).is_low());
+        assert!(!pressure(1800, false) && pressure(1800, true));
+        assert!(!pressure(2100, true));
+    }
+}

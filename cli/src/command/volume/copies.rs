@@ -1,0 +1,69 @@
+//! `ctl volume copies`, `ctl volume use` and `ctl volume delete --copy`
+
+use roadstead_client::proto::console::{ListVolumeCopiesRequest, VolumeCopyRequest};
+
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output;
+use crate::output::terminal::plain;
+
+pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
+    let request = ListVolumeCopiesRequest {
+        cluster: connection.cluster.clone(),
+    };
+    let response = connection
+        .console(async |mut console| console.list_volume_copies(request.clone()).await)
+        .await?;
+    for host in &response.unreachable_hosts {
+        eprintln!("warning: cannot list the copies on host {}", plain(host));
+    }
+    connection.show(&response, |response| {
+        output::volume::copies(&response.copies)
+    })
+}
+
+pub(super) async fn use_copy(
+    connection: &Connection,
+    name: String,
+    copy: String,
+) -> Result<(), Error> {
+    let request = request(connection, name, copy);
+    let copy = connection
+        .console(async |mut console| console.use_volume_copy(request.clone()).await)
+        .await?;
+    connection.show(&copy, |copy| {
+        plain(&format!(
+            "volume {} uses copy {} on host {}",
+            copy.name(),
+            copy.copy(),
+            copy.host_name()
+        ))
+    })
+}
+
+pub(super) async fn delete(
+    connection: &Connection,
+    name: String,
+    copy: String,
+) -> Result<(), Error> {
+    let request = request(connection, name, copy);
+    let copy = connection
+        .console(async |mut console| console.delete_volume_copy(request.clone()).await)
+        .await?;
+    connection.show(&copy, |copy| {
+        plain(&format!(
+            "host {} will delete copy {} of volume {}",
+            copy.host_name(),
+            copy.copy(),
+            copy.name()
+        ))
+    })
+}
+
+fn request(connection: &Connection, name: String, copy: String) -> VolumeCopyRequest {
+    VolumeCopyRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(name),
+        copy: Some(copy),
+    }
+}

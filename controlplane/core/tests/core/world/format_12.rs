@@ -1,0 +1,70 @@
+//! The data that format 12 adds, for its fixture.
+
+use roadstead_core::Command;
+use roadstead_core::id::VolumeId;
+use roadstead_core::scheduler::Constraint;
+use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
+use roadstead_core::state::service::{CircuitBreaker, ServiceUpdate};
+
+use super::World;
+
+impl World {
+    pub(crate) fn keep_what_format_12_adds(&mut self) {
+        let mut update = ServiceUpdate::default();
+        update.rollout.min_ready_seconds = Some(10);
+        update.settings.placement_constraints = Some(vec![Constraint::SameInstance]);
+        update.circuit_breaker = Some(CircuitBreaker {
+            retry_first_deployment: true,
+            ..CircuitBreaker::default()
+        });
+        self.update(0, update);
+
+        let mut definition = self.state.task_definitions[&self.service(0).spec.task_definition]
+            .content
+            .clone();
+        definition.ephemeral_storage_gib = Some(30);
+        self.must(&Command::RegisterTaskDefinition {
+            definition,
+            at: self.now,
+        });
+
+        let clone = RejectedClone {
+            address: "10.0.0.9".to_owned(),
+            first_seen_at: self.now,
+            seen_at: self.now,
+        };
+        for condition in [
+            InstanceCondition::DiskPressure(true),
+            InstanceCondition::Cloned(clone),
+        ] {
+            let id = self.instances[0].clone();
+            self.must(&Command::ReportInstanceCondition { id, condition });
+        }
+
+        let balancer = self
+            .state
+            .load_balancers
+            .values()
+            .next()
+            .expect("web has a load balancer")
+            .clone();
+        let mut settings = balancer.settings.clone();
+        settings.enforces_security_groups = true;
+        self.must(&Command::ModifyLoadBalancer {
+            name: balancer.name.clone(),
+            settings,
+            before: balancer.settings.clone(),
+        });
+
+        let id = VolumeId {
+            cluster: super::cluster(),
+            name: "copied".to_owned(),
+        };
+        self.must(&Command::UseVolumeCopy {
+            id,
+            container_instance: self.instances[0].clone(),
+            generation: 7,
+            at: self.now,
+        });
+    }
+}

@@ -1,0 +1,156 @@
+//! Releases that pass their checks and then crash, and where a rollback goes.
+
+use roadstead_core::state::service::{CircuitBreaker, RolloutState, Service, ServiceUpdate};
+use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
+
+use crate::fleet::{Fleet, service};
+
+/// `web` has two tasks, and the defaults that `ctl` gives it.
+fn with_safe_defaults() -> Fleet {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.create("web", 2, |spec| {
+        spec.rollout.min_ready_seconds = Some(10);
+        spec.deployment_configuration.circuit_breaker = Some(CircuitBreaker {
+            enable: true,
+            rollback: true,
+            retry_first_deployment: true,
+            ..CircuitBreaker::default()
+        });
+    });
+    fleet
+}
+
+fn web(fleet: &Fleet) -> &Service {
+    &fleet.state.services[&service("web")]
+}
+
+fn release(fleet: &mut Fleet) {
+    let task_definition = Some(fleet.register("web", |_| {}));
+    fleet.begin_update(
+        "web",
+        ServiceUpdate {
+            task_definition,
+            ..ServiceUpdate::default()
+        },
+    );
+}
+
+fn of_revision(fleet: &Fleet, revision: u32) -> Vec<Task> {
+    let mut tasks = fleet.wanted("web");
+    tasks.retain(|task| task.task_definition.revision.get() == revision);
+    tasks
+}
+
+/// Every task of the revision is healthy for a few seconds, and then exits.
+fn crash_loop(fleet: &mut Fleet, revision: u32, rounds: u32) {
+    for _ in 0..rounds {
+        fleet.run_well_for(6);
+        for task in of_revision(fleet, revision) {
+            fleet.report(&task.id, LastStatus::Stopped, HealthStatus::Healthy);
+        }
+    }
+}
+
+/// Does what `ctl service rollback` does, and returns the revision that it chose.
+fn roll_back(fleet: &mut Fleet) -> Option<u32> {
+    let target = web(fleet).rollback_target()?.clone();
+    let update = ServiceUpdate {
+        task_definition: Some(target.clone()),
+        rolls_back: true,
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", update);
+    fleet.run_well_for(5);
+    assert_eq!(
+        web(fleet).primary().rollout_state,
+        RolloutState::Completed,
+        "a rollback does not wait"
+    );
+    Some(target.revision.get())
+}
+
+#[test]
+fn a_release_that_becomes_healthy_and_crashes_never_replaces_the_old_tasks() {
+    let mut fleet = with_safe_defaults();
+    fleet.run_well_for(15);
+    let ids = |tasks: Vec<Task>| Vec::from_iter(tasks.into_iter().map(|task| task.id));
+    let before = ids(of_revision(&fleet, 1));
+    release(&mut fleet);
+    crash_loop(&mut fleet, 2, 5);
+    assert_eq!(ids(fleet.wanted("web")), before);
+    let mut deployments = web(&fleet).all_deployments(fleet.now);
+    let (failed, _) = deployments.nth(1).unwrap();
+    assert_eq!(failed.rollout_state, RolloutState::Failed);
+    assert_eq!(failed.rolled_back_by, Some(web(&fleet).primary().id));
+}
+
+#[test]
+fn a_good_release_waits_once_even_if_it_replaces_one_task_at_a_time() {
+    let mut fleet = with_safe_defaults();
+    let one_at_a_time = ServiceUpdate {
+        desired_count: Some(4),
+        maximum_percent: Some(125),
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", one_at_a_time);
+    fleet.run_well_for(15);
+    release(&mut fleet);
+    fleet.run_well_for(10);
+    assert_eq!(of_revision(&fleet, 1).len(), 4);
+    assert_eq!(web(&fleet).problem, None);
+    fleet.run_well_for(10);
+    assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
+}
+
+#[test]
+fn a_first_deployment_that_crashes_neither_completes_nor_gives_up() {
+    let mut fleet = with_safe_defaults();
+    crash_loop(&mut fleet, 1, 5);
+    assert_eq!(
+        web(&fleet).primary().rollout_state,
+        RolloutState::InProgress
+    );
+    fleet.run_well_for(60);
+    assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
+    release(&mut fleet);
+    fleet.run_well_for(20);
+    assert_eq!(roll_back(&mut fleet), Some(1), "it worked in the end");
+}
+
+#[test]
+fn a_rollback_never_returns_to_a_revision_that_was_rolled_back() {
+    let mut fleet = with_safe_defaults();
+    for _ in 0..2 {
+        fleet.run_well_for(20);
+        release(&mut fleet);
+    }
+    fleet.run_well_for(20);
+    assert_eq!(
+        [(); 3].map(|()| roll_back(&mut fleet)),
+        [Some(2), Some(1), None]
+    );
+}
+
+#[test]
+fn a_rollback_skips_a_revision_that_completed_and_then_kept_crashing() {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.create("web", 2, |_| {});
+    fleet.run_well_for(5);
+    release(&mut fleet);
+    crash_loop(&mut fleet, 2, 3);
+    assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
+    release(&mut fleet);
+    fleet.run_well_for(5);
+    assert_eq!(roll_back(&mut fleet), Some(1));
+}
+
+#[test]
+fn a_revision_serves_only_once_its_deployment_has_completed() {
+    let mut fleet = with_safe_defaults();
+    fleet.run_well_for(15);
+    release(&mut fleet);
+    fleet.run_well_for(5);
+    assert_eq!(web(&fleet).serving_revision().revision.get(), 1);
+    fleet.run_well_for(15);
+    assert_eq!(web(&fleet).serving_revision().revision.get(), 2);
+}

@@ -1,0 +1,119 @@
+//! The copies of shared volumes that hosts have on disk, whether or not the state knows them.
+
+use futures_util::future::join_all;
+use roadstead_core::id::{ContainerInstanceId, VolumeId};
+use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::volume::VolumeFiles;
+use roadstead_core::{Command, Rejection};
+use roadstead_proto::console::{
+    ListVolumeCopiesRequest, ListVolumeCopiesResponse, VolumeCopy, VolumeCopyRequest,
+};
+
+use crate::api::Api;
+use crate::clock;
+use crate::convert::{given, name};
+use crate::error::Refusal;
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListVolumeCopiesRequest,
+) -> Result<ListVolumeCopiesResponse, Refusal> {
+    let reign = api.services.reigns.current()?;
+    let state = api.read().await?;
+    let cluster = name::cluster(request.cluster.as_deref());
+    state.active_cluster(&cluster)?;
+    let hosts = state.container_instances.values();
+    let hosts =
+        hosts.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let usage = &api.services.metrics.usage;
+    let asked = hosts.map(async |host| (host, usage.volume_copies(&reign, &host.id).await));
+    let mut response = ListVolumeCopiesResponse::default();
+    for (host, copies) in join_all(asked).await {
+        let describe = |copy: VolumeCopy| {
+            let id = VolumeId {
+                cluster: cluster.clone(),
+                name: copy.name().to_owned(),
+            };
+            let current = state.volumes.get(&id).is_some_and(|volume| {
+                volume.container_instance == host.id && volume.generation.to_string() == copy.copy()
+            });
+            VolumeCopy {
+                container_instance: Some(host.id.to_string()),
+                host_name: Some(host.host_name.clone()),
+                current: Some(current),
+                ..copy
+            }
+        };
+        match copies {
+            Ok(copies) => response.copies.extend(copies.into_iter().map(describe)),
+            Err(why) => response
+                .unreachable_hosts
+                .push(format!("{}: {why}", host.host_name)),
+        }
+    }
+    response
+        .copies
+        .sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(response)
+}
+
+pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
+    let (copy, files) = find(api, &request).await?;
+    if !copy.current() {
+        let command = Command::UseVolumeCopy {
+            id: VolumeId {
+                cluster: name::cluster(request.cluster.as_deref()),
+                name: files.name,
+            },
+            container_instance: files.container_instance,
+            generation: files.generation,
+            at: clock::now(),
+        };
+        api.write(command).await?;
+    }
+    Ok(VolumeCopy {
+        current: Some(true),
+        ..copy
+    })
+}
+
+pub(super) async fn delete(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
+    let (copy, volume) = find(api, &request).await?;
+    if copy.current() {
+        return Err(Rejection::invalid(format!(
+            "Copy {} is the current copy of volume {1}. To delete the volume, run `ctl volume delete {1}`.",
+            copy.copy(),
+            copy.name()
+        ))
+        .into());
+    }
+    let at = clock::now();
+    api.write(Command::DiscardVolume { volume, at }).await?;
+    Ok(copy)
+}
+
+async fn find(
+    api: &Api,
+    request: &VolumeCopyRequest,
+) -> Result<(VolumeCopy, VolumeFiles), Refusal> {
+    let name = given(request.name.as_deref(), "name")?;
+    let wanted = given(request.copy.as_deref(), "copy")?;
+    let cluster = request.cluster.clone();
+    let mut copies = list(api, ListVolumeCopiesRequest { cluster })
+        .await?
+        .copies
+        .into_iter();
+    let copy = copies.find(|one| one.name() == name && one.copy() == wanted);
+    let Some((copy, generation)) = copy.zip(wanted.parse().ok()) else {
+        return Err(Rejection::invalid(format!(
+            "No connected host has copy {wanted} of volume {name}. List the copies with `ctl volume copies`."
+        ))
+        .into());
+    };
+    let files = VolumeFiles {
+        container_instance: ContainerInstanceId::new(copy.container_instance()),
+        name: name.to_owned(),
+        generation,
+    };
+    Ok((copy, files))
+}

@@ -1,0 +1,152 @@
+//! Collects the observations that `roadstead_core::health` judges, for the console, `ctl status` and `ctl doctor`.
+
+use roadstead_core::alarm::Action;
+use roadstead_core::document;
+use roadstead_core::health::{self, Health, Observed, Row, Server};
+use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_proto::console::{
+    DescribeControlPlaneRequest, ListProblemsRequest, ListProblemsResponse, Problem,
+    QueryMetricsRequest,
+};
+
+use super::{control_plane, metrics};
+use crate::api::table::prelude::{Global, InCluster, Viewer, on, read};
+use crate::api::table::{Check, Request, Requirement, Spec};
+use crate::api::{Api, operations};
+use crate::blocking::blocking;
+use crate::clock;
+use crate::convert::name;
+use crate::error::Refusal;
+
+operations! {
+    [grpc(console::console_rpc)] {
+        ListProblems: list, by_request(requirement);
+    }
+}
+
+const REQUESTS: &str =
+    "sum by (cluster, service, code) (increase(roadstead_deployment_answers_total[1m]))";
+
+fn requirement(request: &Request<'_>) -> Requirement {
+    const ONE_CLUSTER: Spec = read(InCluster(Viewer)).on(&[on::clusters]);
+    const ALL_CLUSTERS: Spec = read(Global(Viewer));
+    let names_cluster = request.input.member("cluster").is_some();
+    let spec = if names_cluster {
+        ONE_CLUSTER
+    } else {
+        ALL_CLUSTERS
+    };
+    Check::own("ListProblems", spec, request.input.clone()).into()
+}
+
+async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsResponse, Refusal> {
+    let wanted = request
+        .cluster
+        .as_deref()
+        .map(|text| name::cluster(Some(text)));
+    let rows = current(api).await.into_iter();
+    let rows =
+        rows.filter(|row| wanted.is_none() || row.cluster.is_none() || row.cluster == wanted);
+    let to_proto = |row: Row| Problem {
+        health: Some(
+            if row.health == Health::Down {
+                "down"
+            } else {
+                "degraded"
+            }
+            .to_owned(),
+        ),
+        kind: Some(row.kind.name().to_owned()),
+        cluster: row.cluster.map(|cluster| cluster.to_string()),
+        name: Some(row.name),
+        reason: row.reason,
+    };
+    Ok(ListProblemsResponse {
+        problems: rows.map(to_proto).collect(),
+    })
+}
+
+/// Returns the services, tasks, instances, certificates and alarms that are down or degraded, the worst first.
+///
+/// `DescribeControlPlane` reports on the servers and load balancers, and asking them again would double the wait for one that is gone.
+pub(super) async fn current(api: &Api) -> Vec<Row> {
+    let mut observed = Observed::default();
+    observe_clusters(api, &mut observed).await;
+    let state = api.newest();
+    blocking(move || health::problems(health::rows(&state, &observed, clock::now()))).await
+}
+
+/// Observes everything. A part that cannot be read becomes a problem itself.
+pub(crate) async fn observe(api: &Api) -> Observed {
+    let mut observed = Observed::default();
+    let servers = observe_servers(api, &mut observed).await;
+    note_failure(&mut observed, "servers", servers);
+    observe_clusters(api, &mut observed).await;
+    observed
+}
+
+async fn observe_clusters(api: &Api, observed: &mut Observed) {
+    let traffic = observe_traffic(api, observed).await;
+    note_failure(observed, "metrics", traffic);
+    let alarms = observe_alarms(api, observed).await;
+    note_failure(observed, "alarms", alarms);
+}
+
+fn note_failure(observed: &mut Observed, part: &'static str, outcome: Result<(), Refusal>) {
+    if let Err(refusal) = outcome {
+        let problem = format!("They cannot be read: {}", refusal.into_message());
+        observed.problems.insert(part, vec![problem]);
+    }
+}
+
+async fn observe_servers(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+    let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
+    let servers = status.members.into_iter().map(|one| Server {
+        id: one.id(),
+        leads: one.leader(),
+        votes: one.voter(),
+        trouble: one.trouble,
+    });
+    observed.servers = servers.collect();
+    let nodes = status.load_balancers.into_iter();
+    observed.load_balancers = nodes
+        .map(|one| (one.id().to_owned(), one.trouble))
+        .collect();
+    observed.problems.extend([
+        ("task network", status.network_problems),
+        ("registry", status.registry_problems),
+    ]);
+    Ok(())
+}
+
+async fn observe_traffic(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+    let request = QueryMetricsRequest {
+        query: Some(REQUESTS.to_owned()),
+        ..Default::default()
+    };
+    for series in metrics::query(api, request).await?.series {
+        let label = |name| series.labels.get(name).map_or("", String::as_str);
+        let id = ServiceId {
+            cluster: ClusterName::new(label("cluster")),
+            service: ServiceName::new(label("service")),
+        };
+        let count = series.values.iter().sum::<f64>();
+        let traffic = observed.traffic.entry(id).or_default();
+        traffic.requests += count;
+        if label("code") == "5xx" {
+            traffic.errors += count;
+        }
+    }
+    Ok(())
+}
+
+async fn observe_alarms(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+    let state = api.newest();
+    let alarms = blocking(move || document::alarm::rules(&state)).await?;
+    let for_people = alarms.into_iter().filter(|alarm| {
+        let mut actions = alarm.actions.iter();
+        !actions.any(|(_, action)| matches!(action, Action::Scale { .. }))
+    });
+    observed.alarms = for_people.map(|alarm| alarm.name).collect();
+    Ok(())
+}

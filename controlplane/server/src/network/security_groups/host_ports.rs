@@ -1,0 +1,81 @@
+//! Closes the host ports that exist only so that load balancers and other tasks can reach a task.
+//!
+//! Such a port would otherwise bypass its listener's allow list and security groups. The view lists the ports that stay open, so a new
+//! port is closed until the control plane has heard of it.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::ClusterState;
+use roadstead_core::network::Member;
+use roadstead_core::resources::Protocol;
+use roadstead_core::state::task::Task;
+use roadstead_core::state::task_definition::NetworkMode;
+use roadstead_proto::agent::security_group_rule::Peer;
+use roadstead_proto::agent::{HostPortAccess, SecurityGroupRule};
+
+use super::SecurityGroups;
+
+impl SecurityGroups {
+    /// Returns `None` while a load balancer of version 0.1.0 is connected, because it reports neither its addresses nor its
+    /// network namespace.
+    pub(in crate::network) fn host_ports(
+        &self,
+        state: &ClusterState,
+        host: &Member,
+    ) -> Option<HostPortAccess> {
+        let mut nodes = state.load_balancer_nodes.values();
+        if nodes.any(|node| node.network_namespace.is_empty()) {
+            return None;
+        }
+        let tasks = state.live_tasks_on(&host.instance.id);
+        let open: BTreeSet<_> = tasks.flat_map(|task| open_ports(state, task)).collect();
+        let ports = |protocol| {
+            let matching = open.iter().filter(|(own, _)| *own == protocol);
+            matching.map(|(_, port)| u32::from(*port)).collect()
+        };
+        let admits_range =
+            |rule: &&SecurityGroupRule| !rule.egress && matches!(rule.peer, Some(Peer::Range(_)));
+        let rules = self.rules.get(&self.default).into_iter().flatten();
+        Some(HostPortAccess {
+            clients: self
+                .hosts
+                .union(&self.load_balancers)
+                .map(|one| one.to_bits())
+                .collect(),
+            rules: rules.filter(admits_range).cloned().collect(),
+            open_tcp_ports: ports(Protocol::Tcp),
+            open_udp_ports: ports(Protocol::Udp),
+        })
+    }
+}
+
+/// Returns the host ports that the user asked for: fixed ones, and dynamic ones in `bridge` mode that no load balancer routes to.
+fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
+    let definition = state.task_definitions.get(&task.task_definition);
+    let Some(definition) = definition.filter(|one| one.content.network_mode == NetworkMode::Bridge)
+    else {
+        return Vec::new();
+    };
+    let mappings = definition
+        .content
+        .containers
+        .iter()
+        .flat_map(|one| &one.port_mappings);
+    let fixed = mappings
+        .filter(|one| one.host_port != 0)
+        .map(|one| (one.protocol, one.host_port));
+    let balancers = state
+        .service_of(task)
+        .map_or(&[][..], |service| &service.spec.load_balancers);
+    let unrouted = task.containers.iter().flat_map(|container| {
+        let bindings = container.port_bindings.iter().filter(|binding| {
+            let mut targets = balancers
+                .iter()
+                .filter(|one| one.container_name == container.name);
+            binding.protocol == Protocol::Udp
+                || !targets.any(|one| one.container_port == binding.container_port)
+        });
+        bindings.map(|binding| (binding.protocol, binding.host_port))
+    });
+    fixed.chain(unrouted).collect()
+}

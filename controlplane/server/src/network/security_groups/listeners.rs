@@ -1,0 +1,217 @@
+//! Applies the security groups of a load balancer to the clients of its listeners, by narrowing each listener's allow list.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use ipnet::{IpNet, Ipv4Net};
+use roadstead_core::ClusterState;
+use roadstead_core::document::security_group::{
+    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, default_group,
+};
+use roadstead_core::network::Member;
+use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
+use roadstead_proto::lb;
+
+use super::SecurityGroups;
+use super::in_force::WHOLE_VPC;
+use crate::store::document;
+
+/// The attribute in which an agent reports the subnet of its bridge.
+const BRIDGE_SUBNET: &str = "roadstead.bridge-subnet";
+const EVERYONE: [&str; 2] = ["0.0.0.0/0", "::/0"];
+
+/// The rules of every group, by its id.
+struct Rules(BTreeMap<String, Vec<Rule>>);
+
+impl Rules {
+    /// If the groups cannot be read, none of them admits anyone.
+    fn from_state(state: &ClusterState) -> Self {
+        let stored = document::all::<SecurityGroup>(state).unwrap_or_default();
+        let groups = [default_group(state)].into_iter().chain(stored);
+        Self(groups.map(|group| (group.id, group.rules)).collect())
+    }
+
+    fn peers<'a>(
+        &'a self,
+        balancer: &'a LoadBalancer,
+        port: u16,
+    ) -> impl Iterator<Item = &'a Peer> {
+        let groups = balancer.settings.security_groups.iter();
+        let rules = groups.filter_map(|id| self.0.get(id)).flatten();
+        rules
+            .filter(move |rule| admits_tcp(rule, port))
+            .map(|rule| &rule.peer)
+    }
+}
+
+fn admits_tcp(rule: &Rule, port: u16) -> bool {
+    let port = Some(i32::from(port));
+    let has_port =
+        matches!(rule.protocol.as_str(), "tcp" | "6") && rule.from <= port && port <= rule.to;
+    !rule.egress && (rule.protocol == ALL_PROTOCOLS || has_port)
+}
+
+/// Returns the listeners whose load balancer has security groups.
+fn with_groups(state: &ClusterState) -> impl Iterator<Item = (&Listener, &LoadBalancer)> {
+    state.listeners.values().filter_map(|listener| {
+        let balancer = state.load_balancers.get(&listener.id.load_balancer)?;
+        (!balancer.settings.security_groups.is_empty()).then_some((&**listener, &**balancer))
+    })
+}
+
+impl SecurityGroups {
+    /// Restricts the listeners in the table of a node. `host` is the container instance on the node's host.
+    pub(in crate::network) fn restrict_listeners(
+        table: &mut lb::Table,
+        state: &ClusterState,
+        host: Option<&Member>,
+    ) {
+        let enforced =
+            with_groups(state).filter(|(_, balancer)| balancer.settings.enforces_security_groups);
+        let enforced: BTreeMap<u16, _> = enforced
+            .map(|(listener, balancer)| (listener.port, balancer))
+            .collect();
+        if enforced.is_empty() {
+            return;
+        }
+        let (groups, rules) = (Self::of(state), Rules::from_state(state));
+        for (port, balancer) in enforced {
+            let peers = rules.peers(balancer, port);
+            let admitted: Vec<IpNet> = peers
+                .flat_map(|peer| groups.addresses(peer, host))
+                .collect();
+            let listeners = table.listeners.iter_mut();
+            for listener in listeners.filter(|one| one.port == u32::from(port)) {
+                restrict(listener, &IpNet::aggregate(&admitted));
+            }
+        }
+    }
+
+    /// Reports listeners that admit no client, and groups from version 0.2.0 that would block clients if they were enforced.
+    pub(in crate::network) fn listener_problems(state: &ClusterState) -> Vec<String> {
+        if with_groups(state).next().is_none() {
+            return Vec::new();
+        }
+        let rules = Rules::from_state(state);
+        let problem = |(listener, balancer): (&Listener, &LoadBalancer)| {
+            let (name, port) = (&balancer.name, listener.port);
+            let peers: Vec<&str> = rules
+                .peers(balancer, port)
+                .map(|peer| {
+                    let (Peer::Ipv4(peer)
+                    | Peer::Ipv6(peer)
+                    | Peer::Group(peer)
+                    | Peer::PrefixList(peer)) = peer;
+                    peer.as_str()
+                })
+                .collect();
+            if balancer.settings.enforces_security_groups {
+                return peers.is_empty().then(|| format!(
+                    "No security group of load balancer {name} admits any client on TCP {port}. Add an ingress rule."
+                ));
+            }
+            let admitted = if peers.is_empty() {
+                "no client".to_owned()
+            } else {
+                format!("only {}", peers.join(", "))
+            };
+            (!peers.contains(&EVERYONE[0])).then(|| format!(
+                "The security groups of load balancer {name} are not enforced, so they do not restrict port {port}. They would admit {admitted}. \
+                 To enforce them, run `ctl load-balancer update {name} --enforce-security-groups`."
+            ))
+        };
+        with_groups(state).filter_map(problem).collect()
+    }
+
+    fn addresses(&self, peer: &Peer, host: Option<&Member>) -> Vec<IpNet> {
+        match peer {
+            Peer::Ipv4(range) if range == NETWORK => range
+                .parse()
+                .into_iter()
+                .chain(self.members_of(WHOLE_VPC, host))
+                .collect(),
+            Peer::Ipv4(range) | Peer::Ipv6(range) => range.parse().into_iter().collect(),
+            Peer::Group(id) => self.members_of(id, host),
+            Peer::PrefixList(_) => Vec::new(),
+        }
+    }
+
+    /// The node's own host and its bridge connect from addresses that other hosts never see.
+    fn members_of(&self, group: &str, host: Option<&Member>) -> Vec<IpNet> {
+        let Some(members) = self.members.get(group) else {
+            return Vec::new();
+        };
+        let loopback = (!members.is_disjoint(&self.load_balancers)).then_some(Ipv4Addr::LOCALHOST);
+        let host = host.filter(|host| members.contains(&host.subnet.bridge()));
+        let bridge = host.and_then(|host| host.instance.attribute(BRIDGE_SUBNET)?.parse().ok());
+        let addresses = members.iter().copied().chain(loopback).map(Ipv4Net::from);
+        addresses.chain(bridge).map(IpNet::V4).collect()
+    }
+}
+
+/// Leaves only the clients that both the listener's own allow list and `admitted` include.
+fn restrict(listener: &mut lb::Listener, admitted: &[IpNet]) {
+    let own: Vec<IpNet> = if listener.allowed_source_ips.is_empty() {
+        EVERYONE
+            .iter()
+            .filter_map(|range| range.parse().ok())
+            .collect()
+    } else {
+        listener
+            .allowed_source_ips
+            .iter()
+            .filter_map(|text| {
+                text.parse()
+                    .ok()
+                    .or_else(|| text.parse::<std::net::IpAddr>().ok().map(IpNet::from))
+            })
+            .collect()
+    };
+    // Two ranges are either nested or disjoint.
+    let both = own.iter().flat_map(|one| {
+        admitted.iter().filter_map(
+            move |other| match (one.contains(other), other.contains(one)) {
+                (true, _) => Some(other),
+                (false, true) => Some(one),
+                (false, false) => None,
+            },
+        )
+    });
+    listener.allowed_source_ips = both.map(ToString::to_string).collect();
+    if listener.allowed_source_ips.is_empty() {
+        // An empty allow list admits everyone.
+        listener.denied_source_ips = EVERYONE.map(str::to_owned).into();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn restricted(allowed: &[&str], admitted: &[&str]) -> (Vec<String>, Vec<String>) {
+        let mut listener = lb::Listener {
+            allowed_source_ips: allowed.iter().map(ToString::to_string).collect(),
+            ..lb::Listener::default()
+        };
+        let admitted: Vec<IpNet> = admitted.iter().map(|one| one.parse().unwrap()).collect();
+        restrict(&mut listener, &admitted);
+        (listener.allowed_source_ips, listener.denied_source_ips)
+    }
+
+    #[test]
+    fn a_client_needs_both_the_allow_list_and_a_security_group() {
+        assert_eq!(restricted(&[], &["203.0.113.0/24"]).0, ["203.0.113.0/24"]);
+        let (allowed, denied) = restricted(
+            &["10.0.0.0/8", "192.0.2.1/32"],
+            &["10.1.0.0/16", "192.0.0.0/8"],
+        );
+        assert_eq!(allowed, ["10.1.0.0/16", "192.0.2.1/32"]);
+        assert!(denied.is_empty());
+    }
+
+    #[test]
+    fn a_listener_without_a_matching_rule_admits_nobody() {
+        assert_eq!(restricted(&[], &[]).1, EVERYONE);
+        assert_eq!(restricted(&["10.0.0.0/8"], &["203.0.113.0/24"]).1, EVERYONE);
+    }
+}

@@ -1,0 +1,27 @@
+//! Tasks that fill their root file systems do not stop a server on the same disk.
+
+use anyhow::ensure;
+use roadstead_tests::Hosts;
+
+use super::{ctl, until_told};
+
+#[tokio::test]
+async fn tasks_that_fill_the_disk_are_evicted_and_named() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts[0].share_one_disk(2048)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts.start_agent(0).await?;
+    ctl(
+        &hosts,
+        "service create filler --image sample:v1 --desired-count 4 --env AT_START=/fill?mib=4096",
+    )?;
+
+    let status = until_told(&hosts, "status", "Evicted: the task wrote").await?;
+    ensure!(status.contains("service filler is"), "{status}");
+    ctl(&hosts, "service delete filler --force")?;
+    let log = std::fs::read_to_string(hosts[0].data_directory("controlplane.log"))?;
+    ensure!(!log.contains("the disk is full"), "{log}");
+    ctl(&hosts, "service create web --image sample:v1")?;
+    until_told(&hosts, "why web", "1 running").await?;
+    hosts.finish().await
+}
