@@ -1,7 +1,7 @@
 //! Keeps tasks from filling the host's disk, which a server may share.
 //!
 //! The monitor reads the free space ten times a second, which is cheap, and measures the tasks only every few seconds or when space is
-//! low. `policy` decides what the numbers mean.
+//! low. `policy` decides which tasks to evict.
 
 mod policy;
 mod size;
@@ -27,7 +27,7 @@ pub(crate) use size::directory_size;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
-/// A task volume with more files than can be counted in this time counts with what was seen.
+/// The time limit for measuring a task volume. After it, the partial total is used.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub(crate) struct Monitor<R> {
 impl<R: Runtime> Monitor<R> {
     pub(crate) async fn run(self) {
         let layers = self.runtime.layer_directory().await;
-        // What each task used when there was last enough space.
+        // Each task's usage when there was last enough space.
         let mut baseline = None;
         let (mut routine_at, mut urgent_at) = (Instant::now(), Instant::now());
         loop {
