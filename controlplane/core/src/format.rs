@@ -87,6 +87,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             update.circuit_breaker,
             constraints.unwrap_or_default(),
         )
+        .or((!update.images.is_empty()).then_some("the images of a rollback"))
     } else if let Command::RegisterTaskDefinition { definition, .. } = command {
         definition.ephemeral_storage_gib.map(|_| "ephemeralStorage")
     } else if let Command::ModifyLoadBalancer { settings, .. } = command {

@@ -174,6 +174,9 @@ pub struct ServiceUpdate {
     /// It undoes a deployment, and so waits for no hook and no bake time.
     #[serde(default)]
     pub rolls_back: bool,
+    /// The images that a rollback restores. Without them, the new deployment resolves its tags.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<ResolvedImage>,
     #[serde(default)]
     pub rollout: RolloutConfiguration,
     #[serde(default)]

@@ -1,6 +1,10 @@
 //! Releases that pass their checks and then crash, and where a rollback goes.
 
-use roadstead_core::state::service::{CircuitBreaker, RolloutState, Service, ServiceUpdate};
+use std::sync::Arc;
+
+use roadstead_core::state::service::{
+    CircuitBreaker, ResolvedImage, RolloutState, Service, ServiceUpdate,
+};
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 
 use crate::fleet::{Fleet, service};
@@ -57,6 +61,7 @@ fn roll_back(fleet: &mut Fleet) -> Option<u32> {
     let update = ServiceUpdate {
         task_definition: Some(target.clone()),
         rolls_back: true,
+        images: web(fleet).rollback_images(&target).to_vec(),
         ..ServiceUpdate::default()
     };
     fleet.begin_update("web", update);
@@ -153,4 +158,63 @@ fn a_revision_serves_only_once_its_deployment_has_completed() {
     assert_eq!(web(&fleet).serving_revision().revision.get(), 1);
     fleet.run_well_for(15);
     assert_eq!(web(&fleet).serving_revision().revision.get(), 2);
+}
+
+/// The tasks of the newest deployment find this image behind their tag.
+fn resolve(fleet: &mut Fleet, digest: &str) {
+    let web = fleet
+        .state
+        .services
+        .get_mut(&service("web"))
+        .expect("web exists");
+    Arc::make_mut(web).deployments[0].images = vec![ResolvedImage {
+        container: "app".to_owned(),
+        architecture: None,
+        digest: digest.to_owned(),
+    }];
+}
+
+fn force_deployment(fleet: &mut Fleet) {
+    let update = ServiceUpdate {
+        force_new_deployment: true,
+        ..ServiceUpdate::default()
+    };
+    fleet.begin_update("web", update);
+}
+
+fn roll_back_to_image(fleet: &mut Fleet) -> Option<(u32, String)> {
+    let revision = roll_back(fleet)?;
+    Some((revision, web(fleet).primary().images[0].digest.clone()))
+}
+
+#[test]
+fn rollbacks_restore_the_images_of_a_tag_that_was_pushed_again() {
+    let mut fleet = with_safe_defaults();
+    resolve(&mut fleet, "first");
+    fleet.run_well_for(20);
+    release(&mut fleet);
+    resolve(&mut fleet, "good");
+    fleet.run_well_for(20);
+    for _ in 0..2 {
+        force_deployment(&mut fleet);
+        resolve(&mut fleet, "bad");
+        fleet.run_well_for(20);
+    }
+    assert_eq!(
+        [(); 3].map(|()| roll_back_to_image(&mut fleet)),
+        [
+            Some((2, "good".to_owned())),
+            Some((1, "first".to_owned())),
+            None
+        ]
+    );
+}
+
+#[test]
+fn a_forced_deployment_is_rolled_back_before_it_has_pulled_its_image() {
+    let mut fleet = with_safe_defaults();
+    resolve(&mut fleet, "good");
+    fleet.run_well_for(20);
+    force_deployment(&mut fleet);
+    assert_eq!(roll_back_to_image(&mut fleet), Some((1, "good".to_owned())));
 }

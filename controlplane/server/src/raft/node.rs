@@ -273,6 +273,11 @@ impl Node {
         self.servers.clone()
     }
 
+    /// Returns whether another member reads only an older stored format.
+    pub(crate) fn has_older_member(&self) -> bool {
+        self.formats.has_older()
+    }
+
     /// Returns this server's number among the members.
     pub(crate) fn id(&self) -> MemberId {
         self.id

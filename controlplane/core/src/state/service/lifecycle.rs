@@ -206,6 +206,7 @@ impl ClusterState {
         self.check_placement(&spec)?;
         let connectivity = Connectivity::of(&before.settings);
         let rolls = update.force_new_deployment
+            || !update.images.is_empty()
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
             || Connectivity::of(&spec.settings) != connectivity
@@ -275,6 +276,7 @@ impl ClusterState {
             let next = if update.rolls_back {
                 Deployment {
                     rolls_back: true,
+                    images: update.images,
                     ..next
                 }
             } else {

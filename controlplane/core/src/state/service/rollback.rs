@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::image::ResolvedImage;
 use super::{Deployment, RolloutState, Service};
 use crate::id::TaskDefinitionId;
 
@@ -38,23 +39,79 @@ impl Service {
         stop.or_else(|| self.rollback_target().map(Rollback::Redeploy))
     }
 
-    /// Returns the newest revision that worked, other than the current one.
+    /// Returns the revision that a rollback deploys: the current one if its tags led to other images that worked, and otherwise the
+    /// newest other revision that worked.
     #[must_use]
     pub fn rollback_target(&self) -> Option<&TaskDefinitionId> {
+        if let Some(earlier) = self.earlier_images_of_current_revision() {
+            return Some(&earlier.task_definition);
+        }
         let mut completed = self.completed.iter();
         completed.find(|one| **one != self.spec.task_definition && self.has_worked(one))
     }
 
+    /// Returns the images that a rollback to `revision` restores. Its tags may have been pushed again since it ran.
+    #[must_use]
+    pub fn rollback_images(&self, revision: &TaskDefinitionId) -> &[ResolvedImage] {
+        let deployment = if *revision == self.spec.task_definition {
+            self.earlier_images_of_current_revision()
+        } else {
+            let mut past = self.past_deployments().map(|(deployment, _)| deployment);
+            past.find(|one| {
+                one.task_definition == *revision && one.rollout_state == RolloutState::Completed
+            })
+        };
+        deployment.map_or(&[], |deployment| &deployment.images)
+    }
+
+    /// Finds the release before the current one for a service that pushes one tag again and forces a new deployment.
+    fn earlier_images_of_current_revision(&self) -> Option<&Deployment> {
+        let primary = self.primary();
+        if primary.images.is_empty() && primary.rollout_state == RolloutState::Completed {
+            return None;
+        }
+        let mut excluded = vec![primary];
+        for (deployment, successor) in self.past_deployments() {
+            if deployment.task_definition != primary.task_definition {
+                break;
+            }
+            if !worked(deployment, successor) {
+                excluded.push(deployment);
+            } else if deployment.rollout_state == RolloutState::Completed
+                && !deployment.images.is_empty()
+                && !excluded.iter().any(|one| same_images(one, deployment))
+            {
+                return Some(deployment);
+            }
+        }
+        None
+    }
+
+    /// Returns the deployments before the primary one, newest first, each with the deployment that replaced it.
+    fn past_deployments(&self) -> impl Iterator<Item = (&Deployment, &Deployment)> {
+        let all = self.all_deployments(self.primary().created_at);
+        let all = all.map(|(deployment, _)| deployment);
+        all.clone().skip(1).zip(all)
+    }
+
     /// Judges a revision that has completed a deployment by how its last deployment ended.
     fn has_worked(&self, revision: &TaskDefinitionId) -> bool {
-        let deployments = self.all_deployments(self.primary().created_at);
-        let successors = deployments.clone().map(|(deployment, _)| deployment);
-        let mut pairs = deployments.skip(1).zip(successors);
-        let last = pairs.find(|((one, _), _)| one.task_definition == *revision);
-        last.is_none_or(|((deployment, _), successor)| {
-            let crashed = deployment.failed_tasks >= CRASH_LOOP
-                && successor.created_at.since(deployment.updated_at) < SOON;
-            !crashed && !successor.rolls_back && deployment.rollout_state != RolloutState::Failed
-        })
+        let mut past = self.past_deployments();
+        let last = past.find(|(one, _)| one.task_definition == *revision);
+        last.is_none_or(|(deployment, successor)| worked(deployment, successor))
     }
+}
+
+fn worked(deployment: &Deployment, successor: &Deployment) -> bool {
+    let crashed = deployment.failed_tasks >= CRASH_LOOP
+        && successor.created_at.since(deployment.updated_at) < SOON;
+    !crashed && !successor.rolls_back && deployment.rollout_state != RolloutState::Failed
+}
+
+/// Two deployments may have run on hosts of different architectures, so one may know more images than the other.
+fn same_images(one: &Deployment, other: &Deployment) -> bool {
+    let contains = |all: &Deployment, part: &Deployment| {
+        !part.images.is_empty() && part.images.iter().all(|image| all.images.contains(image))
+    };
+    contains(one, other) || contains(other, one)
 }

@@ -57,10 +57,21 @@ pub(super) async fn update(
 ) -> Result<UpdateServiceResponse, Refusal> {
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     let state = api.read().await?;
-    state.service(&id)?;
+    let service = state.service(&id)?;
     let named = request.task_definition.as_deref();
     let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
     let mut update = convert::update_from_request(&request, definition)?;
+    if let Some(revision) = update
+        .task_definition
+        .as_ref()
+        .filter(|_| update.rolls_back)
+    {
+        // An older server cannot restore images. That must not block a rollback to another revision during an upgrade.
+        let is_current = *revision == service.spec.task_definition;
+        if is_current || !api.node.has_older_member() {
+            update.images = service.rollback_images(revision).to_vec();
+        }
+    }
     let connect = request.service_connect_configuration.as_ref();
     update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;
     update.settings.registries = discovery::registries(&state, &request.service_registries)?;
