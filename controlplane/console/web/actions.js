@@ -124,6 +124,9 @@ export const createLoadBalancer = ({ loadBalancer, port, targetGroup, healthChec
   effect: `Every load balancer process opens port ${port} to all who reach its host.`,
 });
 
+/** The defaults of `ctl service create`, which the dialog shows as the equivalent command. */
+const SAFE_DEFAULTS = { minReadySeconds: 10, deploymentCircuitBreaker: { enable: true, rollback: true, retryFirstDeployment: true } };
+
 /** `target` is ECS's `{targetGroupArn, containerName, containerPort}`. It and `scaling` may be absent. */
 export function createService({ cluster, service, taskDefinition, desiredCount, target, scaling }) {
   const balanced = target ? sh` --load-balancer ${`${target.targetGroupArn}:${target.containerName}:${target.containerPort}`}` : "";
@@ -133,7 +136,17 @@ export function createService({ cluster, service, taskDefinition, desiredCount, 
     label: "Create service",
     command: create + balanced + (scaled ? `\n${scaled.command}` : ""),
     calls: [
-      ["ecs:CreateService", { cluster, serviceName: service, taskDefinition, desiredCount, loadBalancers: target ? [target] : [] }],
+      [
+        "ecs:CreateService",
+        {
+          cluster,
+          serviceName: service,
+          taskDefinition,
+          desiredCount,
+          loadBalancers: target ? [target] : [],
+          deploymentConfiguration: SAFE_DEFAULTS,
+        },
+      ],
       ...(scaled ? scaled.calls : []),
     ],
   };
