@@ -269,11 +269,14 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .call(async |to| BackupFilesClient::new(to).create_backup(request).await)
         .await?;
     let mut progress = Progress::new("written");
+    let mut warnings = Vec::new();
     while let Some(part) = parts.message().await? {
         writer.add(part.name(), part.data()).with_context(cannot)?;
         progress.add(part.data().len());
+        warnings.extend(part.warnings);
     }
     drop(progress);
+    crate::stream::archive::print_warnings(&warnings);
     let draft = writer.finish().with_context(cannot)?;
     let bytes = draft
         .as_file()

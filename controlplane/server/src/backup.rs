@@ -88,16 +88,27 @@ struct Parts(mpsc::Sender<Result<BackupPart, Status>>);
 impl Parts {
     async fn send(&self, name: &str, data: &[u8]) -> Result<(), Status> {
         for piece in data.chunks(PIECE) {
-            let part = BackupPart {
-                name: Some(name.to_owned()),
-                data: Some(piece.to_vec()),
-            };
-            self.0
-                .send(Ok(part))
-                .await
-                .map_err(|_| Status::cancelled("nobody takes the backup"))?;
+            self.push(name, piece.to_vec(), Vec::new()).await?;
         }
         Ok(())
+    }
+
+    /// Reports what the part `name`, which was just sent, does not preserve.
+    async fn warn(&self, name: &str, warnings: Vec<String>) -> Result<(), Status> {
+        if warnings.is_empty() {
+            return Ok(());
+        }
+        self.push(name, Vec::new(), warnings).await
+    }
+
+    async fn push(&self, name: &str, data: Vec<u8>, warnings: Vec<String>) -> Result<(), Status> {
+        let part = BackupPart {
+            name: Some(name.to_owned()),
+            data: Some(data),
+            warnings,
+        };
+        let sent = self.0.send(Ok(part)).await;
+        sent.map_err(|_| Status::cancelled("nobody takes the backup"))
     }
 }
 

@@ -99,7 +99,7 @@ try:
         eventually("ctl dev", is_up)
         push()
         ctl("secret set word --file -", "hunter2")
-        register("write", "echo kept >/data/file; echo written")
+        register("write", "echo kept >/data/file; /bin/busybox mknod /data/null c 1 3; echo written")
         register("read", "echo $WORD $(/bin/busybox cat /data/file)")
         register("stay", "/bin/busybox sleep 600")
         assert "written" in output_of("write")
@@ -109,6 +109,7 @@ try:
             return told("backup verify all.backup")["logBytes"] > 0
 
         eventually("the log on the server", has_logs)
+        assert "warning: volume default/data: device files were skipped" in attempt("backup all.backup --logs --registry --volumes").stderr
         assert b"hunter2" not in open("all.backup", "rb").read() and os.stat("all.backup").st_mode & 0o077 == 0
         bad_files_are_refused()
         backups_come_by_themselves()

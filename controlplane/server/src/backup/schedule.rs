@@ -218,6 +218,9 @@ async fn write_file(
             if !disk::has_room_for_backups(&folder) {
                 return Err(io::Error::other("its disk is nearly full"));
             }
+            for warning in &part.warnings {
+                warn!(warning, "the backup is not an exact copy");
+            }
             writer.add(part.name(), part.data())?;
         }
         writer.finish().map(drop)

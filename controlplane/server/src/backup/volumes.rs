@@ -11,6 +11,9 @@ use tonic::Status;
 
 use super::{PIECE, Parts};
 
+/// An agent sends one line for each kind of warning, which is fewer.
+const MAX_WARNINGS: usize = 20;
+
 /// Returns `CLUSTER/NAME`.
 pub(super) fn name(volume: &VolumeId) -> String {
     format!("{}/{}", volume.cluster, volume.name)
@@ -48,14 +51,20 @@ async fn copy(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status
 
     let (mut answers, mut piece) = (opened.into_inner(), Vec::new());
     let part = format!("volumes/{}", name(volume));
+    let mut warnings = Vec::new();
     while let Some(answer) = answers.message().await? {
         match answer.message {
             Some(Message::Data(data)) => piece.extend(data),
+            Some(Message::ErrorData(line)) if warnings.len() < MAX_WARNINGS => {
+                let line = String::from_utf8_lossy(&line);
+                warnings.push(format!("volume {}: {line}", name(volume)));
+            }
             Some(Message::End(end)) => {
-                return match end.failure {
-                    Some(failure) => Err(Status::aborted(failure)),
-                    None => to.send(&part, &piece).await,
-                };
+                if let Some(failure) = end.failure {
+                    return Err(Status::aborted(failure));
+                }
+                to.send(&part, &piece).await?;
+                return to.warn(&part, warnings).await;
             }
             _ => {}
         }
