@@ -6,6 +6,7 @@ mod dialects;
 mod doctor;
 mod listener_access;
 mod logs;
+mod metric_data;
 mod permissions;
 mod server;
 mod service_revision;

@@ -1,4 +1,4 @@
-//! `GetMetricData` and `GetMetricStatistics`. Answers come whole: a request for more than one holds is refused.
+//! `GetMetricData` and `GetMetricStatistics`. The first returns its datapoints in pages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -23,9 +23,8 @@ pub(super) struct GetMetricDataRequest {
     start_time: String,
     end_time: String,
     scan_by: Option<String>,
-    /// Points come whole, so that there is no next page.
-    #[serde(rename = "MaxDatapoints")]
-    _max_datapoints: Option<i32>,
+    max_datapoints: Option<i32>,
+    next_token: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -51,6 +50,8 @@ struct MetricStat {
 pub(super) struct GetMetricDataResponse {
     metric_data_results: Vec<MetricDataResult>,
     messages: [(); 0],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_token: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -82,8 +83,15 @@ pub(super) async fn data(
             ));
         }
     };
-    let (mut results, mut ids, mut count) = (Vec::new(), BTreeSet::new(), 0);
-    for asked in request.metric_data_queries {
+    let mut room = match request.max_datapoints.map(usize::try_from) {
+        None => MOST_DATAPOINTS,
+        Some(Ok(max @ 1..)) => max.min(MOST_DATAPOINTS),
+        Some(_) => return Err(invalid("MaxDatapoints must be at least 1.")),
+    };
+    let start = request.next_token.as_deref().map(PageStart::parse);
+    let start = start.transpose()?.unwrap_or_default();
+    let (mut results, mut ids, mut next) = (Vec::new(), BTreeSet::new(), None);
+    for (index, asked) in request.metric_data_queries.into_iter().enumerate() {
         if !ids.insert(text(&asked.id, LONGEST_NAME, "Id")?) {
             return Err(invalid(format!("Id {} is given twice.", asked.id)));
         }
@@ -94,7 +102,7 @@ pub(super) async fn data(
             unit,
         } = asked.metric_stat;
         let query = query(&metric, &stat, period, &range)?;
-        if asked.return_data == Some(false) {
+        if asked.return_data == Some(false) || index < start.query || next.is_some() {
             continue;
         }
         let (mut points, _) = api
@@ -102,28 +110,54 @@ pub(super) async fn data(
             .metrics
             .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
             .await?;
-        count += points.len();
-        if count > MOST_DATAPOINTS {
-            return Err(invalid(format!(
-                "The answer has more than {MOST_DATAPOINTS} datapoints; choose a longer Period or a shorter time."
-            )));
-        }
         if descending {
             points.reverse();
         }
+        if let Some(first) = start.timestamp.filter(|_| index == start.query) {
+            points.retain(|point| point.at == first || (point.at < first) == descending);
+        }
+        next = points
+            .get(room)
+            .map(|point| format!("{index}:{}", point.at));
+        points.truncate(room);
+        room -= points.len();
         let (timestamps, values) = points.iter().map(|point| (point.at, point.value)).unzip();
         results.push(MetricDataResult {
             id: asked.id,
             label: asked.label.unwrap_or(metric.metric_name),
             timestamps,
             values,
-            status_code: "Complete",
+            status_code: if next.is_some() {
+                "PartialData"
+            } else {
+                "Complete"
+            },
         });
     }
     Ok(GetMetricDataResponse {
         metric_data_results: results,
         messages: [],
+        next_token: next,
     })
+}
+
+/// The first datapoint of a page. A timestamp stays valid when newer datapoints arrive, which an offset would not.
+#[derive(Debug, Default)]
+struct PageStart {
+    query: usize,
+    timestamp: Option<u64>,
+}
+
+impl PageStart {
+    fn parse(token: &str) -> Result<Self, Refusal> {
+        let parsed = token.split_once(':').and_then(|(query, timestamp)| {
+            Some(Self {
+                query: query.parse().ok()?,
+                timestamp: Some(timestamp.parse().ok()?),
+            })
+        });
+        parsed.ok_or_else(|| invalid("NextToken is not valid; request the first page again."))
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -117,7 +117,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 19] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
     (
         "ecs",
         &["CreateService", "UpdateService"],
@@ -159,12 +159,6 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 19] = [
         &["CreateCluster", "UpdateCluster"],
         &["settings"],
         "metrics are always collected",
-    ),
-    (
-        "monitoring",
-        &["GetMetricData"],
-        &["MaxDatapoints"],
-        "all datapoints are returned in one response",
     ),
     (
         "monitoring",

@@ -1,0 +1,48 @@
+//! CloudWatch metrics.
+
+use serde_json::{Value, json};
+
+use super::server::Server;
+use crate::metrics;
+
+#[tokio::test]
+async fn datapoints_are_returned_in_pages() {
+    let server = Server::start().await;
+    let start = metrics::now() / 60 * 60 - 600;
+    let datum = |minute: u64| json!({"MetricName": "Jobs", "Timestamp": start + minute * 60, "Value": minute});
+    let data = json!({"Namespace": "Shop", "MetricData": [datum(1), datum(2), datum(3)]});
+    server.aws("cloudwatch:PutMetricData", data).await.unwrap();
+    let stat =
+        json!({"Metric": {"Namespace": "Shop", "MetricName": "Jobs"}, "Period": 60, "Stat": "Sum"});
+    let get = async |max: i32, token: &Value| {
+        let input = json!({
+            "MetricDataQueries": [{"Id": "a", "MetricStat": stat}, {"Id": "b", "MetricStat": stat}],
+            "StartTime": start, "EndTime": start + 600, "MaxDatapoints": max, "NextToken": token,
+        });
+        server.aws("cloudwatch:GetMetricData", input).await
+    };
+
+    let (mut token, mut pages) = (Value::Null, Vec::new());
+    for _ in 0..3 {
+        let page = get(2, &token).await.unwrap();
+        let results = page["MetricDataResults"].as_array().unwrap().iter();
+        pages.push(Value::from_iter(results.map(|result| {
+            json!([result["Id"], result["Values"], result["StatusCode"]])
+        })));
+        token = page["NextToken"].clone();
+    }
+    let expected = [
+        json!([["a", [3.0, 2.0], "PartialData"]]),
+        json!([["a", [1.0], "Complete"], ["b", [3.0], "PartialData"]]),
+        json!([["b", [2.0, 1.0], "Complete"]]),
+    ];
+    assert_eq!((pages, token), (expected.to_vec(), Value::Null));
+
+    for (max, token, expected) in [
+        (0, Value::Null, "MaxDatapoints must be at least 1"),
+        (2, json!("x"), "NextToken is not valid"),
+    ] {
+        let fault = get(max, &token).await.unwrap_err();
+        assert!(fault.message.contains(expected), "{}", fault.message);
+    }
+}
