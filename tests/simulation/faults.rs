@@ -23,7 +23,8 @@ pub(crate) async fn run(world: Arc<World>) {
             Trouble::Everything => 139,
         };
         match random.between(0, most) {
-            0..=14 => crash(&world, &mut random),
+            0..=11 => crash(&world, &mut random),
+            12..=14 => interrupt_a_snapshot(&world, &mut random),
             15..=24 => world.log.depose(&world),
             25..=49 => isolate(&world, &mut random),
             50..=74 => kill_balancer(&world, &mut random),
@@ -74,6 +75,27 @@ fn crash(world: &Arc<World>, random: &mut Random) {
     let after = if power { (100, 3_000) } else { (2_000, 9_000) };
     later(world, random.milliseconds(after.0, after.1), move |world| {
         world.servers.start(world, server);
+    });
+}
+
+/// A server is down while the log is compacted, and loses power while it installs the snapshot.
+fn interrupt_a_snapshot(world: &Arc<World>, random: &mut Random) {
+    let server = random.index(SERVERS);
+    let downtimes = [(); 2].map(|()| random.milliseconds(1_000, 4_000));
+    world.servers.crash(world, server, true);
+    let world = Arc::clone(world);
+    tokio::spawn(async move {
+        sleep(downtimes[0]).await;
+        world.log.compact();
+        world.servers.start(&world, server);
+        for _ in 0..100 {
+            sleep(Duration::from_millis(20)).await;
+            if world.log.is_receiving_snapshot(server) {
+                world.servers.crash(&world, server, false);
+                sleep(downtimes[1]).await;
+                return world.servers.start(&world, server);
+            }
+        }
     });
 }
 

@@ -6,6 +6,7 @@
 
 mod election;
 mod replica;
+mod snapshot;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -46,6 +47,9 @@ struct Member {
     /// Grows with each start: what an earlier process proposed or waits for is not this one's.
     life: u64,
     applied: usize,
+    /// The entries up to this one are no longer in its log on disk.
+    purged: usize,
+    is_receiving_snapshot: bool,
     state: Arc<ClusterState>,
     /// One channel for each that watches: receivers of a shared one are woken in random order.
     watchers: Vec<watch::Sender<Arc<ClusterState>>>,
@@ -54,11 +58,22 @@ struct Member {
     deaf_until: Instant,
 }
 
+impl Member {
+    fn publish(&mut self) {
+        for watcher in &self.watchers {
+            watcher.send_replace(Arc::clone(&self.state));
+        }
+        self.watchers.retain(|watcher| !watcher.is_closed());
+    }
+}
+
 struct Inner {
     random: Random,
     entries: Vec<Entry>,
     /// Every committed entry applied.
     canonical: Arc<ClusterState>,
+    /// A follower that lacks one of the entries up to this one receives a snapshot.
+    compacted: usize,
     term: u64,
     leader: Option<usize>,
     /// The leader's process has ended: it leads no more, though nobody else does yet.
@@ -90,6 +105,8 @@ impl Ensemble {
             up: false,
             life: 0,
             applied: 1,
+            purged: 0,
+            is_receiving_snapshot: false,
             state: Arc::clone(&state),
             watchers: Vec::new(),
             belief: Leadership::Elsewhere(None),
@@ -102,6 +119,7 @@ impl Ensemble {
                 results: vec![named],
             }],
             canonical: Arc::clone(&state),
+            compacted: 0,
             term: 0,
             leader: None,
             fallen: false,
@@ -153,6 +171,8 @@ impl Ensemble {
         let member = &mut inner.members[server];
         member.up = true;
         member.life += 1;
+        // It can replay only the entries that its log still has.
+        member.applied = member.applied.max(member.purged);
         member.belief = Leadership::Elsewhere(None);
         member.watchers.clear();
         member.life
@@ -163,6 +183,7 @@ impl Ensemble {
         let mut inner = self.inner();
         let member = &mut inner.members[server];
         member.up = false;
+        member.is_receiving_snapshot = false;
         member.belief = Leadership::Elsewhere(None);
         inner.fallen |= inner.leader == Some(server);
         drop(inner);
@@ -234,7 +255,9 @@ impl Ensemble {
                 });
                 member.up && reached && member.applied < inner.entries.len()
             };
-            if behind {
+            if behind && self.needs_snapshot(server) {
+                self.send_snapshot(world, server, &mut random).await;
+            } else if behind {
                 let delay = if random.chance(2) {
                     (100, 400)
                 } else {
@@ -327,8 +350,5 @@ fn catch_up(world: &World, inner: &mut Inner, server: usize, length: usize) {
         }
     }
     member.applied = length;
-    for watcher in &member.watchers {
-        watcher.send_replace(Arc::clone(&member.state));
-    }
-    member.watchers.retain(|watcher| !watcher.is_closed());
+    member.publish();
 }

@@ -29,6 +29,8 @@ pub(crate) enum Plant {
     WriteIsLost,
     /// A follower leaves out an entry of the log.
     FollowerSkipsEntry,
+    /// A follower purges its log before the snapshot that replaces it is on disk.
+    PurgesBeforeSnapshotIsStored,
     /// A task that has stopped runs again, in the state.
     StatusMovesBackwards,
 }

@@ -70,6 +70,11 @@ fn a_follower_that_leaves_out_an_entry_is_found() {
 }
 
 #[test]
+fn entries_that_an_interrupted_snapshot_loses_are_found() {
+    finds(Plant::PurgesBeforeSnapshotIsStored, Name::ReplicasAgree);
+}
+
+#[test]
 fn a_task_that_never_stops_is_found() {
     finds(Plant::AgentNeverStops, Name::EverythingConverges);
 }
