@@ -12,6 +12,7 @@ mod commands_need_no_file;
 mod compose_files_run;
 mod console;
 mod containers_are_reached;
+mod containers_match_docker;
 mod databases_keep_their_rows;
 mod decisions_say_why;
 mod ecs_definitions_run_unchanged;

@@ -152,9 +152,9 @@ impl Containerd {
             volume::prepare(launch, &mounts)
                 .await
                 .map_err(|error| at(Step::Create)(error.into()))?;
-            if let Some(wanted) = &wanted_user {
-                let user = user::resolve(wanted, &layers(&mounts));
-                let user = user.map_err(|error| at(Step::Create)(error.into()))?;
+            let user = user::resolve(&wanted_user, &layers(&mounts));
+            let user = user.map_err(|error| at(Step::Create)(error.into()))?;
+            if user != User::default() {
                 self.respecify(attempt, specified(&user)?).await?;
             }
             Ok(mounts)
@@ -371,13 +371,14 @@ fn record(launch: &Launch, oci_runtime: Option<PathBuf>, spec: Any) -> Container
     }
 }
 
-fn wanted_user(launch: &Launch, image: &Ready) -> Option<String> {
+fn wanted_user(launch: &Launch, image: &Ready) -> String {
     let own = launch.container.definition.user.clone();
     let own = own.filter(|user| !user.is_empty());
     let config = image.config.config().as_ref();
     let user = own.or_else(|| config.and_then(|config| config.user().clone()));
-    // Without lookup: what nobody asked to be anything else is root.
-    user.filter(|user| !matches!(user.as_str(), "" | "0" | "root" | "0:0"))
+    // Root needs no entry in the image's passwd file, but gets the groups that the image gives it.
+    let user = user.filter(|user| !matches!(user.as_str(), "" | "root"));
+    user.unwrap_or_else(|| "0".to_owned())
 }
 
 /// Returns Fargate's default, or less where this machine does not allow it.

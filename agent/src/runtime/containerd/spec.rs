@@ -203,12 +203,15 @@ fn namespaces(of: &Ingredients) -> Result<Vec<LinuxNamespace>, SpecError> {
     Ok(built.collect::<Result<_, _>>()?)
 }
 
-/// In a network of its own any user may open any port, as Docker has it since version 20.10.
+/// As in Docker since version 20.10, any user in the container's own network may open any port and send pings.
+const NETWORK_SYSCTLS: [(&str, &str); 2] = [
+    ("net.ipv4.ip_unprivileged_port_start", "0"),
+    ("net.ipv4.ping_group_range", "0 2147483647"),
+];
+
 fn sysctls(of: &Ingredients) -> HashMap<String, String> {
-    let own = of.has_own_network().then(|| {
-        let key = "net.ipv4.ip_unprivileged_port_start".to_owned();
-        (key, "0".to_owned())
-    });
+    let own = NETWORK_SYSCTLS.iter().filter(|_| of.has_own_network());
+    let own = own.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
     let asked = of.definition.system_controls.iter().map(|control| {
         let name = control.namespace.clone().unwrap_or_default();
         (
@@ -216,7 +219,7 @@ fn sysctls(of: &Ingredients) -> HashMap<String, String> {
             control.value.clone().unwrap_or_default(),
         )
     });
-    own.into_iter().chain(asked).collect()
+    own.chain(asked).collect()
 }
 
 #[cfg(test)]
