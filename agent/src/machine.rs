@@ -78,6 +78,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.advanced-parameters",
         // A task is stopped when it exceeds its `ephemeralStorage`.
         "roadstead.capability.ephemeral-storage",
+        // Tasks of several clusters can run here without seeing each other's short names and volumes.
+        "roadstead.capability.shared-host",
     ];
     drivers.chain(others.map(str::to_owned))
 }

@@ -18,7 +18,6 @@ const RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Resolver {
     pub(crate) address: Ipv4Addr,
-    pub(crate) search_domain: String,
 }
 
 /// Returns the servers that this host asks. Without any, the C library asks the host itself.

@@ -21,9 +21,12 @@ const OF_SERVICE: &str = "service:";
 
 type Addresses = BTreeMap<String, BTreeSet<Ipv4Addr>>;
 
-/// The names that containers know.
+/// The names that containers know, by cluster. Tasks of several clusters can share a host.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Names {
+pub(crate) struct Names(BTreeMap<String, ClusterNames>);
+
+#[derive(Debug, Default, PartialEq, Eq)]
+struct ClusterNames {
     everywhere: Addresses,
     /// By the project of Docker Compose.
     projects: BTreeMap<String, Addresses>,
@@ -33,7 +36,7 @@ impl Names {
     /// Returns the names of those tasks that can be spoken to.
     #[must_use]
     pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
-        let mut names = Self::default();
+        let mut clusters = BTreeMap::<String, ClusterNames>::new();
         let on_bridge = tasks
             .values()
             .filter(|task| task.definition.assigned_address.is_none());
@@ -45,6 +48,7 @@ impl Names {
                 continue;
             };
             let cluster = &task.definition.cluster;
+            let names = clusters.entry(cluster.clone()).or_default();
             for name in [service.to_owned(), format!("{service}.{cluster}.internal")] {
                 names.everywhere.entry(name).or_default().insert(address);
             }
@@ -53,17 +57,20 @@ impl Names {
                 project.entry(name.to_owned()).or_default().insert(address);
             }
         }
-        names
+        Self(clusters)
     }
 
     /// Returns the lines for the hosts file of a container.
     #[must_use]
-    pub(crate) fn lines(&self, container: &Container) -> String {
-        let own = project(container).and_then(|project| self.projects.get(project));
+    pub(crate) fn lines(&self, task: &Task, container: &Container) -> String {
+        let Some(names) = self.0.get(&task.definition.cluster) else {
+            return String::new();
+        };
+        let own = project(container).and_then(|project| names.projects.get(project));
         let own = own.into_iter().flatten();
         // A short name of the project's own wins over a service of that name elsewhere.
         let hidden = |name: &String| own.clone().any(|(other, _)| other == name);
-        let others = self.everywhere.iter().filter(|(name, _)| !hidden(name));
+        let others = names.everywhere.iter().filter(|(name, _)| !hidden(name));
         // And what the definition says wins over both.
         let said = said(container);
         let all = own.clone().chain(others);
@@ -172,7 +179,7 @@ mod tests {
         .into();
         let seen = |tasks: &BTreeMap<TaskId, Task>, id: &str| {
             let of = &tasks[&TaskId::parse(id).unwrap()];
-            Names::of(tasks).lines(&of.containers[0])
+            Names::of(tasks).lines(of, &of.containers[0])
         };
         let elsewhere = "10.0.0.1\tdb\n10.0.0.2\tdb\n10.0.0.1\tdb.default.internal\n\
                          10.0.0.2\tdb.default.internal\n10.0.0.3\tshop-db\n\
@@ -182,6 +189,17 @@ mod tests {
         assert!(
             in_shop.starts_with("10.0.0.3\tdb\n10.0.0.1\tdb.default"),
             "{in_shop}"
+        );
+        let (id, mut borrower) = task("b1", "service:db", Some("shop"), [10, 0, 0, 9]);
+        borrower.definition.cluster = "staging".to_owned();
+        tasks.insert(id, borrower);
+        assert_eq!(
+            [seen(&tasks, "a4"), seen(&tasks, "a3")],
+            [elsewhere, &in_shop]
+        );
+        assert_eq!(
+            seen(&tasks, "b1"),
+            "10.0.0.9\tdb\n10.0.0.9\tdb.staging.internal\n"
         );
         // One that is to stop is not spoken to any more.
         let second = tasks.get_mut(&TaskId::parse("a2").unwrap()).unwrap();

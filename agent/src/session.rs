@@ -221,6 +221,7 @@ impl Session {
         }
         self.control_plane.learn_servers(&set.servers);
         self.revision = set.revision;
+        self.volumes.set_namesakes(set.namesake_volumes);
         let (volumes, removed) = (self.volumes.clone(), set.removed_volumes);
         if !removed.is_empty() {
             tokio::spawn(async move { volumes.remove(&removed).await });

@@ -12,9 +12,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use roadstead_client::proto::agent::RemovedVolume;
+use roadstead_client::proto::agent::VolumeGeneration;
 use roadstead_client::proto::ecs::{DockerVolumeConfiguration, Volume};
 use roadstead_client::with_causes;
+use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::task::{Definition, Task, TaskId};
@@ -59,12 +60,21 @@ const DRAFT: &str = "new";
 #[derive(Debug, Clone)]
 pub(crate) struct Volumes {
     directory: PathBuf,
+    /// Volumes of different clusters that have the same name. Clones share the list.
+    namesakes: watch::Sender<Vec<VolumeGeneration>>,
 }
 
 impl Volumes {
     #[must_use]
     pub(crate) fn new(directory: PathBuf) -> Self {
-        Self { directory }
+        Self {
+            directory,
+            namesakes: watch::Sender::default(),
+        }
+    }
+
+    pub(crate) fn set_namesakes(&self, namesakes: Vec<VolumeGeneration>) {
+        self.namesakes.send_replace(namesakes);
     }
 
     /// Returns the directory of the volumes that go with a task.
@@ -86,7 +96,7 @@ impl Volumes {
     }
 
     /// Removes volumes that the control plane says are not wanted any more; most are gone already.
-    pub(crate) async fn remove(&self, volumes: &[RemovedVolume]) {
+    pub(crate) async fn remove(&self, volumes: &[VolumeGeneration]) {
         for volume in volumes {
             if !is_name(&volume.name) {
                 warn!(volume = volume.name, "refused to remove what is no volume");

@@ -52,6 +52,7 @@ mod schedule;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod service;
+mod setting;
 mod short_id;
 mod status;
 mod suggestion;
@@ -108,6 +109,9 @@ Examples:
     /// Manage clusters.
     #[command(subcommand)]
     Cluster(cluster::Command),
+    /// Show or change the settings of the whole control plane.
+    #[command(subcommand)]
+    Setting(setting::Command),
     /// Log in to the cluster's image registry, and configure it.
     #[command(subcommand)]
     Registry(registry::Command),
@@ -333,6 +337,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
         Command::Console(console) => Box::pin(console::run(connection, console)).await,
+        Command::Setting(command) => Box::pin(setting::run(command, connection)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,
         Command::Registry(command) => Box::pin(registry::run(command, connection)).await,
         Command::Repository(command) => Box::pin(repository::run(command, connection)).await,

@@ -49,6 +49,15 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
+    pub(crate) fn in_cluster(&self, cluster: String) -> Self {
+        Self {
+            control_plane: self.control_plane.clone(),
+            cluster: Some(cluster),
+            format: self.format,
+            host: self.host.clone(),
+        }
+    }
+
     /// Returns a way to the control plane of `context`; nothing is connected yet.
     pub(crate) fn new(context: Context, format: Format) -> Self {
         let first = context.endpoints.first();

@@ -9,6 +9,7 @@ use rustls::ServerConnection;
 
 use crate::access_log::Sender;
 use crate::shared::{OpenListener, Shared};
+use crate::table::ListenerIdentity;
 use crate::tls::{ClientCertificate, Handshake};
 use crate::upstream::Forwarded;
 
@@ -19,14 +20,45 @@ pub(crate) struct Accepted {
     pub(crate) worker: usize,
     pub(crate) listener: Arc<OpenListener>,
     pub(crate) peer: SocketAddr,
+    pub(crate) arrival: Arrival,
+}
+
+/// How a connection reached its listener.
+#[derive(Debug, Clone)]
+pub(crate) struct Arrival {
+    /// The listener that admitted the connection, or that a request's host name has selected.
+    pub(crate) listener: Arc<ListenerIdentity>,
+    /// Whether the listener was selected on a shared port. It then cannot be found by its port alone.
+    pub(crate) is_selected: bool,
+    /// The address that connected, which is a proxy's with the PROXY protocol.
+    pub(crate) source: IpAddr,
+    /// Known only on a shared port.
+    pub(crate) local: Option<IpAddr>,
+}
+
+impl Arrival {
+    pub(crate) fn new(port: &OpenListener, peer: SocketAddr) -> Self {
+        Self {
+            listener: Arc::clone(&port.identity),
+            is_selected: false,
+            source: peer.ip(),
+            local: None,
+        }
+    }
+
+    pub(crate) fn select(&mut self, listener: &Arc<ListenerIdentity>) {
+        self.listener = Arc::clone(listener);
+        self.is_selected = true;
+    }
 }
 
 /// A client's connection.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Client {
     pub(crate) shared: Arc<Shared>,
     pub(crate) worker: usize,
     pub(crate) listener: Arc<OpenListener>,
+    pub(crate) arrival: Arrival,
     pub(crate) address: IpAddr,
     pub(crate) port: u16,
     /// `http` or `https`, as in `X-Forwarded-Proto`.
@@ -49,6 +81,7 @@ impl Client {
             worker,
             listener,
             peer,
+            arrival,
         } = accepted;
         // A client of a dual-stack listener is known to its target by its IPv4 address.
         let address = peer.ip().to_canonical();
@@ -60,6 +93,7 @@ impl Client {
             forwarded_for: HeaderValue::try_from(address.to_string())
                 .expect("an address is written in visible ASCII characters"),
             forwarded_port: HeaderValue::from(listener.port),
+            arrival,
             address,
             port: peer.port(),
             shared,
@@ -84,7 +118,7 @@ impl Client {
         Sender {
             address: self.address,
             port: self.port,
-            listener: &self.listener.arn,
+            listener: &self.arrival.listener.arn,
             listener_port: self.listener.port,
             tls: self.tls.as_ref(),
         }

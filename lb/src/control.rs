@@ -183,6 +183,7 @@ impl Control {
             network_namespace: self.network_namespace.clone(),
             host_addresses: self.host_addresses.clone(),
             bind: self.shared.config.bind.to_string(),
+            shares_ports: true,
             availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
         };
@@ -297,15 +298,24 @@ impl Control {
     /// Opens and closes the workers' listeners as the table says; then the table is in force.
     async fn enforce(&mut self) -> Result<(), WorkerError> {
         let table = self.shared.table.load_full();
-        let listeners = table.listeners.iter();
-        let listeners: BTreeMap<u16, &str> = listeners
-            .map(|listener| (listener.port, listener.arn.as_str()))
-            .collect();
-        let is_another =
-            |port: &u16, open: &mut Open| listeners.get(port) != Some(&&*open.listener.arn);
+        // The first listener of each port opens its sockets.
+        let mut listeners: BTreeMap<u16, &Listener> = BTreeMap::new();
+        for listener in &table.listeners {
+            listeners.entry(listener.port).or_insert(listener);
+        }
+        let is_another = |port: &u16, open: &mut Open| {
+            listeners
+                .get(port)
+                .is_none_or(|first| first.identity.arn != open.listener.identity.arn)
+        };
         let closing: Vec<_> = self.open.extract_if(.., is_another).collect();
         for (port, open) in &closing {
-            open.listener.close();
+            if open.is_shared && listeners.contains_key(port) {
+                // Its connections include those of the listeners that remain.
+                open.listener.close_soon();
+            } else {
+                open.listener.close();
+            }
             if listeners.contains_key(port) {
                 // A new listener has the port of one that is gone. It takes over the sockets, with the clients that are just connecting.
                 self.inherited.insert(*port, open.sockets.clone());
@@ -318,10 +328,10 @@ impl Control {
         drop(closing);
         let mut failure = None;
         let mut closed = BTreeMap::new();
-        for listener in &table.listeners {
-            if !self.open.contains_key(&listener.port)
-                && let Err(error) = self.open(listener).await
-            {
+        for listener in listeners.values() {
+            if let Some(open) = self.open.get_mut(&listener.port) {
+                open.is_shared = listener.shared_port.is_some();
+            } else if let Err(error) = self.open(listener).await {
                 closed.insert(listener.port, with_causes(&error));
                 failure.get_or_insert(error);
             }
@@ -373,6 +383,7 @@ impl Control {
             port,
             Open {
                 listener: opened,
+                is_shared: listener.shared_port.is_some(),
                 sockets,
             },
         );

@@ -4,9 +4,9 @@
 //! accept ► let in ► TLS ► read heads                                   each connection: `worker` accepts it, then `serve`
 //!                             │
 //!                             ▼
-//! begin the log ► admit ► route and pick ► exchange ► answer ► log     each request, in `answer` and `forward`
-//!                           ▲                 │
-//!                           └─ another target ┘
+//! select ► begin the log ► admit ► route and pick ► exchange ► answer ► log     each request, in `answer` and `forward`
+//!                                    ▲                 │
+//!                                    └─ another target ┘
 //! ```
 //!
 //! A request waits in "route and pick" while there is no target for it, if its target group lets it. `Forward::choose` in `routing.rs` shares
@@ -30,6 +30,7 @@ mod pick;
 mod record;
 mod refusal;
 mod rule;
+mod select;
 mod stickiness;
 mod tcp;
 mod tried;
@@ -45,8 +46,10 @@ use http::{Response, StatusCode, request};
 use http_body::Body as _;
 use roadstead_http1::server::{Answer, Listening, Next, Opening, Service, Settings};
 use roadstead_http1::{Progress, ResponseHead, server};
+use rustls::server::Acceptor;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::timeout;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 use tracing::debug;
 
@@ -77,7 +80,7 @@ const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(10);
 /// Serves a connection to its end. The worker has checked that its address has not too many connections.
 pub(crate) async fn serve(mut accepted: Accepted, mut stream: Socket) {
     // Let in: by the newest table, because an open listener may have changed.
-    let Some(terms) = terms(&accepted) else {
+    let Some(terms) = terms(&mut accepted, &stream) else {
         return refuse_connection(&accepted, "its address may not connect");
     };
     // Whose connection it is: a proxy before us says so in a header.
@@ -101,10 +104,8 @@ pub(crate) async fn serve(mut accepted: Accepted, mut stream: Socket) {
 
 fn refuse_connection(accepted: &Accepted, why: &str) {
     debug!(client = %accepted.peer, why, "a connection is refused");
-    accepted
-        .listener
-        .traffic
-        .refused_connection(accepted.worker);
+    let traffic = &accepted.arrival.listener.traffic;
+    traffic.refused_connection(accepted.worker);
 }
 
 /// What a listener asks of its connections.
@@ -115,11 +116,9 @@ struct Terms {
 }
 
 /// Returns the terms for a connection; `None` when its address is not let in, or the listener has just left the table.
-fn terms(accepted: &Accepted) -> Option<Terms> {
+fn terms(accepted: &mut Accepted, stream: &Socket) -> Option<Terms> {
     let table = accepted.shared.table.load();
-    let listener = table.listener(accepted.listener.port)?;
-    let admits = listener.access.admits(accepted.peer.ip());
-    admits.then(|| Terms {
+    select::for_connection(&table, accepted, stream).map(|listener| Terms {
         speaks: listener.speaks.clone(),
         proxy_protocol: listener.proxy_protocol,
     })
@@ -139,8 +138,24 @@ async fn in_time<T>(
     said.ok_or(io::ErrorKind::ConnectionAborted)??
 }
 
-async fn secured(accepted: Accepted, tls: &Tls, stream: Socket) {
-    let stream: TlsStream<Socket> = match in_time(&accepted, tls.accept(stream)).await {
+/// Completes the handshake on a shared port, with the certificates of the listener that the server name selects.
+async fn accept_by_name(accepted: &mut Accepted, stream: Socket) -> io::Result<TlsStream<Socket>> {
+    let hello = LazyConfigAcceptor::new(Acceptor::default(), stream);
+    let started = in_time(accepted, hello).await?;
+    let Some(tls) = select::for_server_name(accepted, started.client_hello().server_name()) else {
+        refuse_connection(accepted, "its address may not connect");
+        return Err(io::ErrorKind::PermissionDenied.into());
+    };
+    Box::pin(in_time(accepted, tls.finish(started))).await
+}
+
+async fn secured(mut accepted: Accepted, tls: &Tls, stream: Socket) {
+    let handshake = if accepted.arrival.is_selected {
+        Box::pin(accept_by_name(&mut accepted, stream)).await
+    } else {
+        in_time(&accepted, tls.accept(stream)).await
+    };
+    let stream = match handshake {
         Ok(stream) => stream,
         // As with nonsense in HTTP, there is nothing that an operator could act on.
         Err(error) => {
@@ -218,7 +233,7 @@ impl Service for Responder {
 
     fn refused(&self, status: StatusCode) {
         let answer = traffic::CountedAnswer::new(By::LoadBalancer, status, Duration::ZERO);
-        let (client, traffic) = (&self.client, &self.client.listener.traffic);
+        let (client, traffic) = (&self.client, &self.client.arrival.listener.traffic);
         traffic.answered(client.worker, answer);
         traffic.refused(client.worker, Reason::of_head(status));
     }
@@ -236,13 +251,21 @@ impl ServiceOfMany for Responder {
 
 type Reply = Answer<ResponseBody, Box<Tunnel>>;
 
-async fn answer(responder: Responder, mut head: Box<request::Parts>, body: RequestBody) -> Reply {
+async fn answer(
+    mut responder: Responder,
+    mut head: Box<request::Parts>,
+    body: RequestBody,
+) -> Reply {
     let begun = responder.progress.begin();
+    // Select: where listeners share a port, the host name decides whose rules, counters and log line the request gets.
+    let selected = select::for_request(&mut responder.client, &head);
     // Begin the log: its line is written when the record is dropped, which is after the last byte of the answer, however it ends.
     let entry = begin_entry(&responder.client, &mut head, begun);
     let mut record = Record::new(responder, &head, entry, begun);
     let forwarded = if record.is_one_too_many() {
         Err(Refusal::Overload.into())
+    } else if let Err(refusal) = selected {
+        Err(refusal.into())
     } else {
         forward(&mut record, head, body, begun).await
     };

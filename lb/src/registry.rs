@@ -23,8 +23,8 @@ use crate::health::{Health, HealthCheck};
 use crate::probe::keep_probing;
 use crate::routing::{Action, Forward, Rule, Weighted};
 use crate::table::{
-    Draft, GroupDraft, Listener, ListenerDraft, Rounds, RoutingTable, TargetDraft, TargetGroup,
-    instant_of, mark,
+    Draft, GroupDraft, Listener, ListenerDraft, ListenerIdentity, Rounds, RoutingTable, SharedPort,
+    TargetDraft, TargetGroup, instant_of, mark,
 };
 use crate::target::{GroupContext, Start, Target};
 use crate::traffic::Traffic;
@@ -42,8 +42,8 @@ pub(crate) struct Registry {
     changed: Arc<Notify>,
     targets: BTreeMap<TargetName, Entry>,
     groups: BTreeMap<String, KeptGroup>,
-    /// By their ports.
-    listeners: BTreeMap<u16, KeptListener>,
+    /// By port and ARN.
+    listeners: BTreeMap<(u16, String), KeptListener>,
     ledger: Ledger,
     deployments: Deployments,
 }
@@ -59,9 +59,8 @@ struct KeptGroup {
 /// The parts of a listener that outlive a table.
 #[derive(Debug)]
 struct KeptListener {
-    arn: String,
+    identity: Arc<ListenerIdentity>,
     meter: Option<Arc<Meter>>,
-    traffic: Arc<Traffic>,
 }
 
 /// A new table, and the targets that must begin to drain once it is in place.
@@ -109,12 +108,21 @@ impl Registry {
         self.groups.retain(|arn, _| groups.contains_key(arn));
         self.deployments.retire(number);
         let ports = &draft.listeners;
-        self.listeners.retain(|port, _| ports.contains_key(port));
-        let listeners = draft.listeners.into_iter();
-        let listeners = listeners.map(|(port, draft)| self.take_listener(port, draft, &groups));
+        self.listeners.retain(|(port, arn), _| {
+            let mut drafts = ports.get(port).into_iter().flatten();
+            drafts.any(|draft| draft.arn == *arn)
+        });
+        let mut listeners = Vec::new();
+        for (port, drafts) in draft.listeners {
+            let claims = Vec::from_iter(drafts.iter().map(|draft| &draft.claims));
+            let shared_port = SharedPort::new(&claims).map(Arc::new);
+            for draft in drafts {
+                listeners.push(self.take_listener(port, draft, shared_port.clone(), &groups));
+            }
+        }
         let table = RoutingTable {
             revision: draft.revision,
-            listeners: listeners.collect(),
+            listeners,
             groups: groups.values().cloned().collect(),
         };
         Update { table, leaving }
@@ -205,20 +213,17 @@ impl Registry {
         &mut self,
         port: u16,
         draft: ListenerDraft,
+        shared_port: Option<Arc<SharedPort>>,
         groups: &BTreeMap<String, Arc<TargetGroup>>,
     ) -> Listener {
         let workers = self.workers;
-        if self
-            .listeners
-            .get(&port)
-            .is_some_and(|kept| kept.arn != draft.arn)
-        {
-            self.listeners.remove(&port);
-        }
-        let kept = self.listeners.entry(port).or_insert_with(|| KeptListener {
-            arn: draft.arn.clone(),
+        let kept = self.listeners.entry((port, draft.arn.clone()));
+        let kept = kept.or_insert_with(|| KeptListener {
+            identity: Arc::new(ListenerIdentity {
+                arn: draft.arn,
+                traffic: Traffic::new(workers),
+            }),
             meter: None,
-            traffic: Arc::new(Traffic::new(workers)),
         });
         // Kept if the limit is the same: a new table does not give clients a new allowance.
         if kept.meter.as_ref().map(|meter| meter.limit()) != draft.rate_limit {
@@ -231,8 +236,9 @@ impl Registry {
             proxy_protocol: draft.proxy_protocol,
             access: draft.access,
             meter: kept.meter.clone(),
-            arn: draft.arn,
-            traffic: Arc::clone(&kept.traffic),
+            identity: Arc::clone(&kept.identity),
+            verifies_clients: draft.verifies_clients,
+            shared_port,
             rules: rules.map(|rule| bind(rule, groups)).collect(),
         }
     }

@@ -15,9 +15,8 @@ use crate::addresses::Connections;
 use crate::alarm::Alarm;
 use crate::config::Config;
 use crate::handover::Phase;
-use crate::table::{Listener, RoutingTable};
+use crate::table::{Listener, ListenerIdentity, RoutingTable};
 use crate::trace::Tracer;
-use crate::traffic::Traffic;
 use crate::trouble::Trouble;
 use crate::zones::Zones;
 
@@ -108,12 +107,11 @@ impl Shared {
     }
 }
 
-/// One listener, open on every worker.
+/// One port, open on every worker. Connections to a shared port are counted for its first listener.
 #[derive(Debug)]
 pub(crate) struct OpenListener {
     pub(crate) port: u16,
-    pub(crate) arn: String,
-    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) identity: Arc<ListenerIdentity>,
     listening: AtomicU8,
 }
 
@@ -121,8 +119,7 @@ impl OpenListener {
     pub(crate) fn new(listener: &Listener) -> Self {
         Self {
             port: listener.port,
-            arn: listener.arn.clone(),
-            traffic: Arc::clone(&listener.traffic),
+            identity: Arc::clone(&listener.identity),
             listening: AtomicU8::new(Listening::Open as u8),
         }
     }

@@ -9,6 +9,7 @@ pub(crate) mod file;
 mod group;
 mod listener;
 mod rule;
+mod shared_port;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,11 +30,13 @@ use crate::waiting::Room;
 pub use error::TableError;
 pub(crate) use group::{GroupDraft, ProtocolVersion, TargetDraft};
 pub(crate) use listener::{Access, ListenerDraft, Speaks, Told};
+pub(crate) use shared_port::SharedPort;
 
 /// One immutable version of everything that decides where a request goes.
 #[derive(Debug, Default)]
 pub(crate) struct RoutingTable {
     pub(crate) revision: u64,
+    /// By port. Listeners that share a port are in the order of the control plane.
     pub(crate) listeners: Vec<Listener>,
     pub(crate) groups: Vec<Arc<TargetGroup>>,
 }
@@ -47,9 +50,19 @@ pub(crate) struct Listener {
     pub(crate) access: Access,
     /// `None` without a limit.
     pub(crate) meter: Option<Arc<Meter>>,
-    pub(crate) arn: String,
-    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) identity: Arc<ListenerIdentity>,
     pub(crate) rules: Vec<Rule<Arc<TargetGroup>>>,
+    /// Whether clients need a certificate.
+    pub(crate) verifies_clients: bool,
+    /// `None` if it is alone on its port and has no addresses.
+    pub(crate) shared_port: Option<Arc<SharedPort>>,
+}
+
+/// The same value in every table that has the listener.
+#[derive(Debug)]
+pub(crate) struct ListenerIdentity {
+    pub(crate) arn: String,
+    pub(crate) traffic: Traffic,
 }
 
 #[derive(Debug)]
@@ -102,10 +115,23 @@ pub(crate) enum Stickiness {
 }
 
 impl RoutingTable {
-    /// Returns the listener on `port`.
+    /// Returns the first listener on `port`.
     pub(crate) fn listener(&self, port: u16) -> Option<&Listener> {
         let mut listeners = self.listeners.iter();
         listeners.find(|listener| listener.port == port)
+    }
+
+    /// Returns a listener's current version, unless it was deleted or has left `port`.
+    pub(crate) fn find(&self, port: u16, identity: &Arc<ListenerIdentity>) -> Option<&Listener> {
+        let mut listeners = self.listeners.iter();
+        listeners.find(|one| one.port == port && Arc::ptr_eq(&one.identity, identity))
+    }
+
+    /// Returns the listeners on `port`, at the positions that its [`SharedPort`] uses.
+    pub(crate) fn listeners_on(&self, port: u16) -> &[Listener] {
+        let start = self.listeners.partition_point(|one| one.port < port);
+        let end = self.listeners.partition_point(|one| one.port <= port);
+        &self.listeners[start..end]
     }
 
     /// Forgets clients that have not made a request for a while.
@@ -118,7 +144,8 @@ impl RoutingTable {
 impl Listener {
     /// Returns its counts since the start of the process.
     pub(crate) fn report(&self) -> lb::Traffic {
-        self.traffic.report(&self.arn, &self.port.to_string())
+        let ListenerIdentity { arn, traffic } = &*self.identity;
+        traffic.report(arn, &self.port.to_string())
     }
 }
 
@@ -182,7 +209,7 @@ impl Rounds {
 pub(crate) struct Draft {
     pub(crate) revision: u64,
     /// By port.
-    pub(crate) listeners: BTreeMap<u16, ListenerDraft>,
+    pub(crate) listeners: BTreeMap<u16, Vec<ListenerDraft>>,
     pub(crate) groups: Vec<GroupDraft>,
 }
 
@@ -203,12 +230,14 @@ impl Draft {
             }
         }
         keyring.take(table)?;
-        let mut listeners = BTreeMap::new();
+        let mut listeners = BTreeMap::<u16, Vec<ListenerDraft>>::new();
         for listener in &table.listeners {
             let (port, draft) = listener::read(listener, &transports, keyring)?;
-            if listeners.insert(port, draft).is_some() {
+            let earlier = listeners.entry(port).or_default();
+            if !earlier.iter().all(|other| draft.can_join(other)) {
                 return Err(TableError::PortTwice { port });
             }
+            earlier.push(draft);
         }
         keyring.forget_all_but(table);
         Ok(Self {

@@ -23,13 +23,14 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{
-    ClientHello, NoServerSessionStorage, ProducesTickets, ResolvesServerCert, WebPkiClientVerifier,
+    Acceptor, ClientHello, NoServerSessionStorage, ProducesTickets, ResolvesServerCert,
+    WebPkiClientVerifier,
 };
 use rustls::sign::CertifiedKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{RootCertStore, ServerConfig, SupportedCipherSuite};
-use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsAcceptor};
 
 use crate::socket::Socket;
 use certificate::Certificate;
@@ -79,9 +80,19 @@ impl Tls {
     pub(crate) async fn accept(&self, stream: Socket) -> io::Result<TlsStream<Socket>> {
         let Self(config, challenges) = self;
         if !challenges.is_empty() {
-            return Box::pin(challenges.accept(stream, config)).await;
+            let started = Box::pin(LazyConfigAcceptor::new(Acceptor::default(), stream)).await?;
+            return Box::pin(self.finish(started)).await;
         }
         TlsAcceptor::from(Arc::clone(config)).accept(stream).await
+    }
+
+    /// Completes a handshake whose first message has been read.
+    pub(crate) async fn finish(
+        &self,
+        started: StartHandshake<Socket>,
+    ) -> io::Result<TlsStream<Socket>> {
+        let Self(config, challenges) = self;
+        challenges.accept(started, config).await
     }
 }
 

@@ -37,6 +37,7 @@ const FILES: &[&str] = &[
     "v1/operators.proto",
     "v1/backup.proto",
     "v1/hosts.proto",
+    "v1/settings.proto",
     "v1/maintenance.proto",
 ];
 

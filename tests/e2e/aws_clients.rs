@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
-use roadstead_tests::binaries;
+use roadstead_tests::{Cluster, binaries};
 
 /// Runs a program for which AWS is Roadstead.
 fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()> {
@@ -43,6 +43,19 @@ fn an_sdk_manages_daemon_services_and_constraints() -> anyhow::Result<()> {
 #[test]
 fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["members.py"], &[])
+}
+
+#[tokio::test]
+async fn services_in_a_new_cluster_answer_through_two_load_balancers_on_one_port()
+-> anyhow::Result<()> {
+    let cluster = Cluster::start().await?;
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/e2e/aws_clients/own_cluster.py"
+    );
+    let command = format!("\"{}\" {script}", binaries::python_with_boto3()?);
+    crate::manual::run(&cluster, tempfile::tempdir()?.path(), &command)?;
+    cluster.finish().await
 }
 
 /// Terraform starts slowly, and waits for a minute after each load balancer.

@@ -57,6 +57,7 @@ impl World {
             region: "local".to_owned(),
             account: "000000000000".to_owned(),
             authority: None,
+            ..Identity::default()
         });
         Arc::new(Self {
             seed,

@@ -197,7 +197,7 @@ impl<R: Runtime> Engine<R> {
             directory: self.records.container(id, container),
             network_mode: mode,
             hosts: task.hosts(container),
-            services: names::section(&names.lines(&task.containers[container])),
+            services: names::section(&names.lines(task, &task.containers[container])),
             volumes: self.volumes.mounts(task, container),
             cpu_shares: task.cpu_shares(),
             shares_with: task.shares_with(container),

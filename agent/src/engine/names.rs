@@ -27,7 +27,7 @@ impl<R: Runtime> Engine<R> {
         for (id, task) in &self.tasks {
             let containers = task.containers.iter().enumerate();
             for (index, container) in containers.filter(|(_, one)| one.phase == Phase::Running) {
-                let lines = || names.lines(container);
+                let lines = || names.lines(task, container);
                 let container = task.container_id(index);
                 if !self.told.containers.contains(&container) {
                     let hosts = self.records.container(id, index).join("hosts");

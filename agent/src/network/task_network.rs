@@ -160,9 +160,8 @@ impl TaskNetwork {
         let names = view.names.as_ref().filter(|_| resolver.is_ok());
         network.views.put_in_force(InForce {
             gateway: topology.own.gateway,
-            resolver: names.map(|names| Resolver {
+            resolver: names.map(|_| Resolver {
                 address: topology.own.resolver,
-                search_domain: names.search_domain.clone(),
             }),
             view: Arc::clone(view),
         });

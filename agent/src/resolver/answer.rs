@@ -99,10 +99,14 @@ fn find<'a>(names: &'a Names, name: &str, client: IpAddr) -> Option<&'a Records>
         .iter()
         .find(|scope| scope.clients.iter().any(is_client));
     let alias = scope.and_then(|scope| {
-        scope
-            .records
+        let domain = match scope.search_domain.as_str() {
+            "" => &names.search_domain,
+            own => own,
+        };
+        let records = &scope.records;
+        records
             .get(name)
-            .or_else(|| scope.records.get(within(name, &names.search_domain)?))
+            .or_else(|| records.get(within(name, domain)?))
     });
     alias.or_else(|| names.records.get(name))
 }
@@ -160,6 +164,7 @@ mod tests {
             search_domain: "default.internal".to_owned(),
             ttl_seconds: 1,
             aliases: vec![AliasScope {
+                search_domain: String::new(),
                 clients: vec![9],
                 records: [of("db", 7..8)].into(),
             }],

@@ -36,6 +36,7 @@ fn set(control_plane_id: &str, revision: u64) -> DesiredTasks {
         tasks: vec![DesiredTask::default(); usize::try_from(revision).unwrap()],
         servers: Vec::new(),
         removed_volumes: Vec::new(),
+        namesake_volumes: Vec::new(),
         images: None,
     }
 }

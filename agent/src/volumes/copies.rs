@@ -23,7 +23,10 @@ impl Volumes {
             if self.shared(name, *generation).exists() {
                 return None;
             }
-            let (other, _) = self.generations(name).find(|(_, path)| has_files(path))?;
+            let namesakes = self.namesakes.borrow();
+            let is_another_volume = |copy: u64| namesakes.iter().any(|one| one.name == *name && one.generation == copy);
+            let mut copies = self.generations(name);
+            let (other, _) = copies.find(|(copy, path)| !is_another_volume(*copy) && has_files(path))?;
             Some(format!(
                 "volume {name} would be empty, but this host has its data in copy {other}. Compare the copies with \
                  `ctl volume copies`, then run `ctl volume use {name} {other}` or delete that copy"

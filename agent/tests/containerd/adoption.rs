@@ -152,6 +152,7 @@ async fn sets_from_the_past_and_from_strangers_are_refused() {
             tasks,
             servers: Vec::new(),
             removed_volumes: Vec::new(),
+            namesake_volumes: Vec::new(),
             images: None,
         };
         instance.control_plane.send(Instruction::Desired(set));

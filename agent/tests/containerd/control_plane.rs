@@ -11,8 +11,8 @@ use roadstead_client::proto::agent::agent_session_server::{AgentSession, AgentSe
 use roadstead_client::proto::agent::{
     AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, DesiredTask, DesiredTasks,
     KeepLogsRequest, KeepLogsResponse, ListNeededImagesRequest, ListNeededImagesResponse, LogPush,
-    ObservedTask, OpenLogs, PushLogsResponse, Register, RemovedVolume, ReportUsageRequest,
-    ReportUsageResponse, TaskReport,
+    ObservedTask, OpenLogs, PushLogsResponse, Register, ReportUsageRequest, ReportUsageResponse,
+    TaskReport, VolumeGeneration,
 };
 use roadstead_client::proto::stream::{ToAgent, ToClient};
 use tokio::net::UnixListener;
@@ -43,6 +43,7 @@ impl ControlPlane {
                 tasks: Vec::new(),
                 servers: Vec::new(),
                 removed_volumes: Vec::new(),
+                namesake_volumes: Vec::new(),
                 images: None,
             }),
             report: watch::Sender::new(TaskReport::default()),
@@ -73,7 +74,7 @@ impl ControlPlane {
         let name = name.to_owned();
         self.desired.send_modify(|set| {
             set.revision += 1;
-            set.removed_volumes = vec![RemovedVolume { name, generation }];
+            set.removed_volumes = vec![VolumeGeneration { name, generation }];
         });
     }
 

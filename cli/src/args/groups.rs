@@ -61,8 +61,8 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     (
         "Operate hosts",
         &[
-            "dev", "demo", "server", "agent", "instance", "cluster", "doctor", "drill", "upgrade",
-            "backup", "restore",
+            "dev", "demo", "server", "agent", "instance", "cluster", "setting", "doctor", "drill",
+            "upgrade", "backup", "restore",
         ],
     ),
     (

@@ -5,7 +5,7 @@ use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateClusterRequest, DeleteClusterRequest,
     DescribeClustersRequest, DescribeClustersResponse, ListClustersRequest, ListClustersResponse,
-    SetDefaultStrategyRequest,
+    SetBorrowsHostsRequest, SetDefaultStrategyRequest,
 };
 
 use super::{placement, show_found};
@@ -19,18 +19,21 @@ const AT_ONCE: usize = 100;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Create a cluster.
+    ///
+    /// Until a host joins it, the cluster runs its tasks on the hosts of the host pool.
     #[command(after_help = "Examples:\n  ctl cluster create staging")]
     Create {
         /// Name of the new cluster.
         name: String,
     },
-    /// Set a cluster's default capacity provider strategy.
+    /// Set a cluster's default capacity provider strategy, or let it borrow hosts.
     ///
     /// The strategy applies to tasks that specify neither a capacity provider nor a launch type.
     #[command(after_help = "\
 Examples:
   ctl cluster update --capacity-provider own:1:2 --capacity-provider spot:3
-  ctl cluster update staging --any-host")]
+  ctl cluster update staging --any-host
+  ctl cluster update staging --borrow-hosts true")]
     Update {
         /// Name or ARN of the cluster [default: the current cluster].
         name: Option<String>,
@@ -38,11 +41,16 @@ Examples:
         ///
         /// Can be repeated. The provider gets the first BASE tasks, and the rest are divided by WEIGHT, which defaults to 1.
         #[arg(long = "capacity-provider", value_name = "NAME[:WEIGHT[:BASE]]", value_parser = placement::capacity_provider)]
-        #[arg(required_unless_present = "any_host")]
+        #[arg(required_unless_present_any = ["any_host", "borrow_hosts"])]
         strategy: Vec<CapacityProviderStrategyItem>,
         /// Remove the default strategy, so that tasks can run on any host.
         #[arg(long, conflicts_with = "strategy")]
         any_host: bool,
+        /// Whether the cluster runs its tasks on the host pool while it has no hosts of its own.
+        ///
+        /// `ctl setting list` shows the pool. Tasks that already run there are not stopped.
+        #[arg(long, value_name = "BOOL", conflicts_with_all = ["strategy", "any_host"])]
+        borrow_hosts: Option<bool>,
     },
     /// List clusters.
     List,
@@ -71,14 +79,15 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .ecs(async |mut ecs| ecs.create_cluster(request.clone()).await)
                 .await?;
             connection.show(&response, |response| {
-                output::cluster::clusters(response.cluster.as_slice())
+                output::cluster::described(response.cluster.as_slice())
             })
         }
         Command::Update {
             name,
-            strategy,
-            any_host: _,
-        } => {
+            borrow_hosts: Some(borrows),
+            ..
+        } => set_borrows_hosts(connection, name, borrows).await,
+        Command::Update { name, strategy, .. } => {
             let request = SetDefaultStrategyRequest {
                 cluster: name.or_else(|| connection.cluster.clone()),
                 strategy,
@@ -119,6 +128,27 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn set_borrows_hosts(
+    connection: &Connection,
+    name: Option<String>,
+    borrows: bool,
+) -> Result<(), Error> {
+    let request = SetBorrowsHostsRequest {
+        cluster: name.or_else(|| connection.cluster.clone()),
+        borrows_hosts: Some(borrows),
+    };
+    let response = connection
+        .call(async |to| {
+            PlacementClient::new(to)
+                .set_borrows_hosts(request.clone())
+                .await
+        })
+        .await?;
+    connection.show(&response, |response| {
+        output::cluster::described(response.cluster.as_slice())
+    })
 }
 
 async fn list(connection: &Connection) -> Result<(), Error> {

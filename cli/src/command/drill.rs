@@ -12,7 +12,7 @@ use roadstead_client::proto::console::{
     DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
 };
 use roadstead_client::proto::ecs::{
-    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service,
+    DescribeServicesRequest, ListClustersRequest, ListServicesRequest, ListTasksRequest, Service,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -146,9 +146,9 @@ async fn look(
 ) -> Result<(Vec<RoleReport>, Option<Victim>), Error> {
     let (roles, services) = (
         hosts::inspect(connection, InspectHostsRequest::default()).await?,
-        services(connection).await?,
+        services(connection, connection.cluster.clone()).await?,
     );
-    if let Some(trouble) = plan::trouble(&roles, &services) {
+    if let Some(trouble) = plan::trouble(&roles, &all_services(connection).await?) {
         return Err(Error::Unfit(format!(
             "a drill requires a healthy cluster; {trouble}"
         )));
@@ -179,8 +179,26 @@ async fn look(
     Ok((roles, victim))
 }
 
-async fn services(connection: &Connection) -> Result<Vec<Service>, Error> {
-    let cluster = &connection.cluster;
+/// A fault can hit any cluster, because clusters share servers, load balancers and hosts.
+async fn all_services(connection: &Connection) -> Result<Vec<Service>, Error> {
+    let clusters = every_page(async |next_token| {
+        let request = ListClustersRequest {
+            next_token,
+            max_results: None,
+        };
+        let page = connection
+            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
+            .await?;
+        Ok((page.cluster_arns, page.next_token))
+    });
+    let mut all = Vec::new();
+    for cluster in clusters.await? {
+        all.extend(services(connection, Some(cluster)).await?);
+    }
+    Ok(all)
+}
+
+async fn services(connection: &Connection, cluster: Option<String>) -> Result<Vec<Service>, Error> {
     let arns = every_page(async |next_token| {
         let request = ListServicesRequest {
             cluster: cluster.clone(),
@@ -222,7 +240,7 @@ async fn carry_out(
     sleep(step.lasts).await;
     let trouble = async || {
         let roles = hosts::inspect(connection, InspectHostsRequest::default()).await?;
-        Ok(plan::trouble(&roles, &services(connection).await?)
+        Ok(plan::trouble(&roles, &all_services(connection).await?)
             .or_else(|| step.is_still_to_come(&roles)))
     };
     let well = hosts::until_well(limit.saturating_sub(step.lasts), SETTLE, trouble).await;

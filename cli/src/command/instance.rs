@@ -9,11 +9,11 @@ use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
     Attribute, ChangeAttributesRequest, ContainerInstance, DeregisterContainerInstanceRequest,
     DescribeContainerInstancesRequest, DescribeContainerInstancesResponse,
-    ListContainerInstancesRequest, ListContainerInstancesResponse,
+    ListContainerInstancesRequest, ListContainerInstancesResponse, MoveContainerInstanceRequest,
     UpdateContainerInstancesStateRequest,
 };
 
-use super::{short_id, show_found};
+use super::{cluster, short_id, show_found};
 use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
@@ -83,6 +83,17 @@ Examples:
         #[arg(required = true)]
         instances: Vec<String>,
     },
+    /// Move a container instance to another cluster.
+    ///
+    /// Drain the instance first if it runs tasks of its current cluster. Its agent needs no restart and no new settings.
+    #[command(after_help = "Examples:\n  ctl instance move host-3 --to production")]
+    Move {
+        /// Host name, ID, ID prefix or ARN of the container instance.
+        instance: String,
+        /// Cluster to move it to.
+        #[arg(long, value_name = "CLUSTER")]
+        to: String,
+    },
     /// Remove a container instance from the cluster.
     #[command(after_help = "Examples:\n  ctl instance deregister 3f2a")]
     Deregister {
@@ -123,6 +134,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Drain { instances } => set_status(connection, instances, "DRAINING").await,
         Command::Activate { instances } => set_status(connection, instances, "ACTIVE").await,
+        Command::Move { instance, to } => move_to(connection, instance, to).await,
         Command::Deregister { instance, force } => {
             let instances = short_id::instances(connection, vec![instance]).await?;
             let request = DeregisterContainerInstanceRequest {
@@ -141,6 +153,35 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn move_to(connection: &Connection, instance: String, to: String) -> Result<(), Error> {
+    let request = MoveContainerInstanceRequest {
+        cluster: connection.cluster.clone(),
+        container_instance: short_id::instances(connection, vec![instance.clone()])
+            .await?
+            .pop(),
+        to_cluster: Some(to.clone()),
+    };
+    let response = connection
+        .call(async |channel| {
+            PlacementClient::new(channel)
+                .move_container_instance(request.clone())
+                .await
+        })
+        .await?;
+    connection.show(&response, |_| {
+        format!("container instance {instance} is now in cluster {to}")
+    })?;
+    if response
+        .container_instance
+        .is_some_and(|moved| moved.status() == "DRAINING")
+    {
+        eprintln!(
+            "hint: it is still drained; run `ctl --cluster {to} instance activate {instance}`"
+        );
+    }
+    Ok(())
 }
 
 /// Returns the ARNs of all container instances that have this status.
@@ -185,11 +226,22 @@ async fn list(
         };
         return output::write_line(&output::json(&all)?);
     }
+    if container_instance_arns.is_empty()
+        && let Some(pool) = pool(connection).await
+    {
+        eprintln!("hint: this cluster borrows its hosts; run `ctl --cluster {pool} instance list`");
+    }
     let instances = describe_all(connection, &container_instance_arns).await?;
     output::write_line(&output::instance::instances(
         &instances,
         &addresses(connection).await,
     ))
+}
+
+/// Returns the cluster whose hosts the selected cluster borrows, if the caller is allowed to know.
+pub(super) async fn pool(connection: &Connection) -> Option<String> {
+    let described = cluster::describe(connection, Vec::from_iter(connection.cluster.clone())).await;
+    described.ok()?.clusters.pop()?.borrows_hosts_from
 }
 
 pub(super) async fn describe_all(

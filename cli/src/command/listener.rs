@@ -30,6 +30,11 @@ Examples:
         /// Port to listen on.
         #[arg(long)]
         port: i32,
+        /// Share the port with other load balancers.
+        ///
+        /// A request's host name selects the load balancer. Other requests go to the oldest listener on the port.
+        #[arg(long)]
+        share_port: bool,
         #[command(flatten)]
         protocol: protocol::Args,
         #[command(flatten)]
@@ -104,6 +109,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Create {
             load_balancer,
             port,
+            share_port,
             protocol,
             limits,
             action,
@@ -113,6 +119,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 load_balancer_arn: Some(load_balancer_arn),
                 protocol: Some(protocol.name().unwrap_or("HTTP").to_owned()),
                 port: Some(port),
+                share_port: share_port.then_some(true),
                 default_actions: vec![action.build_one(connection).await?],
                 certificates: protocol.certificates(connection).await?,
                 mutual_authentication: protocol.mutual_authentication()?,

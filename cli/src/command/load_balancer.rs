@@ -1,9 +1,12 @@
 //! `ctl load-balancer`
 
+use std::net::IpAddr;
+
 use clap::Subcommand;
+use roadstead_client::proto::elb::load_balancer_addresses_client::LoadBalancerAddressesClient;
 use roadstead_client::proto::elb::{
     CreateLoadBalancerRequest, DeleteLoadBalancerRequest, DescribeLoadBalancersRequest,
-    DescribeLoadBalancersResponse, SetSecurityGroupsRequest,
+    DescribeLoadBalancersResponse, SetLoadBalancerAddressesRequest, SetSecurityGroupsRequest,
 };
 
 use super::name;
@@ -34,7 +37,7 @@ Examples:
         #[arg(long = "security-group", value_name = "ID")]
         security_groups: Vec<String>,
     },
-    /// Change or enforce a load balancer's security groups.
+    /// Change a load balancer's security groups or addresses.
     #[command(group = clap::ArgGroup::new("change").required(true))]
     Update {
         /// Name or ARN of the load balancer.
@@ -51,6 +54,14 @@ Examples:
         /// `ctl status` shows which clients they would admit.
         #[arg(long, group = "change")]
         enforce_security_groups: bool,
+        /// Serve its listeners only at this address of the load balancer hosts (repeatable).
+        ///
+        /// Load balancers with different addresses can use the same port with any protocol. Add the address to the hosts yourself.
+        #[arg(long = "address", value_name = "IP", group = "change")]
+        addresses: Vec<IpAddr>,
+        /// Serve its listeners at every address again.
+        #[arg(long, group = "change")]
+        no_addresses: bool,
     },
     /// List load balancers.
     #[command(visible_alias = "describe")]
@@ -89,9 +100,17 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Update {
             load_balancer,
+            addresses,
+            no_addresses,
+            ..
+        } if no_addresses || !addresses.is_empty() => {
+            set_addresses(connection, &load_balancer, &addresses).await
+        }
+        Command::Update {
+            load_balancer,
             security_groups,
-            no_security_groups: _,
             enforce_security_groups,
+            ..
         } => {
             let groups = (!enforce_security_groups).then_some(security_groups);
             set_security_groups(connection, &load_balancer, groups).await
@@ -115,6 +134,31 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             })
         }
     }
+}
+
+async fn set_addresses(
+    connection: &Connection,
+    load_balancer: &str,
+    addresses: &[IpAddr],
+) -> Result<(), Error> {
+    let request = SetLoadBalancerAddressesRequest {
+        load_balancer_arn: Some(name::load_balancer(connection, load_balancer).await?),
+        addresses: addresses.iter().map(ToString::to_string).collect(),
+    };
+    let response = connection
+        .call(async |to| {
+            LoadBalancerAddressesClient::new(to)
+                .set_load_balancer_addresses(request.clone())
+                .await
+        })
+        .await?;
+    connection.show(&response, |_| match request.addresses.as_slice() {
+        [] => format!("load balancer {load_balancer} is served at every address"),
+        addresses => format!(
+            "load balancer {load_balancer} is served only at {}",
+            addresses.join(", ")
+        ),
+    })
 }
 
 /// `None` sets the current groups again, which enforces them.

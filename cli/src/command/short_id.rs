@@ -47,7 +47,15 @@ pub(super) async fn instances(
     if given.iter().all(is_complete) {
         return Ok(given);
     }
-    let arns = instance::arns(connection, None).await?;
+    let mut arns = instance::arns(connection, None).await?;
+    if arns.is_empty()
+        && let Some(pool) = instance::pool(connection).await
+    {
+        // Without access to the pool, only a full ID works.
+        arns = instance::arns(&connection.in_cluster(pool), None)
+            .await
+            .unwrap_or_default();
+    }
     let needs_names = given
         .iter()
         .any(|one| !is_complete(one) && !may_be_short(one));

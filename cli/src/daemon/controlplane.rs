@@ -224,7 +224,7 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
         config.aws = Some(config::parse("aws_bind", &bind)?);
     }
     if let Some(region) = settings.region {
-        config.region = region;
+        (config.region, config.any_region) = (region, false);
     }
     if let Some(account) = settings.account {
         config.account = twelve_digits(account)?;

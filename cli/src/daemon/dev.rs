@@ -165,6 +165,8 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     };
     let mut server = roadstead_server::Config::new(1, data_dir.join("server"), socket(&data_dir));
     server.aws = Some(aws_address());
+    // curl and browsers resolve every name below it to this machine.
+    server.load_balancer_domain = Some("localhost".to_owned());
     Ok(Plan {
         server,
         agent: agent_settings.resolve()?,

@@ -79,7 +79,10 @@ const BY_EXCEPTION: [(&str, &str); 13] = [
     ("DuplicateLoadBalancerName", "see `ctl load-balancer list`"),
     ("TargetGroupNotFound", "see `ctl target-group list`"),
     ("ListenerNotFound", "see `ctl listener list`"),
-    ("DuplicateListener", "see `ctl listener list`"),
+    (
+        "DuplicateListener",
+        "see `ctl listener list`; different load balancers can share a port with `ctl listener create --share-port`",
+    ),
     ("RuleNotFound", "see `ctl rule list LISTENER`"),
     ("PriorityInUse", "see `ctl rule list LISTENER`"),
 ];

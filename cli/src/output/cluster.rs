@@ -30,10 +30,16 @@ pub(crate) fn clusters(clusters: &[Cluster]) -> String {
     )
 }
 
-/// Returns the same, and the default strategy of each that has one.
+/// Returns the same, followed by borrowed hosts and default strategies.
 pub(crate) fn described(all: &[Cluster]) -> String {
     let mut parts = vec![clusters(all)];
     for cluster in all {
+        if let Some(pool) = &cluster.borrows_hosts_from {
+            parts.push(format!(
+                "Cluster {} has no hosts of its own, so its tasks run on the hosts of cluster {pool}.",
+                cluster.cluster_name()
+            ));
+        }
         let strategy = capacity(&cluster.default_capacity_provider_strategy);
         if !strategy.is_empty() {
             parts.push(format!(

@@ -18,9 +18,13 @@ pub(crate) fn load_balancers(load_balancers: &[LoadBalancer]) -> String {
             text(state.and_then(|state| state.code.as_ref())),
             time(load_balancer.created_time),
             text(load_balancer.load_balancer_arn.as_ref()),
+            text(load_balancer.dns_name.as_ref()),
         ]
     });
-    grid(["NAME", "TYPE", "STATE", "CREATED", "ARN"], rows)
+    grid(
+        ["NAME", "TYPE", "STATE", "CREATED", "ARN", "DNS NAME"],
+        rows,
+    )
 }
 
 /// Returns one row for each listener.

@@ -225,8 +225,8 @@ fn load_balancers_as_a_table() {
     check(
         &elb::load_balancers(&[fixture::elb::load_balancer()]),
         &expect![[r#"
-            NAME  TYPE         STATE   CREATED               ARN
-            web   application  active  2023-11-14T22:13:20Z  arn:aws:elasticloadbalancing:local:000000000000:loadbalancer/app/web/0123456789abcdef"#]],
+            NAME  TYPE         STATE   CREATED               ARN                                                                                    DNS NAME
+            web   application  active  2023-11-14T22:13:20Z  arn:aws:elasticloadbalancing:local:000000000000:loadbalancer/app/web/0123456789abcdef  -"#]],
     );
 }
 

@@ -38,7 +38,7 @@ pub(super) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) ->
 }
 
 /// Returns a text, or a dash.
-pub(super) fn text(value: Option<&String>) -> String {
+pub(crate) fn text(value: Option<&String>) -> String {
     value.map_or_else(|| ABSENT.to_owned(), Clone::clone)
 }
 

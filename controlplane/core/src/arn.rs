@@ -195,6 +195,37 @@ pub fn resource(arn: &str) -> Option<Vec<&str>> {
     parts.nth(4).map(|resource| resource.split('/').collect())
 }
 
+/// Replaces the region of every ARN or ARN pattern in a text. Empty regions and `*` stay.
+#[must_use]
+pub fn replace_regions(text: &str, region: &str) -> String {
+    let field_length = |text: &str| {
+        let is_in_field = |byte: &u8| byte.is_ascii_alphanumeric() || b"-*?".contains(byte);
+        text.bytes().take_while(is_in_field).count()
+    };
+    let skip_field = |text: &'_ str| {
+        let length = field_length(text);
+        text[length..].starts_with(':').then_some(length + 1)
+    };
+    let (mut replaced, mut rest) = (String::with_capacity(text.len()), text);
+    while let Some((before, arn)) = rest.split_once("arn:") {
+        replaced.extend([before, "arn:"]);
+        rest = arn;
+        let partition = skip_field(arn);
+        let Some(start) = partition.and_then(|at| Some(at + skip_field(&arn[at..])?)) else {
+            continue;
+        };
+        let end = start + field_length(&arn[start..]);
+        let old = &arn[start..end];
+        if !matches!(old, "" | "*") {
+            // A final wildcard may also stand for the fields that follow.
+            let wildcard = if old.ends_with('*') { "*" } else { "" };
+            replaced.extend([&arn[..start], region, wildcard]);
+            rest = &arn[end..];
+        }
+    }
+    replaced + rest
+}
+
 /// Returns the last part of an ARN, or the text itself when it is a short name.
 #[must_use]
 pub fn short_name(text: &str) -> &str {
@@ -220,6 +251,27 @@ mod tests {
         assert!(
             arn.starts_with("arn:aws:elasticloadbalancing:eu-west-1:123456789012:targetgroup/web/")
         );
+    }
+
+    #[test]
+    fn regions_are_replaced_in_arns_and_nowhere_else() {
+        for (text, expected) in [
+            (
+                "arn:aws:ecs:eu-west-1:1:task/eu-west-1",
+                "arn:aws:ecs:R:1:task/eu-west-1",
+            ),
+            (
+                r#"["arn:*:ssm:eu-*","arn:aws:ecs:a-b-1:*"]"#,
+                r#"["arn:*:ssm:R*","arn:aws:ecs:R:*"]"#,
+            ),
+            (
+                "arn:aws:iam::1:role/x arn:aws:ecs:*:1:*",
+                "arn:aws:iam::1:role/x arn:aws:ecs:*:1:*",
+            ),
+            ("warn: é arn:aws arn:", "warn: é arn:aws arn:"),
+        ] {
+            assert_eq!(replace_regions(text, "R"), expected);
+        }
     }
 
     #[test]

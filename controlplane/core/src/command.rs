@@ -34,6 +34,7 @@ use crate::state::service::scaling::ScalingChange;
 use crate::state::service::{
     CapacityProvider, Counts, DeploymentChange, ServiceSpec, ServiceUpdate,
 };
+use crate::state::settings::SettingChange;
 use crate::state::tagged::Tagged;
 use crate::state::target_group::TargetGroupSpec;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
@@ -49,6 +50,7 @@ pub enum Command {
     // The control plane
     /// Gives the control plane its identity; the first leader does it once.
     NameControlPlane(Identity),
+    ChangeSetting(SettingChange),
     /// Names the key that seals secrets, which is on the disks of a majority.
     NameSealingKey {
         fingerprint: String,
@@ -111,6 +113,10 @@ pub enum Command {
         cluster: ClusterName,
         namespace: Option<String>,
     },
+    SetBorrowsHosts {
+        cluster: ClusterName,
+        borrows: bool,
+    },
     DeleteCluster {
         cluster: ClusterName,
     },
@@ -128,6 +134,10 @@ pub enum Command {
     ReportInstanceCondition {
         id: ContainerInstanceId,
         condition: InstanceCondition,
+    },
+    MoveContainerInstance {
+        id: ContainerInstanceId,
+        to: ClusterName,
     },
     SetContainerInstanceStatus {
         id: ContainerInstanceId,

@@ -101,10 +101,13 @@ pub fn bill<'a>(
     cluster: &ClusterName,
     uses: &BTreeMap<ServiceId, Use>,
 ) -> Bill<'a> {
-    let hosts = hosts(state, cluster);
+    let owner = state.host_cluster(cluster);
+    let hosts = hosts(state, owner);
     let mut placed = BTreeMap::<_, Vec<_>>::new();
     for host in &hosts {
-        for task in state.live_tasks_on(&host.id) {
+        // The owner pays for all tasks on its hosts. A borrower sees only its share.
+        let tasks = state.live_tasks_on(&host.id);
+        for task in tasks.filter(|task| owner == cluster || task.cluster == *cluster) {
             placed
                 .entry((&task.group, task.service_id()))
                 .or_default()
@@ -117,7 +120,11 @@ pub fn bill<'a>(
         .collect();
     groups.sort_by(|one, other| other.cost.total_cmp(&one.cost));
     Bill {
-        total: hosts.iter().filter_map(|host| price(host)).sum(),
+        total: if owner == cluster {
+            hosts.iter().filter_map(|host| price(host)).sum()
+        } else {
+            groups.iter().map(|group| group.cost).sum()
+        },
         groups,
         unpriced: hosts
             .into_iter()

@@ -15,6 +15,7 @@ use crate::state::volume::VolumeFiles;
 /// One change that an applied command made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
+    SettingChanged,
     ClusterCreated(ClusterName),
     ClusterDeleted(ClusterName),
     TaskDefinitionRegistered(TaskDefinitionId),

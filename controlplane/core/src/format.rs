@@ -91,13 +91,28 @@ fn new_in_format_12(command: &Command) -> Option<String> {
     } else if let Command::RegisterTaskDefinition { definition, .. } = command {
         definition.ephemeral_storage_gib.map(|_| "ephemeralStorage")
     } else if let Command::ModifyLoadBalancer { settings, .. } = command {
-        settings
-            .enforces_security_groups
-            .then_some("enforced security groups")
+        first([
+            (
+                settings.enforces_security_groups,
+                "enforced security groups",
+            ),
+            (settings.domain.is_some(), "a DNS name"),
+            (!settings.addresses.is_empty(), "addresses"),
+        ])
+    } else if let Command::CreateListener { attributes, .. }
+    | Command::ModifyListener { attributes, .. } = command
+    {
+        attributes
+            .contains(&ListenerAttribute::SharesPort)
+            .then_some("a shared port")
     } else {
         let is_new = matches!(
             command,
-            Command::ReportInstanceCondition { .. } | Command::UseVolumeCopy { .. }
+            Command::ReportInstanceCondition { .. }
+                | Command::UseVolumeCopy { .. }
+                | Command::ChangeSetting(_)
+                | Command::SetBorrowsHosts { .. }
+                | Command::MoveContainerInstance { .. }
         );
         return is_new.then(|| name_of(command));
     };

@@ -184,7 +184,7 @@ impl Play<'_> {
         let mut scratch = Scratch::new(&state);
         let (mut commands, mut times) = (Vec::new(), Vec::new());
         let awake = self.resting.awake(&state).into_iter();
-        for service in awake.filter(|one| one.id.cluster == *self.cluster) {
+        for service in awake.filter(|one| state.may_use_hosts(&one.id.cluster, self.cluster)) {
             self.note_milestone(service);
             let step = deployment::advance(&state, &mut scratch, service, self.now, &mut self.ids);
             if step.rest == Rest::No {

@@ -320,6 +320,7 @@ impl<'a> Scratch<'a> {
         let texts = queries().map(|query| query.as_str().to_owned()).collect();
         let known = self.breadths.entry((cluster.clone(), field.clone(), texts));
         *known.or_insert_with(|| {
+            let cluster = self.state.host_cluster(cluster);
             let ready = self.state.container_instances.values().filter(|one| {
                 one.cluster == *cluster
                     && one.takes_tasks()

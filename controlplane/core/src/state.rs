@@ -12,12 +12,14 @@ mod dispatch;
 pub mod document;
 pub mod environment_file;
 mod forget;
+mod host_pool;
 pub mod join;
 pub mod load_balancer;
 pub mod log_group;
 pub mod network;
 pub mod node;
 pub mod parameter;
+mod region;
 pub mod registry;
 pub mod restore;
 pub mod role;
@@ -25,6 +27,7 @@ pub mod schedule;
 pub mod sealed;
 pub mod secret;
 pub mod service;
+pub mod settings;
 pub mod tagged;
 pub mod target_group;
 pub mod task;
@@ -66,6 +69,7 @@ use schedule::{Schedule, ScheduleId};
 use secret::Secret;
 use service::Service;
 use service::scaling::ScalingActivities;
+use settings::Settings;
 use target_group::TargetGroup;
 use task::{Task, TaskIndex};
 use task_definition::TaskDefinition;
@@ -138,6 +142,8 @@ pub struct ClusterState {
     pub trust: Arc<Trust>,
     #[serde(default)]
     pub restore: Option<Restore>,
+    #[serde(default)]
+    pub settings: Settings,
     #[serde(skip)]
     task_index: TaskIndex,
 }
@@ -152,6 +158,12 @@ pub struct Identity {
     /// The first certificate authority; [`ClusterState::authority`] is the one that signs now.
     #[serde(default)]
     pub authority: Option<Authority>,
+    /// Whether clients of the AWS API see their own region. Set for a control plane that is created without one.
+    #[serde(default)]
+    pub any_region: bool,
+    /// The stored region, in a state that [`ClusterState::seen_from`] has returned.
+    #[serde(skip)]
+    pub home_region: Option<String>,
 }
 
 impl ClusterState {

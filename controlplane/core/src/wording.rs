@@ -27,7 +27,7 @@ pub fn event(message: &str) -> String {
         .replace(&Unfit::AgentDisconnected.to_string(), NO_AGENT)
         .replace(
             "No Container Instances were found in your cluster.",
-            "The cluster has no container instances. Add a host with `ctl agent join`.",
+            "The cluster has no container instances. Add a host with `ctl agent join`, or borrow hosts with `ctl cluster update --borrow-hosts true`.",
         )
         .replace(
             "ECS deployment circuit breaker:",

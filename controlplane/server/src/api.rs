@@ -86,11 +86,20 @@ impl Api {
         context: RequestContext,
         seen: Option<Arc<ClusterState>>,
     ) -> Self {
+        let mut store = Store::new(&self.node, seen);
+        store.region.clone_from(&self.region);
         Self {
             services: Arc::clone(&self.services),
             context,
-            store: Store::new(&self.node, seen),
+            store,
         }
+    }
+
+    /// Returns the API for a client that has signed its request for `region`.
+    pub(crate) fn in_region(&self, region: Option<&str>) -> Self {
+        let mut api = self.clone();
+        api.store.region = region.map(Arc::from);
+        api
     }
 
     pub(crate) fn backup_sources(&self) -> backup::Sources {

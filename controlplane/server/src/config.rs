@@ -30,6 +30,10 @@ pub struct Config {
     pub contacts: Vec<Endpoint>,
     /// The region in ARNs.
     pub region: String,
+    /// Whether a new control plane shows each AWS client its own region. True unless a region is configured.
+    pub any_region: bool,
+    /// The domain of new load balancers while the control plane has none.
+    pub load_balancer_domain: Option<String>,
     /// The account in ARNs: twelve digits.
     pub account: String,
     /// An agent that is silent for so long counts as disconnected: it gets no new task, its targets are probed at once, and
@@ -78,6 +82,8 @@ impl Config {
             remote: None,
             aws: None,
             region: "us-east-1".to_owned(),
+            any_region: true,
+            load_balancer_domain: None,
             account: "000000000000".to_owned(),
             agent_timeout: Duration::from_secs(2),
             load_balancer_timeout: Duration::from_secs(30),

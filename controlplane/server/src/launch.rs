@@ -304,7 +304,10 @@ pub(crate) fn check_instances(
     state: &ClusterState,
     cluster: &ClusterName,
 ) -> Result<(), Rejection> {
-    let mut instances = state.container_instances.values();
+    let (mut instances, cluster) = (
+        state.container_instances.values(),
+        state.host_cluster(cluster),
+    );
     if instances.any(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive) {
         return Ok(());
     }
@@ -314,7 +317,7 @@ pub(crate) fn check_instances(
 }
 
 fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: Nowhere) -> Vec<Failure> {
-    let arns = state.arns();
+    let (arns, cluster) = (state.arns(), state.host_cluster(cluster));
     let failure =
         |(instance, unfit): (ContainerInstanceId, roadstead_core::scheduler::Unfit)| Failure {
             arn: Some(arns.container_instance(cluster, &instance)),

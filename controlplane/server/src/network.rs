@@ -32,6 +32,7 @@ pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
         state,
         [
             SecurityGroups::listener_problems(state),
+            state.shared_port_problems(),
             problems::of_hosts(state, |_| true),
         ]
         .concat(),

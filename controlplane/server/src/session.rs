@@ -8,6 +8,7 @@ mod load_balancer;
 mod load_balancer_certificates;
 mod load_balancer_convert;
 mod load_balancer_rule;
+mod load_balancer_sharing;
 mod logs;
 mod streams;
 

@@ -19,6 +19,8 @@ pub(crate) struct Store {
     pub(crate) node: Arc<Node>,
     /// A state that was already read for the current request. It serves one read, and only before the first write.
     seen: Arc<Mutex<Option<Arc<ClusterState>>>>,
+    /// The region that the client signed its request for.
+    pub(crate) region: Option<Arc<str>>,
 }
 
 impl Store {
@@ -27,20 +29,29 @@ impl Store {
         Self {
             node: Arc::clone(node),
             seen: Arc::new(Mutex::new(seen)),
+            region: None,
+        }
+    }
+
+    /// Returns a state as the client sees it. Every state that a store returns has passed through here.
+    pub(crate) fn view(&self, state: Arc<ClusterState>) -> Arc<ClusterState> {
+        match &self.region {
+            Some(region) => state.seen_from(region),
+            None => state,
         }
     }
 
     /// Returns the newest state that this server has; it may be behind.
     pub(crate) fn newest(&self) -> Arc<ClusterState> {
-        self.node.newest()
+        self.view(self.node.newest())
     }
 
     /// Returns a state that holds every acknowledged write.
     pub(crate) async fn read(&self) -> Result<Arc<ClusterState>, Refusal> {
         if let Some(seen) = self.take_seen() {
-            return Ok(seen);
+            return Ok(self.view(seen));
         }
-        Ok(self.node.read().await?)
+        Ok(self.view(self.node.read().await?))
     }
 
     fn take_seen(&self) -> Option<Arc<ClusterState>> {
@@ -57,7 +68,7 @@ impl Store {
     pub(crate) async fn write(&self, command: Command) -> Result<Arc<ClusterState>, Refusal> {
         self.take_seen();
         self.node.write(command).await??;
-        Ok(self.node.newest())
+        Ok(self.newest())
     }
 
     /// Writes several commands as one, and returns a state that holds them.
@@ -69,7 +80,7 @@ impl Store {
         for outcome in self.node.propose(commands).await? {
             outcome?;
         }
-        Ok(self.node.newest())
+        Ok(self.newest())
     }
 
     /// Writes several commands at once, each of which may be refused, and returns a state that holds the others.
@@ -79,7 +90,7 @@ impl Store {
     ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), Refusal> {
         self.take_seen();
         let outcomes = self.node.propose(commands).await?;
-        Ok((outcomes, self.node.newest()))
+        Ok((outcomes, self.newest()))
     }
 
     /// Writes several commands as one: all of them or, when one would be refused, none.
@@ -112,7 +123,7 @@ impl Store {
             match self.node.write(command).await? {
                 Err(rejection) if rejection.exception == Exception::Stale => {}
                 Err(rejection) => return Err(rejection.into()),
-                Ok(_) => return Ok(self.node.newest()),
+                Ok(_) => return Ok(self.newest()),
             }
         }
         let message = "it is changed again and again meanwhile; try again";

@@ -15,6 +15,8 @@ const MOST_HOST_ADDRESSES: usize = 16;
 #[derive(Debug)]
 pub(super) struct Open {
     pub(super) listener: Arc<OpenListener>,
+    /// Whether other listeners use its port.
+    pub(super) is_shared: bool,
     /// What the workers accept from, kept for a successor.
     pub(super) sockets: Vec<Arc<TcpListener>>,
 }

@@ -56,8 +56,15 @@ impl Snapshot {
     fn take(shared: &Shared) -> Self {
         let (table, now) = (shared.table.load(), Instant::now());
         let listeners = table.listeners.iter().map(|listener| {
-            let labels = vec![("listener", listener.port.to_string())];
-            (labels, listener.traffic.sum())
+            let mut labels = vec![("listener", listener.port.to_string())];
+            if table.listeners_on(listener.port).len() > 1 {
+                let arn = &listener.identity.arn;
+                labels.push((
+                    "load_balancer",
+                    arn.split('/').nth(2).unwrap_or(arn).to_owned(),
+                ));
+            }
+            (labels, listener.identity.traffic.sum())
         });
         let mut snapshot = Self {
             listeners: listeners.collect(),

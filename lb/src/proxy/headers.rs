@@ -63,12 +63,25 @@ pub(super) fn join_cookies(head: &mut request::Parts) {
     }
 }
 
+/// Returns the host name of a request in origin form, without its port.
+fn host(head: &request::Parts) -> &str {
+    let host = head.headers.get(HOST).and_then(|value| value.to_str().ok());
+    routing::host_of(host.unwrap_or_default())
+}
+
+/// Returns the host name of a request as it arrived. As in [`to_origin_form`], an authority in the target overrides `Host`.
+pub(super) fn requested_host(head: &request::Parts) -> &str {
+    match head.uri.authority() {
+        Some(authority) => routing::host_of(authority.as_str()),
+        None => host(head),
+    }
+}
+
 /// Returns what rules can ask of a request; its target must be in origin form.
 pub(super) fn asked(head: &request::Parts, source: IpAddr) -> Asked<'_> {
-    let host = head.headers.get(HOST).and_then(|value| value.to_str().ok());
     Asked {
         method: head.method.as_str(),
-        host: routing::host_of(host.unwrap_or_default()),
+        host: host(head),
         path: head.uri.path(),
         readings: Readings::of(head.uri.path()),
         query: head.uri.query(),

@@ -8,7 +8,7 @@ use super::refusal::Refusal;
 use super::stickiness::{self, Sticky};
 use super::tried::Tried;
 use super::turn::Turn;
-use super::{OwnAnswer, elsewhere, rule};
+use super::{OwnAnswer, elsewhere, rule, select};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
 use crate::routing::{self, Action, Asked};
@@ -124,9 +124,7 @@ impl<'a> Search<'a> {
         loop {
             tried.rule = None;
             let table = shared.table.load();
-            let listener = table
-                .listener(client.listener.port)
-                .ok_or(Refusal::NoTarget)?;
+            let listener = select::current(&table, client).ok_or(Refusal::NoTarget)?;
             if let Some(meter) = listener.meter.as_ref().filter(|_| !measured) {
                 let taken = meter.take(client.address, now);
                 taken.map_err(Refusal::TooManyRequests)?;

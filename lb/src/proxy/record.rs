@@ -83,7 +83,7 @@ impl Record {
             None => By::LoadBalancer,
         };
         let answer = CountedAnswer::new(by, status, took);
-        client.listener.traffic.answered(worker, answer);
+        client.arrival.listener.traffic.answered(worker, answer);
         if let Some(ticket) = ticket {
             ticket.target().has_answered(worker, answer);
         }
@@ -96,7 +96,11 @@ impl Record {
     pub(super) fn refused(&mut self, refusal: Refusal) {
         if let Some(reason) = refusal.reason() {
             let client = &self.responder.client;
-            client.listener.traffic.refused(client.worker, reason);
+            client
+                .arrival
+                .listener
+                .traffic
+                .refused(client.worker, reason);
             self.fell_short(reason);
         }
     }
@@ -123,7 +127,11 @@ impl Drop for Record {
         if let Some(entry) = &mut self.entry {
             entry.received(progress.received());
         }
-        client.listener.traffic.sent(client.worker, self.sent);
+        client
+            .arrival
+            .listener
+            .traffic
+            .sent(client.worker, self.sent);
         client.shared.under_way[client.worker].end();
         progress.clock.end(self.now.unwrap_or_else(Instant::now));
     }

@@ -31,6 +31,10 @@ pub(crate) enum Refusal {
     RequestTimeout,
     /// The client makes more requests than its listener allows, and must wait for this long.
     TooManyRequests(Duration),
+    /// The listener that the host name selects does not admit the client's address.
+    Forbidden,
+    /// The connection was made for another listener, so the client must open a new one.
+    Misdirected,
     /// Too many requests are under way, or wait.
     Overload,
     /// There is no rule, or no target that may be asked.
@@ -141,6 +145,8 @@ impl Refusal {
             },
             Self::RequestTimeout => terms(StatusCode::REQUEST_TIMEOUT, Reason::ClientTimeout),
             Self::TooManyRequests(_) => terms(StatusCode::TOO_MANY_REQUESTS, Reason::RateLimited),
+            Self::Forbidden => terms(StatusCode::FORBIDDEN, Reason::BadRequest),
+            Self::Misdirected => terms(StatusCode::MISDIRECTED_REQUEST, Reason::BadRequest),
             Self::Overload => terms(StatusCode::SERVICE_UNAVAILABLE, Reason::Overload),
             Self::NoTarget => terms(StatusCode::SERVICE_UNAVAILABLE, Reason::NoTarget),
             Self::Target(failure) => terms(failure.status(), failure.reason()),
@@ -160,11 +166,11 @@ impl Refusal {
     }
 
     /// Returns whether the connection must end, because the bytes that follow may not be what the client means by them (RFC 9112 9.6,
-    /// and 6.3 for malformed requests).
+    /// and 6.3 for malformed requests), or because it cannot serve the client's next attempt.
     pub(super) fn ends_connection(self) -> bool {
         matches!(
             self,
-            Self::BadRequest(_) | Self::Connect | Self::RequestTimeout
+            Self::BadRequest(_) | Self::Connect | Self::RequestTimeout | Self::Misdirected
         )
     }
 

@@ -9,6 +9,8 @@ pub enum TableError {
     Port { listener: String, port: u32 },
     #[error("two listeners have port {port}")]
     PortTwice { port: u16 },
+    #[error("listener {listener} has the address `{address}`, which is not an IP address")]
+    ListenerAddress { listener: String, address: String },
     #[error("zone {zone} cannot be read: {why}")]
     Zone { zone: String, why: String },
     #[error("listener {listener} speaks {protocol}; HTTP, HTTPS and TCP are known")]

@@ -296,6 +296,7 @@ impl Listener {
             allowed_source_ips: self.allow,
             denied_source_ips: self.deny,
             proxy_protocol: self.proxy_protocol,
+            ..lb::Listener::default()
         })
     }
 }

@@ -7,6 +7,7 @@ use std::num::NonZeroU32;
 use ipnet::IpNet;
 use roadstead_proto::lb;
 
+use super::shared_port::Claims;
 use super::{TableError, port, rule};
 use crate::addresses::RateLimit;
 use crate::protocol::Transport;
@@ -22,6 +23,22 @@ pub(crate) struct ListenerDraft {
     pub(crate) access: Access,
     pub(crate) rate_limit: Option<RateLimit>,
     pub(crate) rules: Vec<Rule<String>>,
+    pub(crate) verifies_clients: bool,
+    pub(crate) claims: Claims,
+}
+
+impl ListenerDraft {
+    /// Returns whether it can use the port of an earlier listener: at other addresses, or under its own names with the same protocol.
+    pub(super) fn can_join(&self, earlier: &Self) -> bool {
+        let is_same_protocol = matches!(
+            (&self.speaks, &earlier.speaks),
+            (Speaks::Http, Speaks::Http) | (Speaks::Https(_), Speaks::Https(_))
+        );
+        let can_share = is_same_protocol
+            && self.proxy_protocol == earlier.proxy_protocol
+            && !self.claims.host_names.is_empty();
+        self.arn != earlier.arn && (can_share || !self.claims.shares_address(&earlier.claims))
+    }
 }
 
 /// What a listener speaks with its clients.
@@ -96,6 +113,8 @@ pub(super) fn read(
         },
         rate_limit: rate_limit(listener),
         rules,
+        verifies_clients: !listener.client_authority.is_empty(),
+        claims: Claims::read(listener)?,
     };
     Ok((port, draft))
 }

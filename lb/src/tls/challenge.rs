@@ -10,11 +10,10 @@ use roadstead_proto::lb::TlsChallenge;
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::PrivateKeyDer;
-use rustls::server::Acceptor;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use sha2::{Digest as _, Sha256};
 use tokio::io::AsyncWriteExt as _;
-use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::StartHandshake;
 use tokio_rustls::server::TlsStream;
 use tracing::warn;
 
@@ -45,10 +44,9 @@ impl Challenges {
     /// Shakes hands as `usual`, unless an authority asks. Its connection ends here, because it has shown no client certificate.
     pub(super) async fn accept(
         &self,
-        stream: Socket,
+        begun: StartHandshake<Socket>,
         usual: &Arc<ServerConfig>,
     ) -> io::Result<TlsStream<Socket>> {
-        let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let hello = begun.client_hello();
         let asks = hello.alpn().is_some_and(|offered| offered.eq([ACME]));
         let name = hello.server_name().filter(|_| asks);

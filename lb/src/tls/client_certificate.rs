@@ -17,7 +17,7 @@ static VALIDITY: HeaderName = HeaderName::from_static("x-amzn-mtls-clientcert-va
 static LEAF: HeaderName = HeaderName::from_static("x-amzn-mtls-clientcert-leaf");
 
 /// The headers that tell of a client's certificate.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct ClientCertificate(Vec<(HeaderName, HeaderValue)>);
 
 impl ClientCertificate {

@@ -3,7 +3,7 @@
 use rustls::ServerConnection;
 
 /// What the client and the listener agreed upon.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Handshake {
     /// `TLSv1.3` or `TLSv1.2`.
     pub(crate) protocol: String,

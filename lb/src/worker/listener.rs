@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
 use crate::alarm::unless;
-use crate::client::Accepted;
+use crate::client::{Accepted, Arrival};
 use crate::handover::turn;
 use crate::proxy;
 use crate::shared::{OpenListener, Shared};
@@ -103,7 +103,7 @@ pub(super) async fn accept(
                 // Checked before any wait, so that one address cannot keep the others out.
                 let Some(admitted) = shared.by_address.admit(peer.ip()) else {
                     debug!(client = %peer, "closed: its address has as many connections as it may");
-                    listener.traffic.refused_connection(worker);
+                    listener.identity.traffic.refused_connection(worker);
                     continue;
                 };
                 let stream = Socket::accepted(stream);
@@ -112,12 +112,13 @@ pub(super) async fn accept(
                 let Some(permit) = unless(|| listener.is_closed(), permit).await else {
                     return;
                 };
-                listener.traffic.connected(worker);
+                listener.identity.traffic.connected(worker);
                 let accepted = Accepted {
                     shared: Arc::clone(shared),
                     worker,
                     listener: Arc::clone(listener),
                     peer,
+                    arrival: Arrival::new(listener, peer),
                 };
                 let shared = Arc::clone(shared);
                 tracker.spawn(async move {

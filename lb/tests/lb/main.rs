@@ -47,6 +47,8 @@ mod retries;
 #[cfg(test)]
 mod routing;
 #[cfg(test)]
+mod shared_ports;
+#[cfg(test)]
 mod sight;
 #[cfg(test)]
 mod standing;

@@ -40,9 +40,8 @@ async function makeRepository(page) {
 
 async function makeCluster(page) {
   await submit(page, "Create cluster");
-  await see(page, "Cluster production has no host");
+  await page.getByRole("option", { name: "production, on the hosts of default", selected: true }).waitFor({ state: "attached" });
   await look(page, "cluster");
-  await page.getByLabel("Cluster", { exact: true }).selectOption("default");
   await follow(page, "Next: task definition");
 }
 
@@ -64,7 +63,9 @@ async function makeDefinition(page) {
 
 async function makeLoadBalancer(page, port) {
   const taken = await freePort();
-  shell(`ctl load-balancer create other; ctl listener create --load-balancer other --port ${taken} --fixed-response 200`);
+  // A TCP listener cannot share its port.
+  shell(`ctl load-balancer create other; ctl target-group create other --tcp
+    ctl listener create --load-balancer other --port ${taken} --tcp --target-group other`);
   await fill(page, "HTTP port", taken);
   await press(page, "Create load balancer");
   await see(page, "Done before that: CreateTargetGroup, CreateLoadBalancer.");
@@ -79,12 +80,14 @@ async function answers(port) {
 }
 
 /** What was made under a name, without that name, ids and times. */
-function made(name) {
+function made(name, cluster) {
   const { environment } = ctl(`task-definition describe ${name}-task`).taskDefinition.containerDefinitions[0];
   const alarms = ctl("alarm list").MetricAlarms.filter((alarm) => alarm.AlarmName.includes(name));
   const settings = (key, value) => (/Time|ARN|Arn|^State|Actions$|Activities/.test(key) ? undefined : value);
   return JSON.parse(
-    JSON.stringify({ environment, alarms, scaling: ctl(`scaling describe ${name}-service`) }, settings).replaceAll(name, ""),
+    JSON.stringify({ environment, alarms, scaling: ctl(`scaling describe ${name}-service --cluster ${cluster}`) }, settings)
+      .replaceAll(name, "")
+      .replaceAll(cluster, ""),
   );
 }
 
@@ -102,6 +105,7 @@ await story(async (open) => {
   await see(page.locator(".title"), "Healthy");
   await answers(port);
   await see(region(page, "Events"), "in the console");
+  await see(page, `HTTP ${port} of my-app`);
 
   const otherPort = await freePort();
   shell(
@@ -111,8 +115,8 @@ await story(async (open) => {
       .replace(`--port ${port}`, `--port ${otherPort}`),
   );
   await answers(otherPort);
-  const byForms = made("my-app");
-  assert.deepEqual(byForms, made("twin"));
+  const byForms = made("my-app", "production");
+  assert.deepEqual(byForms, made("twin", "twin"));
   assert.equal(byForms.environment.find(({ name }) => name === "ODD").value, ODD);
   assert.deepEqual(byForms.alarms.map((alarm) => alarm.Threshold).sort(), [30, 70]);
 
@@ -128,13 +132,15 @@ await story(async (open) => {
   await press(page, "Deploy my-app-task:2");
   await region(page, "Receipt").waitFor();
   await press(page, "Roll back to my-app-task:1");
-  await eventually("the rollback", () => ctl("service describe my-app-service").services[0].taskDefinition.endsWith(":1"));
+  await eventually("the rollback", () =>
+    ctl("service describe my-app-service --cluster production").services[0].taskDefinition.endsWith(":1"),
+  );
 
-  await visit(page, "service/default/twin-service/change");
+  await visit(page, "service/twin/twin-service/change");
   await fill(page, "Desired count", 3);
   await see(region(page, "Number of tasks"), "Would start 1 task and stop 0");
   await press(page, "Scale");
-  await eventually("three tasks", () => ctl("service describe twin-service").services[0].desiredCount === 3);
+  await eventually("three tasks", () => ctl("service describe twin-service --cluster twin").services[0].desiredCount === 3);
   await press(page, "Delete service");
   await press(page, "Yes, delete service");
   await title(page, "All is well");

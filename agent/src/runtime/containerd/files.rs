@@ -30,6 +30,8 @@ pub(super) struct Names<'a> {
     /// Where a container with one reaches the machine.
     pub(super) gateway: Ipv4Addr,
     pub(super) resolver: Option<&'a Resolver>,
+    /// The task's cluster, whose services it finds by their short names.
+    pub(super) cluster: &'a str,
     pub(super) hosts: &'a [HostEntry],
     /// Lines with the names of services.
     pub(super) services: &'a str,
@@ -63,7 +65,7 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
             // Behind those of the definition, and before those of the host.
             domains.insert(
                 names.dns_search_domains.len().min(domains.len()),
-                resolver.search_domain.clone(),
+                format!("{}.internal", names.cluster.to_ascii_lowercase()),
             );
             own_resolv_conf(&resolv_conf, &[resolver.address.to_string()], &domains)
         }

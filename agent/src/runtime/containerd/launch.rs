@@ -76,6 +76,7 @@ impl Containerd {
         let in_force = in_force.map_err(|error| at(Step::Network)(error.into()))?;
         let names = Names {
             resolver: in_force.as_ref().and_then(|one| one.resolver.as_ref()),
+            cluster: &launch.task.cluster,
             hostname: &hostname,
             address: launch.network.address,
             gateway: self.network.gateway(),

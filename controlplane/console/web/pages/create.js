@@ -44,7 +44,7 @@ function ClusterStep({ overview }) {
     <${Section} title="The cluster that runs the service"><${ClusterChoice} overview=${overview} /><//>
     <${Section} title="Or a new one">
       <${Action} action=${actions.createCluster(draft.newCluster)} onDone=${() => field("cluster").onValue(draft.newCluster)}>
-        <${Field} label="Cluster name" hint="A cluster has hosts of its own. Its metrics are always on." required ...${field("newCluster")} />
+        <${Field} label="Cluster name" hint="A new cluster borrows hosts from the pool until it has its own." required ...${field("newCluster")} />
       <//>
     <//>
   `;

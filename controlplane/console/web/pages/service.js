@@ -17,13 +17,15 @@ import { Timeline } from "../parts/timeline.js";
 import { go, link } from "../route.js";
 import { html, useState } from "../view.js";
 
+const describeListener = ({ loadBalancer, protocol, port, host }) => `${protocol} ${port} of ${loadBalancer}${host ? ` at ${host}` : ""}`;
+
 function Status({ of, row, view: { service, tasks, listeners, deployments } }) {
   const revision = lastPart(service.taskDefinition);
   const [running, stopped] = [false, true].map((is) => tasks.rows.filter((task) => task.stopped === is));
   const facts = {
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
-    Listeners: listeners.map(({ loadBalancer, protocol, port }) => `${protocol} ${port} of ${loadBalancer}`).join(", "),
+    Listeners: listeners.map(describeListener).join(", "),
     "If a host is lost": row?.risk,
   };
   return html`

@@ -46,12 +46,13 @@ function Shell({ cluster, id, containers }) {
 const serviceOf = ({ group }) => group.startsWith("service:") && group.slice("service:".length);
 
 function facts(cluster, task, overview) {
-  const [service, revision, host] = [serviceOf(task), lastPart(task.taskDefinitionArn), lastPart(task.containerInstanceArn)];
+  const [service, revision] = [serviceOf(task), lastPart(task.taskDefinitionArn)];
+  // A borrowed host belongs to another cluster.
+  const [, owner, host] = task.containerInstanceArn?.split("/") ?? [];
   return {
     Service: service && html`<a href=${link(["service", cluster, service])}>${service}</a>`,
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
-    Host:
-      host && html`<a href=${link(["instance", cluster, host])}>${findRow(overview, "instance", cluster, host)?.name ?? shortId(host)}</a>`,
+    Host: host && html`<a href=${link(["instance", owner, host])}>${findRow(overview, "instance", owner, host)?.name ?? shortId(host)}</a>`,
     Address: task.containers[0]?.networkInterfaces?.[0]?.privateIpv4Address,
     Created: time(task.createdAt),
     Stopped: task.stoppedAt && time(task.stoppedAt),

@@ -104,9 +104,12 @@ fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
 /// Says how many instances had room, and for each reason which ones were ruled out.
 fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     let Nowhere(unfit) = unfit(state, task)?;
-    let all = state.container_instances.values();
+    let (all, cluster) = (
+        state.container_instances.values(),
+        state.host_cluster(&task.cluster),
+    );
     let all = all
-        .filter(|one| one.cluster == task.cluster && one.status != InstanceStatus::Inactive)
+        .filter(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
         .count();
     if all == 1 {
         return Some("The cluster had no other instance.".to_owned());

@@ -292,7 +292,12 @@ impl Query {
 
 /// Returns the queries for what has led to a subject's `own` actions. Of each answer, the actions of the newest command count.
 #[must_use]
-pub fn causes(subject: &Subject, cluster: &ClusterName, own: &[Action]) -> Vec<Query> {
+pub fn causes(
+    state: &ClusterState,
+    subject: &Subject,
+    cluster: &ClusterName,
+    own: &[Action],
+) -> Vec<Query> {
     /// More actions of one kind than a command leaves for one subject.
     const OF_A_COMMAND: usize = 8;
     let (Some(first), Some(last)) = (own.first(), own.last()) else {
@@ -326,8 +331,14 @@ pub fn causes(subject: &Subject, cluster: &ClusterName, own: &[Action]) -> Vec<Q
                     queries.extend(stop.map(|_| in_its_life(newest(kind, &service))));
                 }
             }
-            let instance = first.instance.clone().map(Subject::Instance);
-            queries.extend(instance.map(|instance| in_its_life(newest(Kind::Instance, &instance))));
+            if let Some(id) = &first.instance {
+                // A borrowed host's actions are recorded in its own cluster.
+                let host = state.container_instances.get(id);
+                queries.push(Query {
+                    cluster: host.map_or(cluster, |host| &host.cluster).clone(),
+                    ..in_its_life(newest(Kind::Instance, &Subject::Instance(id.clone())))
+                });
+            }
             queries
         }
     }

@@ -126,9 +126,11 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
                 old: (_, old),
                 new: (_, new),
             } if is_same_host(old, new) => continue,
-            DiffItem::Update { new: (_, one), .. }
-            | DiffItem::Add(_, one)
-            | DiffItem::Remove(_, one) => one,
+            DiffItem::Update { old, new } => {
+                clusters.insert(&old.1.cluster);
+                new.1
+            }
+            DiffItem::Add(_, one) | DiffItem::Remove(_, one) => one,
         };
         clusters.insert(&instance.cluster);
         services.extend(
@@ -160,6 +162,7 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
 /// Returns whether an instance is the same to the services that wait for no room.
 fn is_same_host(old: &ContainerInstance, new: &ContainerInstance) -> bool {
     old.status == new.status
+        && old.cluster == new.cluster
         && old.agent_connected == new.agent_connected
         && old.drained_by == new.drained_by
         && old.attributes == new.attributes

@@ -38,6 +38,7 @@ pub fn groups<'a>(
 /// Returns whether any host of the cluster says that it is in this group.
 #[must_use]
 pub fn has_hosts(state: &ClusterState, cluster: &ClusterName, group: &str) -> bool {
+    let cluster = state.host_cluster(cluster);
     state.container_instances.values().any(|host| {
         host.cluster == *cluster && host.status != InstanceStatus::Inactive && is_in(host, group)
     })

@@ -18,6 +18,13 @@ use super::{
 };
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::task_definition::Requirement;
+
+/// The agent keeps apart the service names and volumes of tasks from different clusters.
+const SHARED_HOST: Requirement = Requirement {
+    attribute: "roadstead.capability.shared-host",
+    value: None,
+};
 
 /// Smaller is better. The strategies that look at the instance alone, in their order; then the emptiest, then the lowest
 /// id, so that the same snapshot gives the same choice.
@@ -128,11 +135,19 @@ impl<'p, 'a> Places<'p, 'a> {
     }
 
     fn members(&self) -> impl Iterator<Item = &'a Arc<ContainerInstance>> + use<'a> {
-        let cluster = self.demand.cluster.clone();
+        let state = self.scratch.state;
+        let cluster = state.host_cluster(self.demand.cluster).clone();
         let chosen = self.demand.instance.cloned();
-        let instances = self.scratch.state.container_instances.values();
-        instances.filter(move |one| {
-            one.cluster == cluster && chosen.as_ref().is_none_or(|chosen| one.id == *chosen)
+        // Data that was created on a borrowed host stays usable after the cluster gets hosts of its own.
+        let mut volumes = self.demand.volumes.iter();
+        let volume = volumes.find_map(|id| Some(&state.volumes.get(id)?.container_instance));
+        let tied = volume.or_else(|| self.pinned_to()).filter(|id| {
+            let host = state.container_instances.get(*id);
+            host.is_some_and(|host| state.may_use_hosts(self.demand.cluster, &host.cluster))
+        });
+        state.container_instances.values().filter(move |one| {
+            (one.cluster == cluster || tied == Some(&one.id))
+                && chosen.as_ref().is_none_or(|chosen| one.id == *chosen)
         })
     }
 
@@ -154,7 +169,13 @@ impl<'p, 'a> Places<'p, 'a> {
             .constraints
             .iter()
             .filter_map(|one| self.breaks(one, instance));
-        let farthest = broken.chain(own).chain(self.lacks_disk(instance)).min();
+        let is_unprepared = instance.cluster != *demand.cluster && !SHARED_HOST.met_by(instance);
+        let unprepared = is_unprepared.then_some(Unfit::MissingAttribute(SHARED_HOST));
+        let lacks = own
+            .into_iter()
+            .chain(self.lacks_disk(instance))
+            .chain(unprepared);
+        let farthest = broken.chain(lacks).min();
         farthest.or_else(|| {
             self.scratch
                 .awaits_daemon(instance)

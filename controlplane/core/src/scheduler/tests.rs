@@ -30,6 +30,7 @@ pub(super) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> Container
         drained_by: BTreeSet::new(),
         disk_pressure: false,
         rejected_clone: None,
+        configured_cluster: None,
     }
 }
 

@@ -33,6 +33,9 @@ pub struct Cluster {
     /// The ARN of the namespace of Service Connect for services that name none.
     #[serde(default)]
     pub default_namespace: Option<String>,
+    /// Whether its tasks run on the host pool while it has no hosts. False for clusters from before version 0.3.0.
+    #[serde(default)]
+    pub borrows_hosts: bool,
 }
 
 const MOST_PROVIDERS: usize = 20;
@@ -50,6 +53,7 @@ impl Cluster {
             capacity_providers: Vec::new(),
             default_strategy: Vec::new(),
             default_namespace: None,
+            borrows_hosts: false,
         }
     }
 }
@@ -81,13 +85,11 @@ impl ClusterState {
     #[must_use]
     pub fn cluster_counts(&self, cluster: &ClusterName) -> ClusterCounts {
         let mut counts = ClusterCounts::default();
-        let instances = self
-            .container_instances
-            .values()
-            .filter(|one| one.cluster == *cluster);
+        let instances = self.container_instances.values();
         for instance in instances.filter(|one| one.status != InstanceStatus::Inactive) {
-            counts.container_instances += 1;
-            for task in self.live_tasks_on(&instance.id) {
+            counts.container_instances += usize::from(instance.cluster == *cluster);
+            let tasks = self.live_tasks_on(&instance.id);
+            for task in tasks.filter(|task| task.cluster == *cluster) {
                 if task.last_status == LastStatus::Running {
                     counts.running_tasks += 1;
                 } else if task.last_status < LastStatus::Running {

@@ -74,6 +74,9 @@ pub struct ContainerInstance {
     /// The last agent that was rejected because it claimed this instance from another address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejected_clone: Option<RejectedClone>,
+    /// The cluster in its agent's settings, once `ctl instance move` has overridden that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub configured_cluster: Option<ClusterName>,
 }
 
 /// An agent that has the identity of an instance, but another address.
@@ -215,12 +218,15 @@ impl ClusterState {
 
     pub(super) fn register_container_instance(
         &mut self,
-        registration: InstanceRegistration,
+        mut registration: InstanceRegistration,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        self.active_cluster(&registration.cluster)?;
         let id = registration.id.clone();
         let known = self.container_instances.get(&id);
+        let moved = known.filter(|known| known.configured_cluster.is_some());
+        let configured_cluster =
+            moved.map(|known| std::mem::replace(&mut registration.cluster, known.cluster.clone()));
+        self.active_cluster(&registration.cluster)?;
         if known.is_some_and(|known| known.cluster != registration.cluster) {
             return Err(Rejection::client(format!(
                 "Container instance {id} is registered in another cluster. Deregister it there first."
@@ -252,6 +258,7 @@ impl ClusterState {
             drained_by: kept.map_or_else(BTreeSet::new, |known| known.drained_by.clone()),
             disk_pressure: kept.is_some_and(|known| known.disk_pressure),
             rejected_clone: kept.and_then(|known| known.rejected_clone.clone()),
+            configured_cluster,
             given_attributes: kept
                 .map_or_else(BTreeMap::new, |known| known.given_attributes.clone()),
         };
@@ -379,7 +386,7 @@ impl ClusterState {
     }
 
     /// Returns the instance, unless it is unknown or deregistered.
-    fn usable_instance(
+    pub(super) fn usable_instance(
         &mut self,
         id: &ContainerInstanceId,
     ) -> Result<&mut ContainerInstance, Rejection> {

@@ -8,6 +8,7 @@ impl ClusterState {
     pub(super) fn dispatch(&mut self, command: Command) -> Result<Vec<Event>, Rejection> {
         match command {
             Command::NameControlPlane(identity) => self.name_control_plane(identity),
+            Command::ChangeSetting(change) => self.change_setting(change),
             Command::NameSealingKey {
                 fingerprint,
                 replaces,
@@ -48,6 +49,9 @@ impl ClusterState {
             Command::SetDefaultNamespace { cluster, namespace } => {
                 self.set_default_namespace(cluster, namespace)
             }
+            Command::SetBorrowsHosts { cluster, borrows } => {
+                self.set_borrows_hosts(cluster, borrows)
+            }
             Command::DeleteCluster { cluster } => self.delete_cluster(&cluster),
 
             Command::RegisterContainerInstance { instance, at } => {
@@ -56,6 +60,7 @@ impl ClusterState {
             Command::ReportInstanceCondition { id, condition } => {
                 self.report_instance_condition(&id, condition)
             }
+            Command::MoveContainerInstance { id, to } => self.move_container_instance(&id, to),
             Command::SetAgentConnected { id, connected, at } => {
                 self.set_agent_connected(&id, connected, at)
             }

@@ -7,6 +7,7 @@ mod port;
 mod protocol;
 mod rule;
 mod settings;
+mod sharing;
 
 use std::sync::Arc;
 
@@ -24,6 +25,7 @@ pub use protocol::{ListenerProtocol, Tls};
 pub use rule::Rule;
 pub(super) use rule::rule_not_found;
 pub use settings::LoadBalancerSettings;
+pub use sharing::Claims;
 
 /// A named set of listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +43,9 @@ pub struct LoadBalancer {
 pub struct Listener {
     pub id: ListenerRef,
     pub port: u16,
+    /// Orders the listeners of one port by age.
+    #[serde(default)]
+    pub port_rank: u32,
     #[serde(default)]
     pub protocol: ListenerProtocol,
     #[serde(default)]
@@ -114,11 +119,17 @@ impl ClusterState {
         if changed.settings == settings {
             return Ok(Vec::new());
         }
-        if settings.enforces_security_groups || before.enforces_security_groups {
+        let changes_routing = settings.enforces_security_groups
+            || before.enforces_security_groups
+            || settings.addresses != before.addresses;
+        changed.settings = settings;
+        let mut after = self.clone();
+        after.load_balancers.insert(name.clone(), Arc::new(changed));
+        self.check_shared_ports(&after, name)?;
+        self.load_balancers = after.load_balancers;
+        if changes_routing {
             self.routing_version = self.version;
         }
-        changed.settings = settings;
-        self.load_balancers.insert(name.clone(), Arc::new(changed));
         Ok(vec![Event::LoadBalancerChanged(name.clone())])
     }
 
@@ -180,34 +191,49 @@ impl ClusterState {
         let attributes = ListenerAttributes::default().changed(attributes)?;
         self.check_protocol(&protocol)?;
         self.check_action(&default)?;
-        self.check_port(port)?;
-        let listener = Listener {
-            id: id.clone(),
+        let mut listener = Listener {
+            id,
             port,
+            port_rank: 0,
             protocol,
             attributes,
             default,
             rules: Vec::new(),
             tags: Vec::new(),
         };
+        self.take_port(&mut listener, port)?;
         self.check_fits(&listener)?;
-        self.listeners.insert(id, Arc::new(listener));
-        Ok(self.routing_changed())
+        self.store_listener(listener)
     }
 
-    fn check_port(&self, port: u16) -> Result<(), Rejection> {
+    /// Puts a listener behind those that already have the port.
+    fn take_port(&self, listener: &mut Listener, port: u16) -> Result<(), Rejection> {
         if port == 0 {
             return Err(Rejection::validation("port must be 1 to 65535"));
         }
-        // Every node serves every listener, so a port is unique over all load balancers.
-        let mut listeners = self.listeners.values();
-        if listeners.any(|listener| listener.port == port) {
-            return Err(Rejection::new(
-                Exception::DuplicateListener,
-                format!("A listener already exists on port {port}"),
-            ));
+        let own = &listener.id.load_balancer;
+        let mut rank = 0;
+        for other in self.listeners.values().filter(|other| other.port == port) {
+            let owner = &other.id.load_balancer;
+            if owner == own || (!listener.attributes.shares_port && self.share_address(own, owner))
+            {
+                return Err(Rejection::new(
+                    Exception::DuplicateListener,
+                    format!("A listener already exists on port {port}"),
+                ));
+            }
+            rank = rank.max(other.port_rank.saturating_add(1));
         }
+        (listener.port, listener.port_rank) = (port, rank);
         self.check_port_is_free(port)
+    }
+
+    fn store_listener(&mut self, listener: Listener) -> Result<Vec<Event>, Rejection> {
+        let (mut after, id) = (self.clone(), listener.id.clone());
+        after.listeners.insert(id.clone(), Arc::new(listener));
+        self.check_shared_ports(&after, &id.load_balancer)?;
+        self.listeners = after.listeners;
+        Ok(self.routing_changed())
     }
 
     pub(super) fn delete_listener(
@@ -258,8 +284,7 @@ impl ClusterState {
             changed.default = default;
         }
         if let Some(port) = change.port.filter(|port| *port != changed.port) {
-            self.check_port(port)?;
-            changed.port = port;
+            self.take_port(&mut changed, port)?;
         }
         self.replace_listener(changed, force)
     }
@@ -275,8 +300,7 @@ impl ClusterState {
         let mut remaining = self.listeners_but(&changed.id);
         remaining.push(&changed);
         self.check_traffic_remains(&remaining, force)?;
-        self.listeners.insert(changed.id.clone(), Arc::new(changed));
-        Ok(self.routing_changed())
+        self.store_listener(changed)
     }
 
     fn listeners_but(&self, leaving: &ListenerRef) -> Vec<&Listener> {

@@ -66,7 +66,9 @@ impl ClusterState {
         let tasks = volume.map(|volume| self.live_tasks_on(&volume.container_instance));
         let has = move |task: &&Arc<super::Task>| {
             let definition = self.task_definitions.get(&task.task_definition);
-            definition.is_some_and(|one| one.content.shared_volumes().any(|name| name == id.name))
+            task.cluster == id.cluster
+                && definition
+                    .is_some_and(|one| one.content.shared_volumes().any(|name| name == id.name))
         };
         tasks.into_iter().flatten().filter(has).map(|task| &task.id)
     }
@@ -178,7 +180,7 @@ impl ClusterState {
         host: &ContainerInstanceId,
     ) -> Result<(), Rejection> {
         let of_cluster = |one: &Arc<ContainerInstance>| {
-            one.cluster == id.cluster && one.status != InstanceStatus::Inactive
+            self.may_use_hosts(&id.cluster, &one.cluster) && one.status != InstanceStatus::Inactive
         };
         if self.container_instances.get(host).is_some_and(of_cluster) {
             return Ok(());

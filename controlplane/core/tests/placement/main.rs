@@ -3,6 +3,7 @@
 mod constraints;
 mod daemons;
 mod fleet;
+mod host_pool;
 mod network;
 mod plans;
 mod prefetch;

@@ -56,7 +56,7 @@ fn parse<'a>(
     let attached = attached.filter_map(|arn| managed_policy(state, arn));
     let texts = inline.cloned().chain(attached);
     texts
-        .filter_map(|text| serde_json::from_str(&text).ok())
+        .filter_map(|text| serde_json::from_str(&state.localise_policy(&text)).ok())
         .collect()
 }
 

@@ -90,7 +90,7 @@ pub(crate) fn role_arn(state: &ClusterState, wanted: &str) -> String {
 pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role> {
     let role = state.role(&RoleName::new(arn::short_name(wanted))).ok()?;
     let is_meant = state.arns().role(&role.path, &role.name) == role_arn(state, wanted);
-    let trust: Policy = serde_json::from_str(&role.trust_policy).ok()?;
+    let trust: Policy = serde_json::from_str(&state.localise_policy(&role.trust_policy)).ok()?;
     let names = [TASKS.to_owned()];
     let tasks = Taker {
         kind: "Service",

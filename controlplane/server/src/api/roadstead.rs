@@ -22,6 +22,7 @@ pub(crate) mod problems;
 pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
+pub(super) mod settings;
 
 use crate::api::table::Sections;
 
@@ -47,4 +48,5 @@ pub(super) static OPERATIONS: &[Sections] = &[
     registry::OPERATIONS,
     scaling::OPERATIONS,
     schedule::OPERATIONS,
+    settings::OPERATIONS,
 ];

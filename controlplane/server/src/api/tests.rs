@@ -8,5 +8,7 @@ mod listener_access;
 mod logs;
 mod metric_data;
 mod permissions;
+mod regions;
 mod server;
 mod service_revision;
+mod shared_ports;

@@ -30,6 +30,7 @@ pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> el
             .to_owned(),
         ),
         security_groups: settings.security_groups.clone(),
+        addresses: settings.addresses.iter().map(ToString::to_string).collect(),
         ip_address_type: Some(
             settings
                 .ip_address_type
@@ -58,6 +59,9 @@ pub(crate) fn to_proto(arns: &Arns, listener: &Listener) -> elb::Listener {
         mutual_authentication: protocol::mutual_authentication(&listener.protocol),
         attributes: listener_attribute::to_proto(&listener.attributes),
         ssl_policy: listener.attributes.ssl_policy.clone(),
+        port_rank: i32::try_from(listener.port_rank)
+            .ok()
+            .filter(|rank| *rank > 0),
     }
 }
 

@@ -82,6 +82,7 @@ mod tests {
             denied_sources: Vec::new(),
             proxy_protocol: true,
             ssl_policy: None,
+            shares_port: false,
         };
         let read = from_proto(&to_proto(&attributes)).unwrap();
         assert_eq!(

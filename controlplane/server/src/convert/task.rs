@@ -71,9 +71,10 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         ),
         connectivity_at: instance
             .map(|instance| seconds(instance.connection_changed_at.max(task.created_at))),
-        container_instance_arn: Some(
-            arns.container_instance(&task.cluster, &task.container_instance),
-        ),
+        container_instance_arn: Some(arns.container_instance(
+            instance.map_or(&task.cluster, |one| &one.cluster),
+            &task.container_instance,
+        )),
         containers: definition
             .map(|definition| containers(state, task, &task.sized(definition)))
             .unwrap_or_default(),

@@ -45,6 +45,7 @@ pub(super) async fn respond_to(
         let body = body?;
         // Nothing is read of a request before it is known who has signed it.
         let caller = credentials::identify(api, protocol, head, &body).await?;
+        let api = &api.in_region(caller.region());
         let body = compression::unpacked(head, &caller, body)?;
         let asked = call.insert(protocol::read(head, &body)?);
         let operation = table::aws(asked.service, &asked.operation);

@@ -24,6 +24,7 @@ pub(super) enum Caller {
     Signed {
         principal: Principal,
         service: String,
+        region: String,
         /// The state in which the access key was found.
         seen: Option<Arc<ClusterState>>,
     },
@@ -35,6 +36,13 @@ pub(super) enum Caller {
 const LARGEST_UNSIGNED: usize = 32 * 1024;
 
 impl Caller {
+    pub(super) fn region(&self) -> Option<&str> {
+        match self {
+            Self::Signed { region, .. } => Some(region),
+            Self::Nobody => None,
+        }
+    }
+
     /// Returns who asks with the state that was read for that, if the signature is for this service: one that was given away for another
     /// must not open this one.
     ///
@@ -51,6 +59,7 @@ impl Caller {
                 principal,
                 service,
                 seen,
+                region: _,
             } => ((principal, seen), service),
             Self::Nobody if unsigned => {
                 return Ok((Principal::User(String::new()), None));
@@ -125,6 +134,7 @@ pub(super) async fn identify(
     Ok(Caller::Signed {
         principal,
         service: signature.service,
+        region: signature.region,
         seen,
     })
 }

@@ -43,7 +43,9 @@ impl JsonCall {
             via,
             seen,
         } = self;
-        let state = seen.clone().unwrap_or_else(|| api.newest());
+        let state = seen
+            .clone()
+            .map_or_else(|| api.newest(), |seen| api.view(seen));
         let api = api.for_request(context, seen);
         let RequestContext { caller, peer, .. } = &api.context;
         let check = Check::of(operation, input);

@@ -21,7 +21,7 @@ impl Wanted {
         let (mut tasks, mut refused) = (Vec::new(), Vec::new());
         for instance in &self.instances {
             let known = state.container_instances.get(instance);
-            let known = known.filter(|one| one.cluster == self.cluster);
+            let known = known.filter(|one| one.cluster == *state.host_cluster(&self.cluster));
             let reason = match known.map(|one| one.status) {
                 None => "MISSING",
                 Some(InstanceStatus::Inactive) => "INACTIVE",

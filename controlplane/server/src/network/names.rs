@@ -1,7 +1,7 @@
 //! The names that resolvers answer for: those of services and load balancers, of Cloud Map, and of Service Connect.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use roadstead_core::document::cloud_map::{self, DnsName};
 use roadstead_core::id::ClusterName;
@@ -36,7 +36,10 @@ pub(super) fn of(state: &ClusterState) -> Names {
         add(&mut names.records, &name, addresses(state, &tasks));
         add_aliases(&mut scopes, state, service, &tasks);
     }
-    names.aliases = scopes.into_values().collect();
+    names.aliases = scopes
+        .into_values()
+        .flat_map(Namespace::into_scopes)
+        .collect();
     if let Err(error) = add_cloud_map(&mut names, state) {
         warn!(%error, "some names of Cloud Map are not answered");
     }
@@ -45,12 +48,20 @@ pub(super) fn of(state: &ClusterState) -> Names {
 
 pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) -> Names {
     names.search_domain = zone(&host.instance.cluster);
-    for name in state.load_balancers.keys() {
-        add(
-            &mut names.records,
-            &of_load_balancer(name),
-            [host.subnet.listeners()],
-        );
+    for (name, balancer) in &state.load_balancers {
+        let own = &balancer.settings.addresses;
+        let mut addresses = Vec::from_iter(own.iter().filter_map(|address| match address {
+            IpAddr::V4(address) => Some(*address),
+            IpAddr::V6(_) => None,
+        }));
+        addresses.extend(own.is_empty().then(|| host.subnet.listeners()));
+        // No other name server resolves `NAME.localhost` to the load balancer.
+        let local = state
+            .public_name(balancer)
+            .filter(|name| name.ends_with(".localhost"));
+        for name in local.into_iter().chain([of_load_balancer(name)]) {
+            add(&mut names.records, &name, addresses.iter().copied());
+        }
     }
     names
 }
@@ -96,9 +107,27 @@ fn add_cloud_map(names: &mut Names, state: &ClusterState) -> Result<(), Rejectio
     Ok(())
 }
 
+/// The aliases of one Service Connect namespace, and the addresses of its clients by cluster.
+#[derive(Default)]
+struct Namespace<'a> {
+    clients: BTreeMap<&'a ClusterName, Vec<u32>>,
+    records: BTreeMap<String, Records>,
+}
+
+impl Namespace<'_> {
+    fn into_scopes(self) -> Vec<AliasScope> {
+        let scope = |(cluster, clients)| AliasScope {
+            clients,
+            records: self.records.clone(),
+            search_domain: zone(cluster),
+        };
+        self.clients.into_iter().map(scope).collect()
+    }
+}
+
 /// Adds the tasks of a service to their namespaces: all as clients, and the named ones behind their aliases.
 fn add_aliases<'a>(
-    scopes: &mut BTreeMap<&'a str, AliasScope>,
+    scopes: &mut BTreeMap<&'a str, Namespace<'a>>,
     state: &ClusterState,
     service: &'a Service,
     named: &[&Task],
@@ -115,10 +144,10 @@ fn add_aliases<'a>(
         .live_tasks_of(&service.id)
         .filter_map(|task| connected(task))
     {
-        scopes
-            .entry(namespace)
+        let clients = &mut scopes.entry(namespace).or_default().clients;
+        clients
+            .entry(&service.id.cluster)
             .or_default()
-            .clients
             .push(address.into());
     }
     for (namespace, address, aliases) in named.iter().copied().filter_map(connected) {

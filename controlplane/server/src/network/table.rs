@@ -58,7 +58,7 @@ fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(
 /// the zone.
 fn keep_internal(table: &mut Table, state: &ClusterState) {
     let arns = state.arns();
-    let (mut ports, mut internal_groups, mut other_groups) =
+    let (mut internal, mut internal_groups, mut other_groups) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for listener in state.listeners.values() {
         let actions = listener
@@ -74,7 +74,7 @@ fn keep_internal(table: &mut Table, state: &ClusterState) {
             .get(&listener.id.load_balancer)
             .is_some_and(|one| one.settings.internal)
         {
-            ports.insert(u32::from(listener.port));
+            internal.insert(arns.listener(&listener.id));
             internal_groups.extend(groups);
         } else {
             other_groups.extend(groups);
@@ -83,7 +83,7 @@ fn keep_internal(table: &mut Table, state: &ClusterState) {
     for listener in table
         .listeners
         .iter_mut()
-        .filter(|one| ports.contains(&one.port) && one.allowed_source_ips.is_empty())
+        .filter(|one| internal.contains(&one.listener_arn) && one.allowed_source_ips.is_empty())
     {
         let hosts = state.members().flat_map(|host| {
             host.address()

@@ -128,6 +128,8 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
                 control_plane_id,
                 region: config.region.clone(),
                 account: config.account.clone(),
+                any_region: config.any_region,
+                home_region: None,
             };
             // A rejection means that another leader was faster: it has a name.
             drop(log.write(Command::NameControlPlane(identity)).await?);

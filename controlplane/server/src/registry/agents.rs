@@ -7,7 +7,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use roadstead_core::deployment::prefetch;
 use roadstead_core::document::repository::Repository;
-use roadstead_core::id::{ContainerInstanceId, DeploymentId, ServiceId, ServiceName};
+use roadstead_core::id::{ContainerInstanceId, DeploymentId};
 use roadstead_core::registry::{Digest, ImageName, is_at_ecr};
 use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::join::Role;
@@ -243,11 +243,18 @@ impl ImageSources for ForAgents {
             host: instance.id.clone(),
             error: error.map(|error| format!("{error:.1024}")),
         };
+        // The report names no cluster, and the host may be lent to several.
+        let state = self.0.node.newest();
+        let mut services = state.services.values();
+        let Some(service) = services.find(|one| {
+            one.id.service.as_str() == service
+                && one.primary().id == DeploymentId(deployment)
+                && state.may_use_hosts(&one.id.cluster, &instance.cluster)
+        }) else {
+            return Ok(Response::new(ReportPrefetchResponse { try_again: false }));
+        };
         let command = Command::ChangeDeployment {
-            service: ServiceId {
-                cluster: instance.cluster.clone(),
-                service: ServiceName::new(service),
-            },
+            service: service.id.clone(),
             deployment: DeploymentId(deployment),
             change: DeploymentChange::Prefetch(report),
             at: clock::now(),

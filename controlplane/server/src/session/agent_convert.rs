@@ -1,6 +1,6 @@
 //! Between the core's types and those of the agent's session.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId};
@@ -81,7 +81,7 @@ pub(super) fn desired_tasks(
     });
     let removed = state.removed_volumes.keys();
     let removed = removed.filter(|volume| volume.container_instance == *id);
-    let removed = removed.map(|volume| agent::RemovedVolume {
+    let removed = removed.map(|volume| agent::VolumeGeneration {
         name: volume.name.clone(),
         generation: volume.generation,
     });
@@ -91,8 +91,32 @@ pub(super) fn desired_tasks(
         tasks: tasks.collect(),
         servers,
         removed_volumes: removed.collect(),
+        namesake_volumes: namesake_volumes(state, id),
         images: Some(crate::registry::desired_images(state, id)),
     }
+}
+
+/// Returns the volumes on a host that have the name of another cluster's volume there.
+fn namesake_volumes(
+    state: &ClusterState,
+    host: &ContainerInstanceId,
+) -> Vec<agent::VolumeGeneration> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (id, volume) in state
+        .volumes
+        .iter()
+        .filter(|(_, one)| one.container_instance == *host)
+    {
+        by_name
+            .entry(&id.name)
+            .or_default()
+            .push(agent::VolumeGeneration {
+                name: id.name.clone(),
+                generation: volume.generation,
+            });
+    }
+    let shared = by_name.into_values().filter(|volumes| volumes.len() > 1);
+    shared.flatten().collect()
 }
 
 fn desired_task(

@@ -18,6 +18,7 @@ use tracing::{info, warn};
 use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
 use super::load_balancer_convert as convert;
+use super::load_balancer_sharing as sharing;
 use crate::access::caller;
 use crate::error;
 use crate::leader::{Reign, Reigns};
@@ -137,6 +138,7 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<NodeReport, Status>> + Unpin,
     {
         let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
+        let shares_ports = first.shares_ports;
         self.receive(first).await?;
         loop {
             let state = Arc::clone(&newest.borrow_and_update());
@@ -146,6 +148,10 @@ impl<L: Log> Session<L> {
                 let mut table = convert::table(&state, named.to_vec());
                 convert::add_documents(&mut table, &state)
                     .map_err(|rejection| error::rejected(&rejection))?;
+                sharing::add(&mut table, &state);
+                if !shares_ports {
+                    sharing::remove_for_older_node(&mut table);
+                }
                 self.sent = current;
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;

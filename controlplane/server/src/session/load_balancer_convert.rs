@@ -23,12 +23,13 @@ use crate::store::document;
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
     let weights = Weights::of(state);
+    let mut listeners = Vec::from_iter(state.listeners.values());
+    listeners.sort_by_key(|one| one.port_rank);
     lb::Table {
         revision: state.routing_version,
         control_plane_id: state.identity.control_plane_id.clone(),
-        listeners: state
-            .listeners
-            .values()
+        listeners: listeners
+            .into_iter()
             .map(|one| listener(&arns, &weights.in_force(one)))
             .collect(),
         target_groups: targets::groups(state)
@@ -107,6 +108,8 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
         allowed_source_ips: attributes.allowed_sources.clone(),
         denied_source_ips: attributes.denied_sources.clone(),
         proxy_protocol: attributes.proxy_protocol,
+        // `load_balancer_sharing` adds the names and addresses.
+        ..lb::Listener::default()
     }
 }
 

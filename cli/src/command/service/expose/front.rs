@@ -50,16 +50,29 @@ impl Front<'_> {
         Ok(known.listener_arn.unwrap_or_default())
     }
 
+    /// Of the listeners that share the port, prefers that of the chosen load balancer, and then the one that gets unknown names.
     async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
-        let mut all = Vec::new();
+        let mut found = Vec::new();
         for owner in load_balancer::list(self.connection, Vec::new())
             .await?
             .load_balancers
         {
+            let is_other = owner.load_balancer_name() != self.load_balancer;
+            if is_other && !owner.addresses.is_empty() {
+                continue;
+            }
             let arn = owner.load_balancer_arn.unwrap_or_default();
-            all.extend(name::listeners(self.connection, arn).await?.listeners);
+            let listeners = name::listeners(self.connection, arn)
+                .await?
+                .listeners
+                .into_iter();
+            let on_port = listeners.filter(|one| one.port == Some(port.into()));
+            found.extend(on_port.map(|one| ((is_other, one.port_rank()), one)));
         }
-        Ok(all.into_iter().find(|one| one.port == Some(port.into())))
+        Ok(found
+            .into_iter()
+            .min_by_key(|(order, _)| *order)
+            .map(|(_, listener)| listener))
     }
 
     async fn create(

@@ -19,10 +19,13 @@ export function ClusterChoice({ overview }) {
   const cluster = clusterOf(draft, overview);
   const hosts = [...overview.rows.values()].filter((row) => row.kind === "instance" && row.health === "healthy");
   const hostsOf = (name) => hosts.filter((row) => row.cluster === name).length;
-  const options = overview.clusters.map((name) => [name, `${name}, with ${plural(hostsOf(name), "host")}`]);
+  const poolOf = (name) => Object.hasOwn(overview.borrowsHostsFrom, name) && overview.borrowsHostsFrom[name];
+  const label = (name) => (poolOf(name) ? `${name}, on the hosts of ${poolOf(name)}` : `${name}, with ${plural(hostsOf(name), "host")}`);
+  const options = overview.clusters.map((name) => [name, label(name)]);
   return html`
     <${Field} label="Cluster" options=${options} ...${field("cluster")} value=${cluster} />
     ${
+      !poolOf(cluster) &&
       !hostsOf(cluster) &&
       html`
       <div class="note degraded">

@@ -25,6 +25,9 @@ pub struct ListenerAttributes {
     /// The name of ELB's set of ciphers that somebody has asked for. Listeners speak TLS 1.2 and 1.3 whatever it is.
     #[serde(default)]
     pub ssl_policy: Option<String>,
+    /// Whether it may take a port that another load balancer has.
+    #[serde(default)]
+    pub shares_port: bool,
 }
 
 /// One of them, with its new value. A change names only what it changes, so that two at once do not undo each other.
@@ -36,6 +39,7 @@ pub enum ListenerAttribute {
     DeniedSources(Vec<String>),
     ProxyProtocol(bool),
     SslPolicy(String),
+    SharesPort,
 }
 
 impl ListenerAttributes {
@@ -52,6 +56,7 @@ impl ListenerAttributes {
                 ListenerAttribute::DeniedSources(ranges) => self.denied_sources = ranges,
                 ListenerAttribute::ProxyProtocol(on) => self.proxy_protocol = on,
                 ListenerAttribute::SslPolicy(name) => self.ssl_policy = Some(name),
+                ListenerAttribute::SharesPort => self.shares_port = true,
             }
         }
         for (what, number) in [

@@ -1,7 +1,8 @@
 //! What AWS's clients say of a load balancer as a whole. Every host that balances load serves every listener, so most of it is kept
 //! for them alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +11,7 @@ use crate::{Exception, Rejection};
 const MOST_NAMES: usize = 50;
 const MOST_ATTRIBUTES: usize = 50;
 const LONGEST: usize = 1024;
+const MAX_ADDRESSES: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadBalancerSettings {
@@ -22,6 +24,12 @@ pub struct LoadBalancerSettings {
     pub ip_address_type: Option<String>,
     /// Those that somebody has set, by their names in ELB.
     pub attributes: BTreeMap<String, String>,
+    /// The domain of its DNS name while the control plane has none: `localhost` under `ctl dev`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
+    /// The only host addresses at which its listeners are reached. Empty: all that no other load balancer has.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub addresses: BTreeSet<IpAddr>,
 }
 
 impl LoadBalancerSettings {
@@ -39,6 +47,12 @@ impl LoadBalancerSettings {
                     "A load balancer may have {MOST_NAMES} subnets and security groups, and {MOST_ATTRIBUTES} attributes."
                 ),
             ));
+        }
+        let is_unusable = |address: &IpAddr| address.is_unspecified() || address.is_multicast();
+        if self.addresses.len() > MAX_ADDRESSES || self.addresses.iter().any(is_unusable) {
+            return Err(Rejection::validation(format!(
+                "A load balancer can have up to {MAX_ADDRESSES} addresses, and each must be a host's unicast address."
+            )));
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub struct ResolvedImage {
 
 impl ClusterState {
     /// Returns the images that a host should keep though no container has them: those of services, and of the newest
-    /// revision of each family, which people run next.
+    /// revision of each family, which people run next. `cluster` is the one in the settings of the host's agent.
     #[must_use]
     pub fn needed_images(&self, cluster: &ClusterName) -> BTreeSet<String> {
         let mut images = BTreeSet::new();
@@ -40,8 +40,14 @@ impl ClusterState {
             let containers = definition.content.containers.iter();
             images.extend(containers.map(|container| container.image.clone()));
         }
-        let services = self.services.values();
-        for service in services.filter(|service| service.id.cluster == *cluster) {
+        let hosts = self.container_instances.values();
+        let moved = hosts.filter(|host| host.configured_cluster.as_ref() == Some(cluster));
+        let owners: BTreeSet<_> = moved.map(|host| &host.cluster).chain([cluster]).collect();
+        let services = self.services.values().filter(|service| {
+            let mut owners = owners.iter();
+            owners.any(|owner| self.may_use_hosts(&service.id.cluster, owner))
+        });
+        for service in services {
             for deployment in &service.deployments {
                 let definition = self.task_definitions.get(&deployment.task_definition);
                 for container in definition.iter().flat_map(|one| &one.content.containers) {

@@ -89,7 +89,7 @@ impl ClusterState {
             let instance = self
                 .container_instances
                 .get(&new.container_instance)
-                .filter(|instance| instance.cluster == new.cluster)
+                .filter(|instance| self.may_use_hosts(&new.cluster, &instance.cluster))
                 .filter(|instance| {
                     instance.takes_tasks() || (instance.takes_daemons() && self.is_of_daemon(new))
                 })

@@ -94,6 +94,7 @@ impl World {
                 internal: true,
                 ip_address_type: Some("ipv4".into()),
                 attributes: BTreeMap::from([("idle_timeout.timeout_seconds".into(), "120".into())]),
+                ..LoadBalancerSettings::default()
             },
             before: LoadBalancerSettings::default(),
         });

@@ -1,10 +1,11 @@
 //! The data that format 12 adds, for its fixture.
 
 use roadstead_core::Command;
-use roadstead_core::id::VolumeId;
+use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
 use roadstead_core::state::service::{CircuitBreaker, ServiceUpdate};
+use roadstead_core::state::settings::SettingChange;
 
 use super::World;
 
@@ -50,6 +51,8 @@ impl World {
             .clone();
         let mut settings = balancer.settings.clone();
         settings.enforces_security_groups = true;
+        settings.domain = Some("localhost".to_owned());
+        settings.addresses.insert([192, 0, 2, 7].into());
         self.must(&Command::ModifyLoadBalancer {
             name: balancer.name.clone(),
             settings,
@@ -66,5 +69,30 @@ impl World {
             generation: 7,
             at: self.now,
         });
+        self.keep_settings_and_a_borrower();
+    }
+
+    fn keep_settings_and_a_borrower(&mut self) {
+        let borrower = ClusterName::new("borrower");
+        for command in [
+            Command::ChangeSetting(SettingChange::AnyRegion(true)),
+            Command::ChangeSetting(SettingChange::LoadBalancerDomain(Some(
+                "lb.example".to_owned(),
+            ))),
+            Command::ChangeSetting(SettingChange::HostPool(Some(super::cluster()))),
+            Command::CreateCluster {
+                cluster: borrower.clone(),
+            },
+            Command::SetBorrowsHosts {
+                cluster: borrower,
+                borrows: true,
+            },
+            Command::MoveContainerInstance {
+                id: self.instances[0].clone(),
+                to: super::cluster(),
+            },
+        ] {
+            self.must(&command);
+        }
     }
 }

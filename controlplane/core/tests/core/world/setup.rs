@@ -239,6 +239,7 @@ impl World {
                 certificate: "certificate".into(),
                 key: "key".into(),
             }),
+            ..Identity::default()
         }));
         self.must(&Command::CreateJoinToken {
             token: JoinToken {

@@ -54,6 +54,8 @@ pub(in crate::api) struct Zone {
     pub(in crate::api) subnet: String,
     /// Its place in the network.
     number: usize,
+    /// A host's zone that is also one of the usual zones of the client's region. Its subnet is valid, but not listed.
+    is_duplicate: bool,
 }
 
 /// Returns the network's id, which is always the same.
@@ -61,22 +63,23 @@ pub(in crate::api) fn network(state: &ClusterState) -> String {
     format!("vpc-0{}", name_id(&state.identity.control_plane_id))
 }
 
-/// Returns the zones of the region and those that hosts are in.
+/// Returns the zones of the region and those that hosts are in. A subnet has the same ID in every region.
 pub(in crate::api) fn zones(state: &ClusterState) -> Vec<Zone> {
-    let region = &state.identity.region;
-    let usual = ZONES.map(|letter| format!("{region}{letter}"));
+    let [usual, home] = [state.identity.region.as_str(), state.home_region()]
+        .map(|region| ZONES.map(|letter| format!("{region}{letter}")));
     let hosts = state.container_instances.values();
     let named = hosts.filter_map(|host| host.attribute("ecs.availability-zone"));
     let own: BTreeSet<&str> = named.filter(|name| !name.is_empty()).collect();
     let own = own.into_iter().map(str::to_owned);
-    let own = own.filter(|name| !usual.contains(name)).collect::<Vec<_>>();
-    let all = usual.iter().cloned().chain(own).enumerate();
-    all.map(|(number, name)| Zone {
-        subnet: format!("subnet-0{}", name_id(&name)),
-        name,
+    let own = own.filter(|name| !home.contains(name)).collect::<Vec<_>>();
+    let all = usual.iter().zip(&home).chain(own.iter().zip(&own));
+    let zone = |(number, (name, key)): (usize, (&String, &String))| Zone {
+        subnet: format!("subnet-0{}", name_id(key)),
+        name: name.clone(),
         number,
-    })
-    .collect()
+        is_duplicate: number >= ZONES.len() && usual.contains(name),
+    };
+    all.enumerate().map(zone).collect()
 }
 
 /// Returns whether there is a security group with this id.
@@ -132,7 +135,10 @@ async fn describe_subnets(
         return Err(not_found("InvalidSubnetID.NotFound", "subnet ID", id));
     }
     let mut subnet_set = Vec::new();
-    for zone in zones {
+    for zone in zones
+        .into_iter()
+        .filter(|zone| !zone.is_duplicate || request.subnet_id.contains(&zone.subnet))
+    {
         let cidr_block = format!("172.31.{}.0/20", zone.number % 16 * 16);
         let is_named = request.subnet_id.is_empty() || request.subnet_id.contains(&zone.subnet);
         let fits = fits(&request.filter, |name| {
@@ -205,7 +211,7 @@ async fn describe_zones(
     let state = api.read().await?;
     let region = &state.identity.region;
     let mut availability_zone_info = Vec::new();
-    for zone in zones(&state) {
+    for zone in zones(&state).into_iter().filter(|zone| !zone.is_duplicate) {
         let named = |names: &[String], own: &String| names.is_empty() || names.contains(own);
         let fits = fits(&request.filter, |name| {
             Some(match name {

@@ -3,7 +3,7 @@
 pub(in crate::api) mod account_setting;
 pub(in crate::api) mod attribute;
 pub(in crate::api) mod capacity_provider;
-mod cluster;
+pub(in crate::api) mod cluster;
 mod container_instance;
 pub(crate) mod execute_command;
 pub(in crate::api) mod run_task;

@@ -92,7 +92,7 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
     let subject = search.subject(&query.cluster, request.name()).await?;
     let query = query.about(&subject);
     let mut actions = search.find(&query).await?.actions;
-    for cause in why::causes(&subject, &query.cluster, &actions) {
+    for cause in why::causes(&api.newest(), &subject, &query.cluster, &actions) {
         let found = search.find(&cause).await?.actions;
         let newest = found.last().map(|action| action.at);
         merge(

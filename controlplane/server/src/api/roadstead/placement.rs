@@ -1,4 +1,4 @@
-//! What `ctl` needs for placement beside the operations of Amazon ECS: plans, attributes, and a cluster's default strategy.
+//! What `ctl` needs for placement beside the operations of Amazon ECS: plans, attributes, default strategies and the host pool.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use roadstead_core::state::task::DesiredStatus;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs as wire;
 
-use crate::api::aws::ecs::{capacity_provider, service, task_definition};
+use crate::api::aws::ecs::{capacity_provider, cluster, service, task_definition};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::within;
@@ -19,6 +19,8 @@ operations! {
     [grpc(ecs::placement_rpc)] {
         ChangeAttributes: change_attributes, write(InCluster(Operator)).on(&[on::clusters]);
         SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]);
+        SetBorrowsHosts: cluster::set_borrows_hosts, write(Global(Admin)).on(&[on::clusters]);
+        MoveContainerInstance: move_instance, write(Global(Admin)).on(&[on::clusters]);
     }
     [grpc(ecs::placement_rpc), console] {
         Plan: foresee, read(InCluster(Viewer)).on(&[on::clusters]).or_in_console(alias::describe_clusters);
@@ -181,6 +183,28 @@ async fn change_attributes(
     let changed = state.container_instances.get(&id);
     Ok(wire::ChangeAttributesResponse {
         container_instance: changed.map(|one| convert::container_instance::to_proto(&state, one)),
+    })
+}
+
+async fn move_instance(
+    api: &Api,
+    request: wire::MoveContainerInstanceRequest,
+) -> Result<wire::MoveContainerInstanceResponse, Refusal> {
+    let from = name::cluster(request.cluster.as_deref());
+    let id = instance(
+        &*api.read().await?,
+        &from,
+        request.container_instance.as_deref(),
+    )?;
+    let to = convert::given(request.to_cluster.as_deref(), "toCluster")?;
+    let command = Command::MoveContainerInstance {
+        id: id.clone(),
+        to: name::cluster(Some(to)),
+    };
+    let state = api.write(command).await?;
+    let moved = state.container_instances.get(&id);
+    Ok(wire::MoveContainerInstanceResponse {
+        container_instance: moved.map(|one| convert::container_instance::to_proto(&state, one)),
     })
 }
 

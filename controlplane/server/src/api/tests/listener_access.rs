@@ -10,14 +10,18 @@ use super::server::Server;
 use crate::network;
 
 fn allowed_clients(server: &Server) -> Vec<String> {
+    let state = server.api.newest();
     let mut table = lb::Table {
         listeners: vec![lb::Listener {
+            listener_arn: state
+                .arns()
+                .listener(state.listeners.keys().next().unwrap()),
             port: 8000,
             ..lb::Listener::default()
         }],
         ..lb::Table::default()
     };
-    network::table::adapt(&mut table, &server.api.newest(), &NodeId::new("lb"));
+    network::table::adapt(&mut table, &state, &NodeId::new("lb"));
     table.listeners.remove(0).allowed_source_ips
 }
 

@@ -1,8 +1,7 @@
 //! The URLs at which load balancers serve a service.
 
 use roadstead_core::ClusterState;
-use roadstead_core::network::names;
-use roadstead_core::state::load_balancer::{Action, Condition, Listener};
+use roadstead_core::state::load_balancer::{Action, Condition};
 use roadstead_core::state::service::{Service, ServiceLoadBalancer};
 
 /// A few are enough to try a service, and each view of it carries them.
@@ -24,7 +23,7 @@ pub(super) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
         let routes = [(&listener.default, &[][..])].into_iter().chain(rules);
         for (_, conditions) in routes.filter(|(action, _)| forwards_to_service(action)) {
             let scheme = listener.protocol.name().to_lowercase();
-            let address = address(state, listener);
+            let address = state.listener_host(listener);
             let url = url(&scheme, address, listener.port, conditions);
             urls.extend(url.filter(|url| !urls.contains(url)));
             if urls.len() == MAX_URLS {
@@ -33,15 +32,6 @@ pub(super) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
         }
     }
     urls
-}
-
-/// Returns what `DescribeLoadBalancers` reports as the DNS name.
-fn address(state: &ClusterState, listener: &Listener) -> Option<String> {
-    let name = &listener.id.load_balancer;
-    if state.load_balancers.get(name)?.settings.internal {
-        return Some(names::of_load_balancer(name));
-    }
-    state.load_balancer_addresses().next().map(str::to_owned)
 }
 
 /// Returns a URL that matches the conditions, or `None` if a URL alone cannot match them.

@@ -16,10 +16,20 @@ use super::monitor::{Majority, Overview, elsewhere};
 struct News<'a> {
     /// `None` for a row that is gone.
     rows: BTreeMap<&'a String, Option<&'a Row>>,
-    clusters: &'a [ClusterName],
+    #[serde(flatten)]
+    clusters: &'a Clusters,
     majority: Majority,
     /// How many rows the policies of the user leave out.
     hidden: usize,
+}
+
+/// The clusters that the user may see.
+#[derive(PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Clusters {
+    clusters: Vec<ClusterName>,
+    /// The pool of each cluster that borrows its hosts.
+    borrows_hosts_from: BTreeMap<ClusterName, ClusterName>,
 }
 
 /// What a tab has been told.
@@ -27,7 +37,7 @@ struct News<'a> {
 struct Known {
     overview: Overview,
     hidden: BTreeSet<String>,
-    clusters: Option<Vec<ClusterName>>,
+    clusters: Option<Clusters>,
 }
 
 pub(super) async fn watch(asked: &Asked) -> Outcome {
@@ -77,19 +87,27 @@ impl Known {
     }
 }
 
-fn clusters(tab: &Tab) -> Vec<ClusterName> {
+fn clusters(tab: &Tab) -> Clusters {
     let state = tab.monitor.api.newest();
     let active = state
         .clusters
         .keys()
         .filter(|name| state.active_cluster(name).is_ok());
-    active
+    let clusters: Vec<_> = active
         .filter(|name| {
             tab.require("ecs:DescribeClusters", &json!({"clusters": [name]}))
                 .is_ok()
         })
         .cloned()
-        .collect()
+        .collect();
+    let borrowers = clusters.iter().filter_map(|name| {
+        let hosts = state.host_cluster(name);
+        (hosts != name).then(|| (name.clone(), hosts.clone()))
+    });
+    Clusters {
+        borrows_hosts_from: borrowers.collect(),
+        clusters,
+    }
 }
 
 /// A row needs the right to describe its thing.

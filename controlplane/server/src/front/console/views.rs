@@ -219,7 +219,15 @@ fn listeners(state: &ClusterState, service: &Service) -> Value {
             .target_groups()
             .any(|group| listener.forwards_to(group))
     });
-    own.map(|one| json!({"loadBalancer": one.id.load_balancer, "protocol": one.protocol.name(), "port": one.port})).collect()
+    own.map(|listener| {
+        json!({
+            "loadBalancer": listener.id.load_balancer,
+            "protocol": listener.protocol.name(),
+            "port": listener.port,
+            "host": state.listener_host(listener),
+        })
+    })
+    .collect()
 }
 
 /// Names the revision that a rollback returns to, and the deployment that it stops, if any.

@@ -36,6 +36,8 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
         let [services, ..] = clusters.entry(&id.cluster).or_default();
         *services += 1;
     }
+    // Visiting every task is only necessary when a host can run those of another cluster.
+    let borrowers = state.clusters.len() > 1;
     for instance in state
         .container_instances
         .values()
@@ -43,7 +45,14 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
     {
         let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
         *instances += 1;
-        *tasks += state.count_live_tasks_on(&instance.id);
+        if !borrowers {
+            *tasks += state.count_live_tasks_on(&instance.id);
+            continue;
+        }
+        for task in state.live_tasks_on(&instance.id) {
+            let [_, _, tasks] = clusters.entry(&task.cluster).or_default();
+            *tasks += 1;
+        }
     }
     for (cluster, counts) in clusters {
         for (name, count) in ["cluster_services", "cluster_instances", "cluster_tasks"]

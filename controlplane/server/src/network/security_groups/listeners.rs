@@ -68,20 +68,22 @@ impl SecurityGroups {
     ) {
         let enforced =
             with_groups(state).filter(|(_, balancer)| balancer.settings.enforces_security_groups);
-        let enforced: BTreeMap<u16, _> = enforced
-            .map(|(listener, balancer)| (listener.port, balancer))
-            .collect();
+        let enforced = Vec::from_iter(enforced);
         if enforced.is_empty() {
             return;
         }
         let (groups, rules) = (Self::of(state), Rules::from_state(state));
-        for (port, balancer) in enforced {
-            let peers = rules.peers(balancer, port);
+        let arns = state.arns();
+        for (listener, balancer) in enforced {
+            let (peers, arn) = (
+                rules.peers(balancer, listener.port),
+                arns.listener(&listener.id),
+            );
             let admitted: Vec<IpNet> = peers
                 .flat_map(|peer| groups.addresses(peer, host))
                 .collect();
             let listeners = table.listeners.iter_mut();
-            for listener in listeners.filter(|one| one.port == u32::from(port)) {
+            for listener in listeners.filter(|one| one.listener_arn == arn) {
                 restrict(listener, &IpNet::aggregate(&admitted));
             }
         }

@@ -127,7 +127,7 @@ async fn put_of_cluster(
     };
     let state = api.write(command).await?;
     Ok(PutClusterCapacityProvidersResponse {
-        cluster: cluster::found(&state, &name, &cluster::ALL),
+        cluster: cluster::found(api, &state, &name, &cluster::ALL),
     })
 }
 

@@ -28,7 +28,14 @@ pub(super) async fn create(
     let (settings, tags) = (settings(request.settings), convert::tags(&request.tags));
     let state = api.read().await?;
     // One that is there stays as it is.
-    if state.active_cluster(&name).is_err() && (!settings.is_empty() || !tags.is_empty()) {
+    let is_new = state.active_cluster(&name).is_err();
+    if is_new && !api.node.has_older_member() {
+        commands.push(Command::SetBorrowsHosts {
+            cluster: name.clone(),
+            borrows: true,
+        });
+    }
+    if is_new && (!settings.is_empty() || !tags.is_empty()) {
         commands.push(Command::UpdateCluster {
             cluster: name.clone(),
             settings: Some(settings),
@@ -50,7 +57,7 @@ pub(super) async fn create(
     )?);
     let state = api.write_whole(commands).await?;
     Ok(CreateClusterResponse {
-        cluster: found(&state, &name, &ALL),
+        cluster: found(api, &state, &name, &ALL),
     })
 }
 
@@ -72,7 +79,22 @@ pub(super) async fn update(
     )?);
     let state = api.write_whole(commands).await?;
     Ok(UpdateClusterResponse {
-        cluster: found(&state, &name, &ALL),
+        cluster: found(api, &state, &name, &ALL),
+    })
+}
+
+pub(in crate::api) async fn set_borrows_hosts(
+    api: &Api,
+    request: ecs::SetBorrowsHostsRequest,
+) -> Result<UpdateClusterResponse, Refusal> {
+    let name = name::cluster(request.cluster.as_deref());
+    let command = Command::SetBorrowsHosts {
+        cluster: name.clone(),
+        borrows: request.borrows_hosts(),
+    };
+    let state = api.write(command).await?;
+    Ok(UpdateClusterResponse {
+        cluster: found(api, &state, &name, &ALL),
     })
 }
 
@@ -108,7 +130,7 @@ pub(super) async fn delete(
         })
         .await?;
     Ok(DeleteClusterResponse {
-        cluster: found(&state, &name, &[]),
+        cluster: found(api, &state, &name, &[]),
     })
 }
 
@@ -125,7 +147,7 @@ pub(super) async fn describe(
     let mut response = DescribeClustersResponse::default();
     for reference in request.clusters {
         let name = name::cluster(Some(&reference));
-        match found(&state, &name, &include) {
+        match found(api, &state, &name, &include) {
             Some(cluster) => response.clusters.push(cluster),
             None => response.failures.push(missing(state.arns().cluster(&name))),
         }
@@ -163,12 +185,17 @@ fn settings(given: Vec<ClusterSetting>) -> Vec<(String, String)> {
 }
 
 pub(super) fn found(
+    api: &Api,
     state: &ClusterState,
     name: &ClusterName,
     include: &[&str],
 ) -> Option<ecs::Cluster> {
     let cluster = state.clusters.get(name)?;
     let mut described = to_proto(state, cluster);
+    if !api.context.dialect.is_aws() {
+        let hosts = state.host_cluster(name);
+        described.borrows_hosts_from = (hosts != name).then(|| hosts.to_string());
+    }
     if include.contains(&"TAGS") {
         described.tags = convert::tags_to_proto(&cluster.tags);
     }

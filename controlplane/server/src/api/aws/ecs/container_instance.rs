@@ -69,7 +69,9 @@ pub(super) async fn describe(
     let mut response = DescribeContainerInstancesResponse::default();
     for reference in &request.container_instances {
         let id = name::container_instance(Some(reference))?;
-        match found(&state, &cluster, &id) {
+        // A task names its host, which may be borrowed.
+        let instance = state.container_instances.get(&id);
+        match instance.filter(|one| state.may_use_hosts(&cluster, &one.cluster)) {
             Some(instance) => response
                 .container_instances
                 .push(convert::to_proto(&state, instance)),

@@ -39,6 +39,9 @@ pub(super) async fn create(
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     ListenerAttributes::default().changed(attributes.clone())?;
+    if request.share_port == Some(true) || shares_ports(api) {
+        attributes.push(ListenerAttribute::SharesPort);
+    }
     let id = ListenerRef {
         load_balancer,
         listener: id::listener(),
@@ -63,6 +66,11 @@ pub(super) async fn create(
     Ok(CreateListenerResponse {
         listeners: told(api, vec![listener]),
     })
+}
+
+/// In AWS every load balancer has its own ports. `ctl` keeps rejecting a taken port, as Docker does, unless it is asked to share.
+fn shares_ports(api: &Api) -> bool {
+    api.context.dialect.is_aws() && !api.node.has_older_member()
 }
 
 fn port(given: i32) -> Result<u16, Rejection> {
@@ -136,6 +144,7 @@ fn told(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
     if api.context.dialect.is_aws() {
         for listener in &mut listeners {
             listener.attributes.clear();
+            listener.port_rank = None;
         }
     }
     listeners
@@ -155,6 +164,8 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     let port = request.port.map(port).transpose()?;
+    attributes
+        .extend((port.is_some() && shares_ports(api)).then_some(ListenerAttribute::SharesPort));
     let decide = |state: &ClusterState| {
         let listener = state.listener(&id)?;
         // Before the log: what is refused there has filled it.

@@ -3,15 +3,18 @@
 mod attribute;
 mod network;
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use roadstead_core::arn::name_id;
 use roadstead_core::id::LoadBalancerName;
-use roadstead_core::network::names;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
     AvailabilityZone, CreateLoadBalancerRequest, CreateLoadBalancerResponse,
     DeleteLoadBalancerRequest, DeleteLoadBalancerResponse, DescribeLoadBalancersRequest,
-    DescribeLoadBalancersResponse, LoadBalancer,
+    DescribeLoadBalancersResponse, LoadBalancer, SetLoadBalancerAddressesRequest,
 };
 
 use crate::api::aws::ec2;
@@ -26,6 +29,9 @@ use crate::error::Refusal;
 operations! {
     [aws(ElasticLoadBalancing), grpc(elb::elb_rpc)] {
         SetSecurityGroups: network::set_security_groups, write(Global(Operator)).on(&[on::elb::load_balancer]);
+    }
+    [grpc(elb::load_balancer_addresses_rpc)] {
+        SetLoadBalancerAddresses: set_addresses, write(Global(Admin));
     }
     [aws(ElasticLoadBalancing)] {
         ModifyLoadBalancerAttributes: attribute::modify, write(Global(Operator)).on(&[on::elb::load_balancer]);
@@ -66,10 +72,22 @@ pub(super) async fn create(
         enforces_security_groups: !request.security_groups.is_empty(),
         security_groups: request.security_groups,
         ip_address_type: network::ip_address_type(request.ip_address_type)?,
-        attributes: std::collections::BTreeMap::new(),
+        domain: api.services.config.load_balancer_domain.clone(),
+        ..LoadBalancerSettings::default()
     };
-    network::check(&*api.read().await?, &settings)?;
+    let state = api.read().await?;
+    network::check(&state, &settings)?;
     let name = LoadBalancerName::new(request.name.unwrap_or_default());
+    // As in AWS, repeating a request returns the load balancer that it created.
+    let existing = state
+        .load_balancers
+        .get(&name)
+        .filter(|_| api.context.dialect.is_aws());
+    if existing.is_some_and(|existing| is_same_request(&existing.settings, &settings)) {
+        return Ok(CreateLoadBalancerResponse {
+            load_balancers: described(&state, &[name])?,
+        });
+    }
     let mut commands = vec![Command::CreateLoadBalancer {
         name: name.clone(),
         at: clock::now(),
@@ -85,6 +103,42 @@ pub(super) async fn create(
     let state = api.write_whole(commands).await?;
     Ok(CreateLoadBalancerResponse {
         load_balancers: described(&state, &[name])?,
+    })
+}
+
+fn is_same_request(existing: &LoadBalancerSettings, wanted: &LoadBalancerSettings) -> bool {
+    let same =
+        |one: &[String], other: &[String]| BTreeSet::from_iter(one) == BTreeSet::from_iter(other);
+    existing.internal == wanted.internal
+        && existing.enforces_security_groups == wanted.enforces_security_groups
+        && existing.ip_address_type.as_deref().unwrap_or("ipv4")
+            == wanted.ip_address_type.as_deref().unwrap_or("ipv4")
+        && same(&existing.subnets, &wanted.subnets)
+        && same(&existing.security_groups, &wanted.security_groups)
+}
+
+async fn set_addresses(
+    api: &Api,
+    request: SetLoadBalancerAddressesRequest,
+) -> Result<DescribeLoadBalancersResponse, Refusal> {
+    let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
+    within(request.addresses.len(), 100, "addresses")?;
+    let parse = |text: &String| {
+        let address = text.parse().map(|address: IpAddr| address.to_canonical());
+        address.map_err(|_| Rejection::validation(format!("'{text:.100}' is not an IP address")))
+    };
+    let addresses: BTreeSet<_> = request
+        .addresses
+        .iter()
+        .map(parse)
+        .collect::<Result<_, _>>()?;
+    change(api, &name, |_, settings| {
+        settings.addresses.clone_from(&addresses);
+        Ok(())
+    })
+    .await?;
+    Ok(DescribeLoadBalancersResponse {
+        load_balancers: described(&api.newest(), &[name])?,
     })
 }
 
@@ -149,11 +203,8 @@ fn described(
         let found = state.load_balancers.get(name).map(|one| LoadBalancer {
             vpc_id: Some(ec2::network(state)),
             availability_zones: zones(state, &one.settings.subnets),
-            dns_name: if one.settings.internal {
-                Some(names::of_load_balancer(name))
-            } else {
-                state.load_balancer_addresses().next().map(str::to_owned)
-            },
+            dns_name: state.dns_name(one),
+            canonical_hosted_zone_id: Some(hosted_zone_id(state)),
             ..load_balancer_to_proto(&arns, one)
         });
         found.ok_or_else(|| {
@@ -164,6 +215,14 @@ fn described(
         })
     };
     names.iter().map(find).collect()
+}
+
+/// All load balancers of a control plane are in one zone, as those of an AWS region are.
+fn hosted_zone_id(state: &ClusterState) -> String {
+    format!(
+        "Z{}",
+        name_id(&state.identity.control_plane_id).to_ascii_uppercase()
+    )
 }
 
 fn zones(state: &ClusterState, subnets: &[String]) -> Vec<AvailabilityZone> {

@@ -189,7 +189,7 @@ pub(super) async fn health(
         .target_groups
         .get(&name)
         .ok_or_else(|| not_found(&name))?;
-    let arn = state.arns().target_group(&name);
+    let arn = state.home_arns().target_group(&name);
     let remote = report::remote_health(api, &arn, &group.spec.elsewhere.remote).await;
     let found = targets::groups(&state)
         .into_iter()

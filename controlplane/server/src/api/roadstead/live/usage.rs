@@ -23,11 +23,24 @@ pub(super) async fn describe(
     let cluster = name::cluster(request.cluster.as_deref());
     state.active_cluster(&cluster).map_err(Refusal::from)?;
     let instances = state.container_instances.values();
-    let instances =
-        instances.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let runs_own_task = |host: &ContainerInstance| {
+        state
+            .live_tasks_on(&host.id)
+            .any(|task| task.cluster == cluster)
+    };
+    let instances = instances.filter(|one| {
+        one.status != InstanceStatus::Inactive && (one.cluster == cluster || runs_own_task(one))
+    });
     let asked = instances.map(async |instance| {
         let usage = api.services.metrics.usage.ask(&reign, &instance.id).await;
-        named(&state, instance, usage)
+        let mut usage = named(&state, instance, usage);
+        if instance.cluster != cluster {
+            usage.containers.retain(|container| {
+                let task = state.tasks.get(&TaskId::new(container.task()));
+                task.is_some_and(|task| task.cluster == cluster)
+            });
+        }
+        usage
     });
     Ok(DescribeUsageResponse {
         container_instances: join_all(asked).await,

@@ -1,10 +1,11 @@
 //! The copies of shared volumes that hosts have on disk, whether or not the state knows them.
 
 use futures_util::future::join_all;
-use roadstead_core::id::{ContainerInstanceId, VolumeId};
-use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
+use roadstead_core::principal::Principal;
+use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
 use roadstead_core::state::volume::VolumeFiles;
-use roadstead_core::{Command, Rejection};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
     ListVolumeCopiesRequest, ListVolumeCopiesResponse, VolumeCopy, VolumeCopyRequest,
 };
@@ -23,8 +24,9 @@ pub(super) async fn list(
     let cluster = name::cluster(request.cluster.as_deref());
     state.active_cluster(&cluster)?;
     let hosts = state.container_instances.values();
-    let hosts =
-        hosts.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let hosts = hosts.filter(|one| {
+        state.may_use_hosts(&cluster, &one.cluster) && one.status != InstanceStatus::Inactive
+    });
     let usage = &api.services.metrics.usage;
     let asked = hosts.map(async |host| (host, usage.volume_copies(&reign, &host.id).await));
     let mut response = ListVolumeCopiesResponse::default();
@@ -45,7 +47,12 @@ pub(super) async fn list(
             }
         };
         match copies {
-            Ok(copies) => response.copies.extend(copies.into_iter().map(describe)),
+            Ok(copies) => {
+                let own = copies
+                    .into_iter()
+                    .filter(|copy| is_visible(api, &state, &cluster, host, copy));
+                response.copies.extend(own.map(describe));
+            }
             Err(why) => response
                 .unreachable_hosts
                 .push(format!("{}: {why}", host.host_name)),
@@ -55,6 +62,28 @@ pub(super) async fn list(
         .copies
         .sort_by(|one, other| one.name.cmp(&other.name));
     Ok(response)
+}
+
+/// Returns whether `cluster` may see and use a copy.
+///
+/// Nothing says which cluster wrote a copy that the state does not know. It belongs to the host's cluster, and only a caller with
+/// full access can claim it for a cluster that borrows the host.
+fn is_visible(
+    api: &Api,
+    state: &ClusterState,
+    cluster: &ClusterName,
+    host: &ContainerInstance,
+    copy: &VolumeCopy,
+) -> bool {
+    let current = state.volumes.iter().find(|(id, volume)| {
+        id.name == copy.name()
+            && volume.container_instance == host.id
+            && volume.generation.to_string() == copy.copy()
+    });
+    match current {
+        Some((id, _)) => id.cluster == *cluster,
+        None => host.cluster == *cluster || matches!(api.context.caller, Principal::Operator(_)),
+    }
 }
 
 pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {

@@ -192,9 +192,12 @@ fn host(
     id: &VolumeId,
     asked: &str,
 ) -> Result<ContainerInstanceId, Rejection> {
-    let instances = state.container_instances.values();
+    let (instances, cluster) = (
+        state.container_instances.values(),
+        state.host_cluster(&id.cluster),
+    );
     let mut hosts = instances
-        .filter(|one| one.cluster == id.cluster && one.status != InstanceStatus::Inactive)
+        .filter(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
         .map(|one| &one.id);
     if !asked.is_empty() {
         let asked = arn::short_name(asked);

@@ -25,9 +25,10 @@ pub(super) async fn list(
         let tasks = state.tasks_with_volume(id);
         Volume {
             name: Some(id.name.clone()),
-            container_instance_arn: Some(
-                arns.container_instance(&cluster, &volume.container_instance),
-            ),
+            container_instance_arn: Some(arns.container_instance(
+                instance.map_or(&cluster, |one| &one.cluster),
+                &volume.container_instance,
+            )),
             host_name: instance.map(|instance| instance.host_name.clone()),
             created_at: Some(seconds(volume.created_at)),
             task_arns: tasks.map(|task| arns.task(&cluster, task)).collect(),

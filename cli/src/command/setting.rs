@@ -1,0 +1,68 @@
+//! `ctl setting`
+
+use clap::Subcommand;
+use roadstead_client::proto::console::settings_client::SettingsClient;
+use roadstead_client::proto::console::{ListSettingsRequest, PutSettingRequest, Setting};
+
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::grid::{grid, text};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// List the settings and their values.
+    List,
+    /// Change a setting.
+    #[command(after_help = "\
+Examples:
+  ctl setting set load-balancer-domain lb.example.com
+  ctl setting set host-pool shared
+  ctl setting set any-region true")]
+    Set {
+        /// Name of the setting: any-region, host-pool or load-balancer-domain.
+        name: String,
+        /// New value.
+        value: String,
+    },
+    /// Turn a setting off.
+    #[command(after_help = "Examples:\n  ctl setting unset host-pool")]
+    Unset {
+        /// Name of the setting.
+        name: String,
+    },
+}
+
+pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::List => {
+            let response = connection
+                .call(async |to| {
+                    SettingsClient::new(to)
+                        .list_settings(ListSettingsRequest {})
+                        .await
+                })
+                .await?;
+            connection.show(&response, |response| table(&response.settings))
+        }
+        Command::Set { name, value } => put(connection, name, Some(value)).await,
+        Command::Unset { name } => put(connection, name, None).await,
+    }
+}
+
+async fn put(connection: &Connection, name: String, value: Option<String>) -> Result<(), Error> {
+    let request = PutSettingRequest {
+        name: Some(name),
+        value,
+    };
+    let setting = connection
+        .call(async |to| SettingsClient::new(to).put_setting(request.clone()).await)
+        .await?;
+    connection.show(&setting, |setting| table(std::slice::from_ref(setting)))
+}
+
+fn table(settings: &[Setting]) -> String {
+    let rows = settings
+        .iter()
+        .map(|one| [&one.name, &one.value, &one.description].map(|field| text(field.as_ref())));
+    grid(["NAME", "VALUE", "DESCRIPTION"], rows)
+}

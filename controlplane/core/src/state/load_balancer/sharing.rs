@@ -1,0 +1,257 @@
+//! The DNS names of load balancers, and the rules for load balancers that share a port.
+//!
+//! In AWS each load balancer has addresses of its own. Here every node serves all of them, so a request's host name selects one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Condition, Listener, ListenerProtocol, LoadBalancer};
+use crate::Rejection;
+use crate::id::{CertificateId, LoadBalancerName};
+use crate::network::names;
+use crate::state::ClusterState;
+
+/// The host names that select a load balancer, in lower case. They may contain wildcards.
+#[derive(Debug, Default)]
+pub struct Claims<'a> {
+    /// Its own names, and those in its rules.
+    pub hosts: BTreeSet<String>,
+    /// The names in its certificates.
+    pub certificates: BTreeMap<String, BTreeSet<&'a CertificateId>>,
+}
+
+impl Claims<'_> {
+    /// Returns the names for which a request could mean either load balancer.
+    ///
+    /// Teams put one certificate, or one wildcard, on several load balancers and tell them apart by DNS. That is no conflict.
+    fn conflicts_with<'c>(&'c self, other: &'c Self) -> impl Iterator<Item = &'c String> {
+        let certified = self.certificates.iter().filter(|(name, own)| {
+            let others = other.certificates.get(*name);
+            !name.contains('*')
+                && !self.hosts.contains(*name)
+                && !other.hosts.contains(*name)
+                && others.is_some_and(|others| others.is_disjoint(own))
+        });
+        let hosts = self.hosts.intersection(&other.hosts);
+        hosts.chain(certified.map(|(name, _)| name))
+    }
+}
+
+impl ClusterState {
+    /// Returns the name of an internet-facing load balancer, if there is a domain for it.
+    #[must_use]
+    pub fn public_name(&self, balancer: &LoadBalancer) -> Option<String> {
+        let domain = self.settings.load_balancer_domain.as_ref();
+        let domain = domain.or(balancer.settings.domain.as_ref())?;
+        (!balancer.settings.internal)
+            .then(|| format!("{}.{domain}", balancer.name).to_ascii_lowercase())
+    }
+
+    /// Returns the name or address at which clients reach all listeners of a load balancer.
+    #[must_use]
+    pub fn dns_name(&self, balancer: &LoadBalancer) -> Option<String> {
+        let mut listeners = self.listeners_of(&balancer.name);
+        let needs_name = balancer.settings.domain.is_some()
+            || listeners.any(|listener| !self.is_default_on_port(listener));
+        self.host_for(balancer, needs_name)
+    }
+
+    /// Returns the name or address for a URL of one listener. An address is preferred to `NAME.localhost`, which only some clients
+    /// resolve.
+    #[must_use]
+    pub fn listener_host(&self, listener: &Listener) -> Option<String> {
+        let balancer = self.load_balancers.get(&listener.id.load_balancer)?;
+        self.host_for(balancer, !self.is_default_on_port(listener))
+    }
+
+    fn host_for(&self, balancer: &LoadBalancer, needs_name: bool) -> Option<String> {
+        let internal_name = names::of_load_balancer(&balancer.name);
+        if balancer.settings.internal {
+            return Some(internal_name);
+        }
+        if self.settings.load_balancer_domain.is_some() {
+            return self.public_name(balancer);
+        }
+        match balancer.settings.addresses.first() {
+            Some(address) if !needs_name || balancer.settings.domain.is_some() => {
+                Some(address.to_string())
+            }
+            _ if needs_name => self.public_name(balancer).or(Some(internal_name)),
+            _ => self.load_balancer_addresses().next().map(str::to_owned),
+        }
+    }
+
+    pub fn listeners_of<'a>(
+        &'a self,
+        name: &'a LoadBalancerName,
+    ) -> impl Iterator<Item = &'a Listener> {
+        let all = self.listeners.values().map(AsRef::as_ref);
+        all.filter(move |listener: &&Listener| listener.id.load_balancer == *name)
+    }
+
+    /// Returns the other listeners that the same connections reach.
+    pub fn sharing_port_with<'a>(
+        &'a self,
+        listener: &'a Listener,
+    ) -> impl Iterator<Item = &'a Listener> {
+        let all = self.listeners.values().map(AsRef::as_ref);
+        all.filter(move |other: &&Listener| {
+            other.port == listener.port
+                && other.id != listener.id
+                && self.share_address(&other.id.load_balancer, &listener.id.load_balancer)
+        })
+    }
+
+    /// Returns whether a listener gets the requests whose host name selects no load balancer.
+    #[must_use]
+    pub fn is_default_on_port(&self, listener: &Listener) -> bool {
+        let mut others = self.sharing_port_with(listener);
+        others.all(|other| other.port_rank > listener.port_rank)
+    }
+
+    /// Returns whether one address reaches both load balancers.
+    pub(super) fn share_address(&self, one: &LoadBalancerName, other: &LoadBalancerName) -> bool {
+        let addresses = |name| Some(&self.load_balancers.get(name)?.settings.addresses);
+        let both = addresses(one).zip(addresses(other));
+        both.is_none_or(|(one, other)| one == other || !one.is_disjoint(other))
+    }
+
+    /// The names of all its listeners count, so that a redirect on port 80 gets the names that are certified on port 443.
+    #[must_use]
+    pub fn claims<'a>(&'a self, balancer: &'a LoadBalancer) -> Claims<'a> {
+        let mut claims = Claims::default();
+        claims.hosts.insert(names::of_load_balancer(&balancer.name));
+        claims.hosts.extend(self.public_name(balancer));
+        for listener in self.listeners_of(&balancer.name) {
+            for condition in listener.rules.iter().flat_map(|(_, rule)| &rule.conditions) {
+                if let Condition::HostHeader(patterns) = condition {
+                    // A pattern such as `*` would take the traffic of all other load balancers.
+                    let specific = patterns
+                        .iter()
+                        .filter(|one| one.contains(char::is_alphanumeric));
+                    claims
+                        .hosts
+                        .extend(specific.map(|one| one.to_ascii_lowercase()));
+                }
+            }
+            let certificates = listener.protocol.certificates().iter();
+            for certificate in certificates.filter_map(|id| self.certificates.get(id)) {
+                for domain in &certificate.domains {
+                    let ids = claims.certificates.entry(domain.to_ascii_lowercase());
+                    ids.or_default().insert(&certificate.id);
+                }
+            }
+        }
+        claims
+    }
+
+    /// Rejects a change that gives a load balancer a new conflict. An old one, which a renewed certificate can cause, blocks nothing.
+    pub(in crate::state) fn check_shared_ports(
+        &self,
+        after: &Self,
+        name: &LoadBalancerName,
+    ) -> Result<(), Rejection> {
+        let conflicts = after.port_conflicts(name);
+        if conflicts.is_empty() {
+            return Ok(());
+        }
+        let known = self.port_conflicts(name);
+        let new = conflicts.difference(&known).next();
+        new.map_or(Ok(()), |conflict| {
+            Err(Rejection::validation(conflict.clone()))
+        })
+    }
+
+    /// Reports conflicts, and internet-facing load balancers that no public name selects.
+    #[must_use]
+    pub fn shared_port_problems(&self) -> Vec<String> {
+        let mut problems = BTreeSet::new();
+        for (name, balancer) in &self.load_balancers {
+            problems.extend(self.port_conflicts(name));
+            let hidden = self
+                .listeners_of(name)
+                .find(|one| !self.is_default_on_port(one));
+            let Some(listener) = hidden.filter(|_| !balancer.settings.internal) else {
+                continue;
+            };
+            let claims = self.claims(balancer);
+            let older = self
+                .sharing_port_with(listener)
+                .filter(|one| one.port_rank < listener.port_rank);
+            let older = older.filter_map(|one| self.load_balancers.get(&one.id.load_balancer));
+            let older = Vec::from_iter(older.map(|one| self.claims(one)));
+            let is_taken = |name: &String| {
+                older
+                    .iter()
+                    .any(|one| one.hosts.contains(name) || one.certificates.contains_key(name))
+            };
+            if claims.hosts.len() == 1 && claims.certificates.keys().all(is_taken) {
+                problems.insert(format!(
+                    "Load balancer {name} shares port {} with an older one and has no public host name of its own, so clients outside the cluster \
+                     reach the older one. Run `ctl setting set load-balancer-domain DOMAIN`, or add a host rule.",
+                    listener.port
+                ));
+            }
+        }
+        problems.into_iter().collect()
+    }
+
+    /// Describes everything that keeps a load balancer from sharing its ports cleanly.
+    fn port_conflicts(&self, name: &LoadBalancerName) -> BTreeSet<String> {
+        let (mut conflicts, mut neighbours) = (BTreeSet::new(), BTreeSet::new());
+        for listener in self.listeners_of(name) {
+            for other in self.sharing_port_with(listener) {
+                neighbours.insert(&other.id.load_balancer);
+                conflicts.extend(self.incompatibility(listener, other).map(|reason| {
+                    format!(
+                        "Load balancers '{name}' and '{}' cannot share port {}: {reason}. Use another port, or give one of them its \
+                         own address with `ctl load-balancer update NAME --address IP`.",
+                        other.id.load_balancer, listener.port
+                    )
+                }));
+            }
+        }
+        let balancer = self
+            .load_balancers
+            .get(name)
+            .filter(|_| !neighbours.is_empty());
+        let Some(claims) = balancer.map(|balancer| self.claims(balancer)) else {
+            return conflicts;
+        };
+        for other in neighbours
+            .into_iter()
+            .filter_map(|name| self.load_balancers.get(name))
+        {
+            let [first, second] = [name.min(&other.name), name.max(&other.name)];
+            conflicts.extend(claims.conflicts_with(&self.claims(other)).map(|host| {
+                format!(
+                    "Load balancers '{first}' and '{second}' share a port, and both claim the host name {host} in a rule or \
+                     certificate. Remove the name from one of them."
+                )
+            }));
+        }
+        conflicts
+    }
+
+    fn incompatibility(&self, one: &Listener, other: &Listener) -> Option<String> {
+        let is_internal = |listener: &Listener| {
+            let balancer = self.load_balancers.get(&listener.id.load_balancer);
+            balancer.is_some_and(|one| one.settings.internal)
+        };
+        let protocols = [one.protocol.name(), other.protocol.name()];
+        if one.protocol == ListenerProtocol::Tcp || other.protocol == ListenerProtocol::Tcp {
+            Some("a TCP connection has no host name".to_owned())
+        } else if protocols[0] != protocols[1] {
+            Some(format!(
+                "one uses {} and the other {}",
+                protocols[0], protocols[1]
+            ))
+        } else if one.attributes.proxy_protocol != other.attributes.proxy_protocol {
+            Some("only one of them expects the PROXY protocol".to_owned())
+        } else if one.attributes.proxy_protocol && is_internal(one) != is_internal(other) {
+            // The proxy has a private address, so an internal listener would admit every client behind it.
+            Some("one is internal, and the proxy in front of the other would expose it".to_owned())
+        } else {
+            None
+        }
+    }
+}

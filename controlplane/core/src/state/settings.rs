@@ -1,0 +1,82 @@
+//! The settings of the whole control plane that an admin changes with `ctl setting`.
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use crate::id::ClusterName;
+use crate::{Event, Rejection};
+
+/// Leaves room for a load balancer's name within the 253 characters of a DNS name.
+const MAX_DOMAIN_LENGTH: usize = 220;
+const MAX_LABEL_LENGTH: usize = 63;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    /// The cluster whose hosts run the tasks of clusters that have none.
+    pub host_pool: Option<ClusterName>,
+    /// An internet-facing load balancer is named `NAME.DOMAIN`.
+    pub load_balancer_domain: Option<String>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            host_pool: Some(ClusterName::new("default")),
+            load_balancer_domain: None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SettingChange {
+    HostPool(Option<ClusterName>),
+    LoadBalancerDomain(Option<String>),
+    /// See [`super::Identity::any_region`].
+    AnyRegion(bool),
+}
+
+impl ClusterState {
+    pub(super) fn change_setting(
+        &mut self,
+        change: SettingChange,
+    ) -> Result<Vec<Event>, Rejection> {
+        match change {
+            SettingChange::HostPool(pool) => {
+                if let Some(cluster) = &pool {
+                    self.active_cluster(cluster)?;
+                }
+                self.settings.host_pool = pool;
+            }
+            SettingChange::LoadBalancerDomain(domain) => {
+                domain.as_deref().map(check_domain).transpose()?;
+                let mut changed = self.clone();
+                changed.settings.load_balancer_domain = domain;
+                for name in self.load_balancers.keys() {
+                    self.check_shared_ports(&changed, name)?;
+                }
+                self.settings = changed.settings;
+                self.routing_version = self.version;
+            }
+            SettingChange::AnyRegion(on) => self.identity.any_region = on,
+        }
+        Ok(vec![Event::SettingChanged])
+    }
+}
+
+fn check_domain(domain: &str) -> Result<(), Rejection> {
+    let is_label = |label: &str| {
+        let is_allowed =
+            |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        (1..=MAX_LABEL_LENGTH).contains(&label.len())
+            && label.bytes().all(is_allowed)
+            && label.trim_matches('-') == label
+    };
+    let is_address = domain.parse::<std::net::IpAddr>().is_ok();
+    if domain.len() <= MAX_DOMAIN_LENGTH && domain.split('.').all(is_label) && !is_address {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "'{domain:.300}' is not a domain name of at most {MAX_DOMAIN_LENGTH} characters, such as lb.example.com."
+    )))
+}

@@ -1,0 +1,89 @@
+"""Two services in a new cluster of another region, behind two load balancers on port 80. Each answers at its own name."""
+
+import json
+import subprocess
+import time
+
+import boto3
+
+session = boto3.Session(region_name="eu-west-1")
+ENDPOINT = json.loads(subprocess.check_output(["ctl", "aws", "env", "-o", "json"]))
+ecs, elb, ec2 = (
+    session.client(
+        name,
+        endpoint_url=ENDPOINT["AWS_ENDPOINT_URL"],
+        aws_access_key_id=ENDPOINT["AWS_ACCESS_KEY_ID"],
+        aws_secret_access_key=ENDPOINT["AWS_SECRET_ACCESS_KEY"],
+    )
+    for name in ("ecs", "elbv2", "ec2")
+)
+
+
+def run(command):
+    return subprocess.run(command.split(), capture_output=True, text=True, timeout=60, check=False).stdout
+
+
+def eventually(command, expected):
+    deadline = time.monotonic() + 60
+    while expected not in (output := run(command)):
+        assert time.monotonic() < deadline, f"`{command}` printed {output!r}, not {expected!r}"
+        time.sleep(0.2)
+
+
+def deploy(name, subnets):
+    """Returns the DNS name of the service's load balancer."""
+    balancer = elb.create_load_balancer(Name=name, Subnets=subnets)["LoadBalancers"][0]
+    assert balancer["CanonicalHostedZoneId"].startswith("Z") and ":eu-west-1:" in balancer["LoadBalancerArn"], balancer
+    group = elb.create_target_group(Name=name, Protocol="HTTP", Port=8080, TargetType="ip")["TargetGroups"][0]["TargetGroupArn"]
+    forward = {"Type": "forward", "TargetGroupArn": group}
+    elb.create_listener(LoadBalancerArn=balancer["LoadBalancerArn"], Protocol="HTTP", Port=80, DefaultActions=[forward])
+    container = {
+        "name": "app",
+        "image": "sample:v1",
+        "portMappings": [{"containerPort": 8080}],
+        "environment": [{"name": "VERSION", "value": name}],
+    }
+    ecs.register_task_definition(
+        family=name, networkMode="awsvpc", requiresCompatibilities=["FARGATE"], cpu="256", memory="512", containerDefinitions=[container]
+    )
+    ecs.create_service(
+        cluster="production",
+        serviceName=name,
+        taskDefinition=name,
+        desiredCount=1,
+        launchType="FARGATE",
+        networkConfiguration={"awsvpcConfiguration": {"subnets": subnets}},
+        loadBalancers=[{"targetGroupArn": group, "containerName": "app", "containerPort": 8080}],
+    )
+    return balancer["DNSName"]
+
+
+assert "localhost" in run("ctl setting set load-balancer-domain localhost")
+ecs.create_cluster(clusterName="production")
+zones = {"Name": "availability-zone", "Values": ["eu-west-1a", "eu-west-1b"]}
+subnets = [subnet["SubnetId"] for subnet in ec2.describe_subnets(Filters=[zones])["Subnets"]]
+assert len(subnets) == 2, subnets
+names = {service: deploy(service, subnets) for service in ("shop", "blog")}
+for service, name in names.items():
+    eventually(f"curl --silent http://{name}/", f"{service} ")
+eventually("curl --silent http://127.0.0.1/", "shop ")
+
+# A task finds the services of its own cluster by their short names.
+eventually(f"curl --silent http://{names['shop']}/via/blog:8080/", "blog ")
+eventually("ctl --cluster production logs blog", "blog serves")
+assert "run on the hosts of cluster default" in run("ctl cluster describe production")
+assert ecs.list_tasks(cluster="default")["taskArns"] == []
+
+# A borrowed host can be described and named in the borrowing cluster, but not drained.
+tasks = ecs.list_tasks(cluster="production")["taskArns"]
+host = [ecs.describe_tasks(cluster="production", tasks=tasks)["tasks"][0]["containerInstanceArn"]]
+[described] = ecs.describe_container_instances(cluster="production", containerInstances=host)["containerInstances"]
+assert "blog" in run(f"ctl --cluster production task list --instance {described['ec2InstanceId']}")
+[failure] = ecs.update_container_instances_state(cluster="production", containerInstances=host, status="DRAINING")["failures"]
+assert failure["reason"] == "MISSING", failure
+
+for service in names:
+    ecs.delete_service(cluster="production", service=service, force=True)
+    eventually(f"ctl --cluster production service describe {service}", "INACTIVE")
+ecs.delete_cluster(cluster="production")
+assert len(ecs.list_container_instances(cluster="default", status="ACTIVE")["containerInstanceArns"]) == 1
