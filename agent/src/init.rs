@@ -18,11 +18,15 @@ pub fn container_init(command: &[OsString]) -> io::Result<i32> {
     let Some((program, arguments)) = command.split_first() else {
         return Err(io::Error::other("no command is given"));
     };
-    let signals = SigSet::all();
-    // Before the command begins, so that no signal is lost. The standard library gives the command a clear mask.
-    signals.thread_block()?;
     let child = Command::new(program).args(arguments).spawn()?;
     let child = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
+    // Only after the spawn, because the command would inherit the mask and never receive a signal.
+    let signals = SigSet::all();
+    signals.thread_block()?;
+    // If the command has already exited, its SIGCHLD was discarded.
+    if let Some(code) = reap(child)? {
+        return Ok(code);
+    }
     loop {
         match signals.wait()? {
             Signal::SIGCHLD => {

@@ -205,6 +205,23 @@ async fn a_container_has_the_advanced_parameters_of_its_definition() {
 }
 
 #[tokio::test]
+async fn the_init_process_forwards_sigterm() {
+    let instance = Instance::start().await;
+    let with_init = |desired: &mut DesiredTask| {
+        desired.containers[0].linux_parameters = Some(LinuxParameters {
+            init_process_enabled: Some(true),
+            ..LinuxParameters::default()
+        });
+    };
+    let script = "grep SigBlk /proc/self/status; trap 'got=TERM' TERM; until [ \"$got\" ]; do kill 1; done; echo $got";
+    assert_eq!(
+        printed(&instance, 1, with_init, script).await[..2],
+        ["SigBlk:\t0000000000000000", "TERM"]
+    );
+    instance.remove().await;
+}
+
+#[tokio::test]
 async fn ports_are_checked_without_a_program_in_the_image() {
     let instance = Instance::start().await;
     let checked = |number, command: &[&str]| {
