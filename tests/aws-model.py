@@ -27,10 +27,17 @@ SERVICES = {
     "application-autoscaling": "application-autoscaling",
     "cloudwatch": "monitoring",
     "servicediscovery": "servicediscovery",
+    "route53": "route53",
+    "autoscaling": "autoscaling",
+    "codedeploy": "codedeploy",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")
-OF_EC2 = re.compile("SecurityGroup|Vpcs|VpcAttribute|Subnets|AvailabilityZones|RouteTables|NetworkInterfaces|^(Create|Delete|Describe)Tags$")
+OF_EC2 = re.compile(
+    "SecurityGroup|^[A-Z][a-z]+(Vpc|Subnet|Route|RouteTable|NetworkAcl|(EgressOnly)?InternetGateway|NatGateway|Address|VpcEndpoint|KeyPair"
+    "|LaunchTemplate|Tag)(e?s)?(Attribute|CidrBlock|Association|Entry|Versions?)?$"
+    "|^Describe(Regions|AvailabilityZones|Images|PrefixLists|NetworkInterfaces)$"
+)
 
 
 def members(model, name, inside=()):
@@ -47,6 +54,8 @@ def members(model, name, inside=()):
         if model["metadata"]["protocol"] == "ec2":
             location = value.get("locationName", member)
             member = value.get("queryName", location[0].upper() + location[1:])
+        elif model["metadata"]["protocol"] == "rest-xml":
+            member = value.get("locationName", member)
         below = members(model, value["shape"], (*inside, name))
         paths += [member + (f".{path}" if path and not path.startswith("[") else path) for path in below]
     return paths

@@ -80,6 +80,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.ephemeral-storage",
         // Tasks of several clusters can run here without seeing each other's short names and volumes.
         "roadstead.capability.shared-host",
+        // Tasks of different VPCs cannot reach each other.
+        "roadstead.capability.vpc",
     ];
     drivers.chain(others.map(str::to_owned))
 }

@@ -4,6 +4,7 @@
 //! host's, and reads the names from a file. It knows no control plane.
 
 mod answer;
+mod private_zone;
 mod process;
 mod upstream;
 
@@ -138,23 +139,27 @@ impl Resolver {
         client: SocketAddr,
         protocol: Protocol,
     ) -> io::Result<Vec<u8>> {
-        let failure = match answer::to(
+        let answer = answer::to(
             question,
             &*self.names()?,
             client.ip(),
             protocol,
             rand::random(),
-        )? {
-            Answer::Own(answer) => return Ok(answer),
-            Answer::PassOn { failure } => failure,
-        };
-        let Ok(_place) = self.passed_on.try_acquire() else {
-            return Ok(failure);
-        };
-        let servers = name_servers::of_host();
-        Ok(upstream::ask(&servers, question, protocol)
-            .await
-            .unwrap_or(failure))
+        )?;
+        match answer {
+            Answer::Own(answer) => Ok(answer),
+            Answer::PassOn { failure } => {
+                Ok(self.pass_on(question, protocol).await.unwrap_or(failure))
+            }
+            Answer::Follow { question, draft } => {
+                draft.complete(self.pass_on(&question, protocol).await.as_deref())
+            }
+        }
+    }
+
+    async fn pass_on(&self, question: &[u8], protocol: Protocol) -> Option<Vec<u8>> {
+        let _place = self.passed_on.try_acquire().ok()?;
+        upstream::ask(&name_servers::of_host(), question, protocol).await
     }
 
     /// Looks at the file for each question, so that a view is in force as soon as it is written.

@@ -1,13 +1,12 @@
 //! Reads what a command is given in a file or on standard input; a request in the shape of the AWS CLI's
 //! `--cli-input-json`.
 //!
-//! bytes → `text` → JSON or `yaml` → a request, as the wire reads it
+//! bytes → `text` → JSON or YAML → a request, as the wire reads it
 //!
 //! A request is never half understood: what is neither read nor known to say nothing is refused by its path.
 
 mod text;
 mod value;
-mod yaml;
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -99,7 +98,7 @@ pub(crate) fn parse(text: &str) -> Result<Value, String> {
     if json::begins(text) {
         json::parse(text)
     } else {
-        yaml::parse(text)
+        roadstead_wire::yaml::parse(text)
     }
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct HealthCheck {
     pub(crate) path: String,
     /// `None`: the target's address.
     pub(crate) host: Option<String>,
+    /// `None`: the port that gets the target's traffic.
+    pub(crate) port: Option<u16>,
     pub(crate) interval: Duration,
     pub(crate) timeout: Duration,
     pub(crate) healthy_threshold: u32,
@@ -236,6 +238,7 @@ mod tests {
     fn check() -> HealthCheck {
         HealthCheck {
             question: Question::Http1,
+            port: None,
             transport: Transport::Plain,
             path: "/".to_owned(),
             interval: Duration::from_secs(10),

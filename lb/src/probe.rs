@@ -26,15 +26,11 @@ pub(crate) const USER_AGENT: &str = "roadstead-health-check";
 /// Probes `target` at once, and then for as long as the task lives.
 pub(crate) async fn keep_probing(target: &Target, check: &HealthCheck) {
     let connector = connector(check);
+    let mut address = target.address();
+    address.set_port(check.port.unwrap_or(address.port()));
     loop {
         let begun = Instant::now();
-        let outcome = probe(
-            target.address(),
-            target.proxy_protocol(),
-            check,
-            connector.as_ref(),
-        )
-        .await;
+        let outcome = probe(address, target.proxy_protocol(), check, connector.as_ref()).await;
         let now = Instant::now();
         let pause = target.observe(outcome, now - begun, now, check);
         sleep(pause).await;

@@ -93,13 +93,26 @@ pub(crate) async fn serve(mut accepted: Accepted, mut stream: Socket) {
     // Read heads, after the handshake if the listener speaks HTTPS. What most connections do not need is boxed, so that it takes no room.
     match terms.speaks {
         Speaks::Http => {
-            let limits = accepted.shared.limits;
-            let client = Arc::new(Client::new(accepted, None));
-            converse(Responder::new(client, limits), stream, Opening::Either).await;
+            let responder = responder(Client::new(accepted, None));
+            converse(responder, stream, Opening::Either).await;
         }
         Speaks::Https(tls) => Box::pin(secured(accepted, &tls, stream)).await,
         Speaks::Tcp(told) => Box::pin(tcp::serve(accepted, stream, told)).await,
+        Speaks::Tls(tls) => Box::pin(tcp::serve_tls(accepted, &tls, stream)).await,
     }
+}
+
+/// Returns the responder of a new HTTP connection, with its listener's idle timeout.
+fn responder(client: Client) -> Responder {
+    let (table, limits) = (client.shared.table.load(), client.shared.limits);
+    let responder = Responder::new(Arc::new(client), limits);
+    if let Some(listener) = select::current(&table, &responder.client) {
+        responder
+            .progress
+            .clock
+            .set_timeout(listener.idle_timeout_seconds);
+    }
+    responder
 }
 
 fn refuse_connection(accepted: &Accepted, why: &str) {
@@ -165,9 +178,7 @@ async fn secured(mut accepted: Accepted, tls: &Tls, stream: Socket) {
     };
     let session = stream.get_ref().1;
     let is_http2 = session.alpn_protocol() == Some(HTTP_2);
-    let limits = accepted.shared.limits;
-    let client = Arc::new(Client::new(accepted, Some(session)));
-    let responder = Responder::new(client, limits);
+    let responder = responder(Client::new(accepted, Some(session)));
     if is_http2 {
         http2::serve(responder, stream).await;
     } else {

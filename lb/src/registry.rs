@@ -235,6 +235,7 @@ impl Registry {
             speaks: draft.speaks,
             proxy_protocol: draft.proxy_protocol,
             access: draft.access,
+            idle_timeout_seconds: draft.idle_timeout_seconds,
             meter: kept.meter.clone(),
             identity: Arc::clone(&kept.identity),
             verifies_clients: draft.verifies_clients,
@@ -295,6 +296,7 @@ impl Registry {
         let draining = draft.draining_until.is_some();
         let check = check.map(|check| HealthCheck {
             suspect: draft.suspect,
+            port: draft.health_check_port,
             ..check.clone()
         });
         // A changed health check begins at once.

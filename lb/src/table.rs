@@ -48,6 +48,8 @@ pub(crate) struct Listener {
     /// Connections begin with a header of the PROXY protocol.
     pub(crate) proxy_protocol: bool,
     pub(crate) access: Access,
+    /// 0 keeps the node's timeouts.
+    pub(crate) idle_timeout_seconds: u32,
     /// `None` without a limit.
     pub(crate) meter: Option<Arc<Meter>>,
     pub(crate) identity: Arc<ListenerIdentity>,

@@ -187,7 +187,7 @@ impl Keyring {
 
     /// Returns the handshake of a listener of the table whose certificates were taken last; `None` for HTTP.
     pub(crate) fn tls(&mut self, listener: &lb::Listener) -> Result<Option<Tls>, TlsError> {
-        if listener.protocol != "HTTPS" {
+        if !["HTTPS", "TLS"].contains(&listener.protocol.as_str()) {
             let plain =
                 listener.certificate_arns.is_empty() && listener.client_authority.is_empty();
             return if plain {
@@ -212,7 +212,9 @@ impl Keyring {
             .with_client_cert_verifier(authority.verifier)
             .with_cert_resolver(Arc::new(ByName(names)));
         config.ignore_client_order = true;
-        config.alpn_protocols = vec![HTTP_2.to_vec(), HTTP_1_1.to_vec()];
+        if listener.protocol == "HTTPS" {
+            config.alpn_protocols = vec![HTTP_2.to_vec(), HTTP_1_1.to_vec()];
+        }
         // Clients keep their sessions in tickets; this process stores none.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         if let Some(tickets) = authority.tickets {

@@ -166,7 +166,12 @@ fn data(record: &DnsRecord) -> Result<RData, Box<dyn Error>> {
         "A" => RData::A(A(value.parse()?)),
         "AAAA" => RData::AAAA(AAAA(value.parse()?)),
         "CNAME" => RData::CNAME(CNAME(name(value)?)),
-        "TXT" => RData::TXT(TXT::try_from(value.to_owned())?),
+        "TXT" => RData::TXT(
+            TXT::try_from(value.to_owned())
+                .or_else(|_| TXT::try_new(value.as_bytes().chunks(255)))?,
+        ),
+        "NS" => RData::NS(NS(name(value)?)),
+        kind @ ("CAA" | "MX" | "SRV") => RData::try_from_str(kind.parse()?, value)?,
         other => return Err(format!("the type {other} is not known").into()),
     })
 }

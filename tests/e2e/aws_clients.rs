@@ -48,12 +48,32 @@ fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
 #[tokio::test]
 async fn services_in_a_new_cluster_answer_through_two_load_balancers_on_one_port()
 -> anyhow::Result<()> {
-    let cluster = Cluster::start().await?;
-    let script = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/e2e/aws_clients/own_cluster.py"
+    on_a_host(binaries::python_with_boto3()?, "own_cluster.py").await
+}
+
+#[tokio::test]
+async fn tasks_reach_only_their_own_vpc() -> anyhow::Result<()> {
+    on_a_host(binaries::python_with_boto3()?, "vpcs.py").await
+}
+
+#[tokio::test]
+async fn code_deploy_shifts_traffic_and_reports_failures() -> anyhow::Result<()> {
+    on_a_host(binaries::python_with_boto3()?, "code_deploy.py").await
+}
+
+#[tokio::test]
+#[ignore = "takes five minutes: `make test-long`"]
+async fn terraform_builds_an_estate_that_answers_requests() -> anyhow::Result<()> {
+    on_a_host("bash", "estate.sh").await
+}
+
+/// Runs a script against a cluster with an agent and a load balancer.
+async fn on_a_host(program: &str, script: &str) -> anyhow::Result<()> {
+    let cluster = Cluster::start_with(&["--bind", "0.0.0.0", "--dns", "127.0.0.1:5353"]).await?;
+    let command = format!(
+        "\"{program}\" {}/e2e/aws_clients/{script}",
+        env!("CARGO_MANIFEST_DIR")
     );
-    let command = format!("\"{}\" {script}", binaries::python_with_boto3()?);
     crate::manual::run(&cluster, tempfile::tempdir()?.path(), &command)?;
     cluster.finish().await
 }

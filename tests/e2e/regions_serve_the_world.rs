@@ -26,6 +26,7 @@ async fn regions_serve_the_world() -> anyhow::Result<()> {
     names_are_served(&world).await?;
     let authority = world.start_authority(3600).await?;
     a_service_is_exposed(&world).await?;
+    a_wildcard_is_validated_by_dns(&world).await?;
     the_other_region_gets_the_name_too(&world).await?;
     a_file_stops_where_it_does_harm(&world)?;
     requests_change_their_region(&world).await?;
@@ -74,7 +75,18 @@ async fn a_service_is_exposed(world: &World) -> anyhow::Result<()> {
         )
         .await?;
     world.sees("west apply shop.yaml", "no changes").await?;
-    world.refuses("west certificate request '*.shop.test'", "wildcard")
+    Ok(())
+}
+
+async fn a_wildcard_is_validated_by_dns(world: &World) -> anyhow::Result<()> {
+    world.refuses("west certificate request '*.other.test'", "needs a zone")?;
+    world.run("west certificate request '*.eu.shop.test' eu.shop.test")?;
+    world
+        .sees("west certificate describe '*.eu.shop.test'", "Pebble")
+        .await?;
+    world
+        .sees("ask _acme-challenge.eu.shop.test TXT", "NXDOMAIN")
+        .await
 }
 
 /// The authority asks the west, which passes on the challenges that are not its own. That works by HTTP-01 alone.

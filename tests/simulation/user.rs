@@ -296,6 +296,7 @@ impl User {
         };
         let (cluster, strategy) = (cluster(), default_strategy());
         let demand = Demand {
+            subnets: &[],
             cluster: &cluster,
             kind: Kind::Group("family:once"),
             needed: found.reservation(),

@@ -11,10 +11,12 @@ use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use roadstead_client::proto::agent::{Names, Records};
 
+use super::private_zone;
 use super::upstream::Protocol;
 
 /// Fits any network without fragments.
 const LARGEST_DATAGRAM: u16 = 1232;
+const MAX_CNAMES: usize = 8;
 
 #[derive(Debug)]
 pub(super) enum Answer {
@@ -23,6 +25,48 @@ pub(super) enum Answer {
     PassOn {
         failure: Vec<u8>,
     },
+    /// A private zone's CNAME leads to a name that is not ours. Clients expect their resolver to follow it.
+    Follow {
+        question: Vec<u8>,
+        draft: Box<Draft>,
+    },
+}
+
+/// A response that is not encoded yet.
+#[derive(Debug)]
+pub(super) struct Draft {
+    message: Message,
+    max_bytes: usize,
+}
+
+impl Draft {
+    /// Adds the response of the host's name servers, if they gave one.
+    pub(super) fn complete(mut self, response: Option<&[u8]>) -> io::Result<Vec<u8>> {
+        if let Some(response) = response.and_then(|bytes| Message::from_vec(bytes).ok()) {
+            self.message.metadata.response_code = response.metadata.response_code;
+            self.message.metadata.truncation = response.metadata.truncation;
+            self.message.answers.extend(response.answers);
+        }
+        self.encode()
+    }
+
+    fn encode(self) -> io::Result<Vec<u8>> {
+        let Self {
+            mut message,
+            max_bytes,
+        } = self;
+        loop {
+            let bytes = message.to_vec().map_err(io::Error::other)?;
+            if bytes.len() <= max_bytes || message.answers.is_empty() {
+                return Ok(bytes);
+            }
+            // A client that cannot ask again by TCP still gets some.
+            message
+                .answers
+                .truncate(message.answers.len() * max_bytes / bytes.len());
+            message.metadata.truncation = true;
+        }
+    }
 }
 
 /// Answers a question; `lot` decides the order of the records. Fails for what is no question.
@@ -39,42 +83,77 @@ pub(super) fn to(
     else {
         return Err(io::Error::other("a message must have one question"));
     };
-    let encode = |message: &Message| message.to_vec().map_err(io::Error::other);
-    let mut answer = empty_answer(&question);
-    let name = query.name.to_ascii().to_ascii_lowercase();
-    let name = name.trim_end_matches('.');
-    match find(names, name, client) {
-        _ if question.metadata.op_code != OpCode::Query => {
-            answer.metadata.response_code = ResponseCode::NotImp;
-        }
-        Some(found) => {
-            answer.answers = records(query, found, u32::try_from(names.ttl_seconds).unwrap_or(0));
-        }
-        // Without a record of authority nobody keeps this answer.
-        None if names.zones.iter().any(|zone| within(name, zone).is_some()) => {
-            answer.metadata.response_code = ResponseCode::NXDomain;
-        }
+    let mut message = empty_answer(&question);
+    let mut last = query.clone();
+    let code = match question.metadata.op_code {
+        OpCode::Query => resolve(&mut last, &mut message.answers, names, client, lot),
+        _ => Some(ResponseCode::NotImp),
+    };
+    message.metadata.response_code = code.unwrap_or(ResponseCode::ServFail);
+    message.metadata.authoritative = code.is_some();
+    let max_bytes = if protocol == Protocol::Tcp {
+        u16::MAX
+    } else {
+        question.max_payload().min(LARGEST_DATAGRAM)
+    };
+    let draft = Draft {
+        message,
+        max_bytes: max_bytes.into(),
+    };
+    Ok(match code {
+        Some(_) => Answer::Own(draft.encode()?),
+        None if draft.message.answers.is_empty() => Answer::PassOn {
+            failure: draft.encode()?,
+        },
         None => {
-            answer.metadata.response_code = ResponseCode::ServFail;
-            return Ok(Answer::PassOn {
-                failure: encode(&answer)?,
-            });
+            let mut question = question;
+            question.queries = vec![last];
+            Answer::Follow {
+                question: question.to_vec().map_err(io::Error::other)?,
+                draft: Box::new(draft),
+            }
+        }
+    })
+}
+
+/// Collects the answers, and moves `query` along any CNAMEs. Returns `None` when it reaches a name that is not ours.
+fn resolve(
+    query: &mut Query,
+    answers: &mut Vec<Record>,
+    names: &Names,
+    client: IpAddr,
+    lot: u64,
+) -> Option<ResponseCode> {
+    for _ in 0..=MAX_CNAMES {
+        let name = query.name.to_ascii().to_ascii_lowercase();
+        let name = name.trim_end_matches('.');
+        let found = if let Some(found) = find(names, name, client) {
+            Some(records(
+                query,
+                found,
+                u32::try_from(names.ttl_seconds).unwrap_or(0),
+            ))
+        } else if let Some(zone) = private_zone::find(names, name, client) {
+            private_zone::records(zone, names, name, query)
+        } else if names.zones.iter().any(|zone| within(name, zone).is_some()) {
+            None
+        } else {
+            return None;
+        };
+        // Without a record of authority nobody keeps this answer.
+        let Some(mut found) = found else {
+            return Some(ResponseCode::NXDomain);
+        };
+        found.shuffle(&mut SmallRng::seed_from_u64(lot));
+        answers.extend_from_slice(&found);
+        match found.first().map(|record| &record.data) {
+            Some(RData::CNAME(target)) if query.query_type != RecordType::CNAME => {
+                query.name = target.0.clone();
+            }
+            _ => return Some(ResponseCode::NoError),
         }
     }
-    answer.metadata.authoritative = true;
-    answer.answers.shuffle(&mut SmallRng::seed_from_u64(lot));
-    let room = question.max_payload().min(LARGEST_DATAGRAM).into();
-    loop {
-        let bytes = encode(&answer)?;
-        if protocol == Protocol::Tcp || bytes.len() <= room || answer.answers.is_empty() {
-            return Ok(Answer::Own(bytes));
-        }
-        // A client that cannot ask again by TCP still gets some.
-        answer
-            .answers
-            .truncate(answer.answers.len() * room / bytes.len());
-        answer.metadata.truncation = true;
-    }
+    Some(ResponseCode::ServFail)
 }
 
 fn empty_answer(question: &Message) -> Message {
@@ -112,7 +191,7 @@ fn find<'a>(names: &'a Names, name: &str, client: IpAddr) -> Option<&'a Records>
 }
 
 /// Returns what a name has before a zone.
-fn within<'a>(name: &'a str, zone: &str) -> Option<&'a str> {
+pub(super) fn within<'a>(name: &'a str, zone: &str) -> Option<&'a str> {
     name.strip_suffix(zone)?.strip_suffix('.')
 }
 
@@ -139,8 +218,9 @@ fn records(query: &Query, found: &Records, ttl: u32) -> Vec<Record> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use hickory_proto::serialize::binary::BinEncodable as _;
     use rand::RngExt as _;
-    use roadstead_client::proto::agent::AliasScope;
+    use roadstead_client::proto::agent::{AliasScope, PrivateRecord, PrivateZone};
 
     use super::*;
 
@@ -163,6 +243,23 @@ mod tests {
             .into(),
             search_domain: "default.internal".to_owned(),
             ttl_seconds: 1,
+            private_zones: vec![PrivateZone {
+                name: "corp".to_owned(),
+                clients: vec![5],
+                all_except: false,
+                records: [
+                    ("*.app.corp", "db.default.internal."),
+                    ("loop.corp", "loop.corp."),
+                    ("rds.corp", "db.example."),
+                ]
+                .map(|(name, target)| PrivateRecord {
+                    name: name.to_owned(),
+                    r#type: u16::from(RecordType::CNAME).into(),
+                    data: Name::from_ascii(target).unwrap().to_bytes().unwrap(),
+                    ..PrivateRecord::default()
+                })
+                .into(),
+            }],
             aliases: vec![AliasScope {
                 search_domain: String::new(),
                 clients: vec![9],
@@ -187,8 +284,41 @@ mod tests {
         .ok()?
         {
             Answer::Own(bytes) => Some(Message::from_vec(&bytes).unwrap()),
-            Answer::PassOn { .. } => None,
+            Answer::PassOn { .. } | Answer::Follow { .. } => None,
         }
+    }
+
+    #[test]
+    fn a_private_cname_to_an_outside_name_is_followed() {
+        let asked = question("rds.corp.", RecordType::A);
+        let answer = to(
+            &asked,
+            &names(),
+            Ipv4Addr::from_bits(5).into(),
+            Protocol::Udp,
+            0,
+        )
+        .unwrap();
+        let Answer::Follow { question, draft } = answer else {
+            panic!("{answer:?}")
+        };
+        let mut upstream = empty_answer(&Message::from_vec(&question).unwrap());
+        let target = upstream.queries[0].name.clone();
+        upstream.add_answer(Record::from_rdata(
+            target,
+            5,
+            RData::A(A::new(192, 0, 2, 1)),
+        ));
+        let response =
+            Message::from_vec(&draft.complete(Some(&upstream.to_vec().unwrap())).unwrap()).unwrap();
+        assert_eq!(response.metadata.response_code, ResponseCode::NoError);
+        assert_eq!(
+            Vec::from_iter(response.answers.iter().map(ToString::to_string)),
+            [
+                "rds.corp. 0 IN CNAME db.example.",
+                "db.example. 5 IN A 192.0.2.1"
+            ]
+        );
     }
 
     #[test]
@@ -210,6 +340,16 @@ mod tests {
             ),
             ("db.nodefault.internal.", RecordType::A, 1, None),
             ("db.", RecordType::A, 1, None),
+            ("x.y.app.corp.", RecordType::A, 5, Some((NoError, 3))),
+            ("x.y.app.corp.", RecordType::A, 1, None),
+            ("app.corp.", RecordType::A, 5, Some((NoError, 0))),
+            ("other.corp.", RecordType::A, 5, Some((NXDomain, 0))),
+            (
+                "loop.corp.",
+                RecordType::A,
+                5,
+                Some((ResponseCode::ServFail, 9)),
+            ),
             ("db.", RecordType::A, 9, Some((NoError, 1))),
             ("db.default.internal.", RecordType::A, 9, Some((NoError, 1))),
         ] {

@@ -9,17 +9,21 @@ pub mod alarm;
 pub mod backup_schedule;
 pub mod capacity_provider;
 pub mod cloud_map;
+pub mod code_deploy;
+pub mod compute;
 pub mod console_session;
 pub mod drill;
 pub mod identity_provider;
 pub mod login_provider;
 pub mod managed_policy;
+pub mod monitoring;
 pub mod repository;
 pub mod scalable_target;
 pub mod scaling_policy;
 pub mod scheduled_action;
 pub mod security_group;
 pub mod user;
+pub mod vpc;
 pub mod zone;
 
 use serde::de::DeserializeOwned;
@@ -35,6 +39,9 @@ pub struct Tag {
     pub key: String,
     pub value: String,
 }
+
+/// Keys and values.
+pub type Tags = Vec<(String, String)>;
 
 /// A type that is stored as a document.
 pub trait Document: Serialize + DeserializeOwned {

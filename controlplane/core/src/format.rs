@@ -5,9 +5,12 @@
 
 use crate::Command;
 use crate::action::name_of;
+use crate::document::acme::Order;
+use crate::document::zone::Zone;
 use crate::scheduler::Constraint;
+use crate::state::document::DocumentKind;
 use crate::state::join::Role;
-use crate::state::load_balancer::ListenerAttribute;
+use crate::state::load_balancer::{ListenerAttribute, ListenerProtocol};
 use crate::state::service::{
     CircuitBreaker, RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate,
 };
@@ -74,12 +77,16 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             ),
         ])
     };
-    let part = if let Command::CreateService { spec, .. } = command {
+    let part = if let Command::ChangeDocument { id, after, .. } = command {
+        return is_new_document(id.kind, after.as_deref()).then(|| name_of(&id.kind));
+    } else if let Command::CreateService { spec, .. } = command {
         of_service(
             &spec.rollout,
             spec.deployment_configuration.circuit_breaker,
             &spec.settings.placement_constraints,
         )
+        .or(spec.settings.role.as_ref().map(|_| "role"))
+        .or(spec.settings.uses_code_deploy.then_some("CODE_DEPLOY"))
     } else if let Command::UpdateService { update, .. } = command {
         let constraints = update.settings.placement_constraints.as_deref();
         of_service(
@@ -97,8 +104,29 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 "enforced security groups",
             ),
             (settings.domain.is_some(), "a DNS name"),
+            (settings.is_network, "the type network"),
             (!settings.addresses.is_empty(), "addresses"),
         ])
+    } else if let Command::CreateTargetGroup { spec, .. }
+    | Command::ModifyTargetGroup { spec, .. } = command
+    {
+        first([
+            (!spec.elsewhere.registered.is_empty(), "registered targets"),
+            (
+                spec.declared.separate_health_check_port().is_some(),
+                "a health check port",
+            ),
+        ])
+    } else if let Command::CreateListener {
+        protocol: ListenerProtocol::Tls(_),
+        ..
+    }
+    | Command::ModifyListener {
+        protocol: Some((ListenerProtocol::Tls(_), _)),
+        ..
+    } = command
+    {
+        Some("the protocol TLS")
     } else if let Command::CreateListener { attributes, .. }
     | Command::ModifyListener { attributes, .. } = command
     {
@@ -117,6 +145,17 @@ fn new_in_format_12(command: &Command) -> Option<String> {
         return is_new.then(|| name_of(command));
     };
     part.map(|part| format!("{} with {part}", name_of(command)))
+}
+
+fn is_new_document(kind: DocumentKind, text: Option<&str>) -> bool {
+    let text = text.unwrap_or_default();
+    if kind == DocumentKind::HostedZone {
+        serde_json::from_str(text).is_ok_and(|zone: Zone| zone.route53.is_some())
+    } else if kind == DocumentKind::CertificateOrder {
+        serde_json::from_str(text).is_ok_and(|order: Order| order.dns.is_some())
+    } else {
+        kind >= DocumentKind::Vpc
+    }
 }
 
 fn first<const N: usize>(parts: [(bool, &'static str); N]) -> Option<&'static str> {

@@ -19,6 +19,7 @@ pub mod format;
 pub mod health;
 pub mod id;
 pub mod network;
+pub mod no_effect;
 pub mod plan;
 pub mod policy;
 pub mod principal;

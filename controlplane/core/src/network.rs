@@ -7,6 +7,8 @@ pub mod links;
 pub mod names;
 pub mod nodes;
 pub mod problems;
+pub mod vpc;
+pub mod zones;
 
 use std::net::Ipv4Addr;
 

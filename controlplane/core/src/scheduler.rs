@@ -168,6 +168,7 @@ pub struct Demand<'a> {
     /// The capacity providers that an instance must be in one of; none means any instance.
     pub capacity: Vec<&'a CapacityProvider>,
     pub constraints: Vec<&'a Constraint>,
+    pub subnets: &'a [String],
     /// The one instance that it may go to, if a user has chosen one.
     pub instance: Option<&'a ContainerInstanceId>,
 }
@@ -196,6 +197,7 @@ impl<'a> Demand<'a> {
                 &settings.capacity_providers,
             ),
             constraints: definition.constraints_with(&settings.placement_constraints),
+            subnets: settings.subnets(),
             instance: None,
         }
     }
@@ -215,6 +217,7 @@ impl<'a> Demand<'a> {
             strategy: &[],
             capacity: Vec::new(),
             constraints: definition.constraints_with(&[]),
+            subnets: &task.settings.subnets,
             instance: None,
         })
     }

@@ -24,7 +24,7 @@ use crate::leader::{Reign, Reigns};
 use crate::sealing::{self, Sealing};
 use crate::store::Store;
 use crate::store::document;
-use crate::{certificate, clock};
+use crate::{certificate, clock, pki};
 use client::{Client, RequestError, encode, list, member};
 
 const TICK: Duration = Duration::from_secs(1);
@@ -64,28 +64,48 @@ impl Orders {
     }
 
     async fn pass(&self, reign: &Reign) {
-        let mut orders = match document::all::<Order>(&self.store.newest()) {
+        let state = self.store.newest();
+        let mut orders = match document::all::<Order>(&state) {
             Ok(orders) => orders,
             Err(error) => return warn!(%error, "no certificate is renewed"),
         };
-        orders.retain(|order| order.due <= clock::now());
+        orders.retain(|order| order.is_due(&state, clock::now()));
         stream::iter(orders)
             .for_each_concurrent(AT_ONCE, |order| self.attempt(order, reign))
             .await;
     }
 
     async fn attempt(&self, order: Order, reign: &Reign) {
-        let outcome = timeout(LONGEST_ATTEMPT, Box::pin(self.obtain(&order, reign))).await;
-        let late =
-            |_| Err(format!("the authority has not decided within {LONGEST_ATTEMPT:?}").into());
-        let outcome = outcome.unwrap_or_else(late);
+        let state = self.store.newest();
+        let cluster_authority = order.next_cluster_authority(&state);
+        let outcome = match (cluster_authority, method(&state, &order)) {
+            (Some(_), _) => self.issue(&state, &order).await,
+            (None, Err(why)) if order.dns.is_some() => return self.wait(&order, why).await,
+            (None, Err(why)) => Err(why.into()),
+            (None, Ok(method)) => {
+                let late = |_| {
+                    Err(format!("the authority has not decided within {LONGEST_ATTEMPT:?}").into())
+                };
+                timeout(
+                    LONGEST_ATTEMPT,
+                    Box::pin(self.obtain(&order, method, reign)),
+                )
+                .await
+                .unwrap_or_else(late)
+            }
+        };
         let domains = order.domains.join(",");
         match &outcome {
             Ok(_) => info!(domains, "certificate issued"),
             Err(error) => warn!(domains, %error, "certificate not issued"),
         }
-        let noted = self.change(&order, |order| match &outcome {
-            Ok(not_after) => order.succeeded(*not_after, clock::now()),
+        let noted = self.change(&order, |mut order| match &outcome {
+            Ok(not_after) => {
+                if let Some(dns) = &mut order.dns {
+                    dns.cluster_authority = cluster_authority;
+                }
+                order.succeeded(*not_after, clock::now())
+            }
             Err(why) => order.failed(&why.to_string(), clock::now()),
         });
         if let Err(error) = noted.await {
@@ -93,10 +113,41 @@ impl Orders {
         }
     }
 
+    /// Records why an order cannot start, without backing off: Terraform often creates the zone just after the certificate.
+    async fn wait(&self, order: &Order, why: String) {
+        if order.failure.as_ref() != Some(&why)
+            && let Err(error) = self
+                .change(order, |order| Order {
+                    failure: Some(why.clone()),
+                    ..order
+                })
+                .await
+        {
+            warn!(%error, "cannot record why a certificate is pending");
+        }
+    }
+
+    /// Issues the certificate from the cluster's authority, and returns when it expires.
+    async fn issue(&self, state: &ClusterState, order: &Order) -> Result<Timestamp, Failure> {
+        let authority = pki::authority(state)?;
+        let (certificate, key) =
+            pki::issue_for_names(authority, "Roadstead load balancer", &order.domains)?;
+        self.keep(
+            order,
+            (certificate + &authority.certificate).as_bytes(),
+            key.as_bytes(),
+        )
+        .await
+    }
+
     /// Returns when the new certificate expires.
-    async fn obtain(&self, order: &Order, reign: &Reign) -> Result<Timestamp, Failure> {
+    async fn obtain(
+        &self,
+        order: &Order,
+        method: Method,
+        reign: &Reign,
+    ) -> Result<Timestamp, Failure> {
         let state = self.store.newest();
-        let method = method(&state, order)?;
         let account = Account::of(&state)?;
         let key = self.sealing.open(Account::NAME, &account.key).await?;
         let ca_bundle = account.ca_bundle.as_deref();
@@ -182,7 +233,11 @@ impl Orders {
             let domain = member(&authorization["identifier"], "value")?.to_owned();
             let token = member(offer, "token")?.to_owned();
             // Both become patterns of a rule.
-            if !order.domains.contains(&domain) || !is_token(&token) {
+            let is_ordered = order
+                .domains
+                .iter()
+                .any(|name| name.trim_start_matches("*.") == domain);
+            if !is_ordered || !is_token(&token) {
                 return Err("the challenge has a malformed token, or is for another name".into());
             }
             let key_authorization = client.key_authorization(&token);
@@ -252,13 +307,20 @@ impl Orders {
     }
 }
 
-fn method(state: &ClusterState, order: &Order) -> Result<Method, &'static str> {
+fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
+    let unhosted = order.unhosted_domain(state);
+    if order.dns.is_some() && unhosted.is_none() {
+        return Ok(Method::Dns);
+    }
     let listeners = state.listeners.values();
     let listeners: Vec<_> = listeners
         .map(|one| (one.protocol.name(), one.port))
         .collect();
-    let method = order.method(&listeners);
-    method.ok_or("no listener can answer the authority; create one for HTTP on port 80, or for HTTPS on port 443")
+    let method = order.method(&listeners).filter(|_| !order.has_wildcard());
+    method.ok_or_else(|| match unhosted.filter(|_| order.dns.is_some()) {
+        Some(domain) => format!("DNS validation needs a public zone for {domain}; create one with Route 53 or `ctl dns`"),
+        None => "no listener can answer the authority; create one for HTTP on port 80, or for HTTPS on port 443".to_owned(),
+    })
 }
 
 async fn in_force(reign: &Reign, revision: u64) {

@@ -32,6 +32,11 @@ impl Refusal {
     }
 }
 
+/// Returns a client error with one of AWS's codes.
+pub(crate) fn fault(code: &str, message: impl Into<String>) -> Refusal {
+    Fault::new(code, message).into()
+}
+
 impl From<Fault> for Refusal {
     fn from(fault: Fault) -> Self {
         Self::Fault(Box::new(fault))

@@ -92,6 +92,14 @@ pub(crate) fn access_key_secret() -> String {
     format!("{}{:08x}", hex32(), random() >> 96)
 }
 
+/// Returns an EC2 resource ID. A repeated client token gives the same ID.
+pub(crate) fn ec2(prefix: &str, client_token: Option<&str>) -> String {
+    format!(
+        "{prefix}-0{}",
+        client_token.map_or_else(hex16, roadstead_core::arn::name_id)
+    )
+}
+
 /// Returns an id as Cloud Map makes them.
 pub(crate) fn cloud_map(prefix: &str) -> String {
     format!("{prefix}-{}", hex16())

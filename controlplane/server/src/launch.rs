@@ -117,7 +117,17 @@ impl Wanted {
         })
     }
 
-    pub(crate) fn check_overrides(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
+    /// Checks the network configuration and the overrides.
+    pub(crate) fn check(
+        &self,
+        state: &ClusterState,
+        definition: &TaskDefinition,
+    ) -> Result<(), Rejection> {
+        roadstead_core::network::vpc::check_one_vpc(
+            state,
+            &self.settings.subnets,
+            &self.settings.security_groups,
+        )?;
         let unknown = self
             .overrides
             .iter()
@@ -175,6 +185,7 @@ impl Wanted {
             required: definition.requirements(),
             volumes: definition.shared_volumes(&self.cluster),
             strategy: &self.strategy,
+            subnets: &self.settings.subnets,
             constraints: definition.constraints_with(&self.constraints),
             capacity: capacity::groups(
                 state,
@@ -249,7 +260,7 @@ impl Wanted {
     }
 }
 
-/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity, platform and subnets are
+/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity and platform are
 /// checked; here they lead to the same hosts.
 fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejection> {
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
@@ -283,6 +294,10 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
     let fargate = providers.iter().any(|one| one.name.starts_with("FARGATE"));
     let settings = TaskSettings {
         launch_type: launch_type.or(fargate.then_some(LaunchType::Fargate)),
+        subnets: network
+            .as_ref()
+            .map(|network| network.subnets.clone())
+            .unwrap_or_default(),
         security_groups: network.map(|one| one.security_groups).unwrap_or_default(),
         tags,
         client_token: token.map(|token| ClientToken {

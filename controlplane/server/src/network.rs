@@ -4,6 +4,7 @@
 //! load balancer. `report` reads what agents say, and `sessions` is the leader's memory of both directions.
 
 pub(crate) mod names;
+mod private_zones;
 pub(crate) mod report;
 mod security_groups;
 mod sessions;

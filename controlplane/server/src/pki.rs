@@ -118,14 +118,15 @@ pub(crate) fn issue(
     })
 }
 
-/// Makes the certificate with which people's tools know a server, by names and addresses of its host. Returns it and its key as PEM.
+/// Makes the certificate with which people's tools know a server or a load balancer. Returns it and its key as PEM.
 /// Nobody can take part with it.
 pub(crate) fn issue_for_names(
     authority: &Authority,
+    subject: &str,
     names: &[String],
 ) -> Result<(String, String), PkiError> {
     let key = KeyPair::generate()?;
-    let mut params = for_names(names.to_vec(), "Roadstead for AWS's tools", YEAR)?;
+    let mut params = for_names(names.to_vec(), subject, YEAR)?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     Ok((
         params.signed_by(&key, &issuer(authority)?)?.pem(),

@@ -59,7 +59,7 @@ impl Answer<'_> {
     pub fn write(&self) -> Response<Vec<u8>> {
         let (content_type, body) = match self.protocol {
             Protocol::Json => ("application/x-amz-json-1.1", self.json().into_bytes()),
-            Protocol::Query => ("text/xml", self.xml().into_bytes()),
+            Protocol::Query | Protocol::RestXml => ("text/xml", self.xml().into_bytes()),
             Protocol::Ec2 => ("text/xml;charset=UTF-8", self.ec2().into_bytes()),
             Protocol::Cbor => ("application/cbor", self.cbor()),
         };
@@ -127,6 +127,14 @@ impl Answer<'_> {
         let mut text = String::new();
         let id = json!(self.request_id);
         match (&self.outcome, self.operation) {
+            (Ok(answer), Some((Service::Route53, operation))) => {
+                xml::element(
+                    &format!("{operation}Response"),
+                    &read(answer),
+                    xml::Lists::Singular,
+                    &mut text,
+                );
+            }
             (Ok(answer), Some((service, operation))) => {
                 text += &format!("<{operation}Response xmlns=\"{}\">", service.namespace());
                 xml::element(

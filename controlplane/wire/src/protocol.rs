@@ -3,7 +3,7 @@
 use http::request::Parts;
 
 use crate::json::{self, Value};
-use crate::{Fault, cbor, form};
+use crate::{Fault, cbor, foreign, form, route53};
 
 /// How a service's requests and answers are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub enum Protocol {
     Ec2,
     /// CBOR, with the operation in the path.
     Cbor,
+    /// XML, with the operation in the method and path.
+    RestXml,
 }
 
 /// A service of AWS that is served here.
@@ -34,11 +36,18 @@ pub enum Service {
     ApplicationAutoScaling,
     CloudWatch,
     CloudMap,
+    Route53,
+    AutoScaling,
+    CodeDeploy,
 }
 
 /// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
 /// the version of the API in a form.
-const SERVICES: [(Service, Protocol, &str); 16] = [
+const SERVICES: [(Service, Protocol, &str); 20] = [
+    (Service::CodeDeploy, Protocol::Json, "CodeDeploy_20141006"),
+    (Service::CodeDeploy, Protocol::Cbor, "CodeDeploy_20141006"),
+    (Service::Route53, Protocol::RestXml, route53::VERSION),
+    (Service::AutoScaling, Protocol::Query, "2011-01-01"),
     (
         Service::Ecs,
         Protocol::Json,
@@ -112,6 +121,9 @@ impl Service {
             Self::ApplicationAutoScaling => "application-autoscaling",
             Self::CloudWatch => "monitoring",
             Self::CloudMap => "servicediscovery",
+            Self::Route53 => "route53",
+            Self::CodeDeploy => "codedeploy",
+            Self::AutoScaling => "autoscaling",
         }
     }
 
@@ -125,9 +137,12 @@ impl Service {
             | Self::Logs
             | Self::Ecr
             | Self::CloudMap
+            | Self::Route53
+            | Self::CodeDeploy
             | Self::ApplicationAutoScaling => "",
             Self::Ec2 => "http://ec2.amazonaws.com/doc/2016-11-15/",
             Self::CloudWatch => "http://monitoring.amazonaws.com/doc/2010-08-01/",
+            Self::AutoScaling => "http://autoscaling.amazonaws.com/doc/2011-01-01/",
             Self::Iam => "https://iam.amazonaws.com/doc/2010-05-08/",
             Self::Sts => "https://sts.amazonaws.com/doc/2011-06-15/",
             Self::ElasticLoadBalancing => {
@@ -150,6 +165,9 @@ pub fn of(request: &Parts) -> Protocol {
     if request.headers.contains_key("x-amz-target") {
         return Protocol::Json;
     }
+    if request.uri.path().split('/').nth(1) == Some(route53::VERSION) {
+        return Protocol::RestXml;
+    }
     // Only the scope of the signature tells before the body is read.
     let query = request.uri.query().unwrap_or_default();
     let scope = header("authorization").unwrap_or(query);
@@ -168,6 +186,11 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let protocol = of(request);
     let text = || std::str::from_utf8(body).map_err(|_| malformed(protocol, "it is no UTF-8"));
     let (mark, operation, input) = match protocol {
+        Protocol::RestXml => {
+            let (operation, input) =
+                route53::read(request, text()?).map_err(|what| malformed(protocol, &what))?;
+            (route53::VERSION.to_owned(), operation, input)
+        }
         Protocol::Cbor => {
             let parts: Vec<&str> = request.uri.path().split('/').collect();
             let ["", "service", mark, "operation", operation] = parts[..] else {
@@ -217,12 +240,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let service = SERVICES.iter().find(known).map(|(service, _, _)| *service);
     let service = service.ok_or_else(|| {
         let name = scope(request).unwrap_or_else(|| mark.clone());
-        let text = format!(
-            "Roadstead does not serve {name}. AWS_ENDPOINT_URL leads every service of AWS here: unset it for this one, or name \
-             its own endpoint in AWS_ENDPOINT_URL_{}.",
-            name.to_ascii_uppercase().replace(['-', ' '], "_")
-        );
-        unserved(protocol, text)
+        unserved(protocol, foreign::message(&name))
     })?;
     Ok(Call {
         service,
@@ -241,13 +259,17 @@ pub fn unknown(protocol: Protocol, service: &str, operation: &str) -> Fault {
 fn unserved(protocol: Protocol, text: String) -> Fault {
     let code = match protocol {
         Protocol::Json | Protocol::Cbor => "UnknownOperationException",
-        Protocol::Query | Protocol::Ec2 => "InvalidAction",
+        Protocol::Query | Protocol::Ec2 | Protocol::RestXml => "InvalidAction",
     };
     Fault::new(code, text)
 }
 
+pub(crate) fn is_served(scope: &str) -> bool {
+    SERVICES.iter().any(|(service, ..)| service.name() == scope)
+}
+
 /// Returns the service for which a request is signed.
-fn scope(request: &Parts) -> Option<String> {
+pub(crate) fn scope(request: &Parts) -> Option<String> {
     let header = request.headers.get(http::header::AUTHORIZATION);
     let text = header?.to_str().ok()?;
     let (before, _) = text.split_once("/aws4_request")?;
@@ -258,6 +280,7 @@ fn malformed(protocol: Protocol, what: &str) -> Fault {
     let code = match protocol {
         Protocol::Json | Protocol::Cbor => "SerializationException",
         Protocol::Query | Protocol::Ec2 => "MalformedQueryString",
+        Protocol::RestXml => "InvalidInput",
     };
     Fault::new(code, format!("The request cannot be read: {what}."))
 }
@@ -284,7 +307,7 @@ mod tests {
             (listed.service, listed.operation.as_str()),
             (Service::Ecs, "ListClusters")
         );
-        let unknown = request("CodeDeploy_20141006.CreateDeployment", "{}").unwrap_err();
+        let unknown = request("DynamoDB_20120810.ListTables", "{}").unwrap_err();
         assert_eq!(unknown.code, "UnknownOperationException");
         let broken = request("AmazonEC2ContainerServiceV20141113.ListClusters", "{").unwrap_err();
         assert_eq!(broken.code, "SerializationException");

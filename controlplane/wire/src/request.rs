@@ -32,6 +32,13 @@ const CLEARED: &[(&str, &str)] = &[
     ("UpdateServiceRequest", "placementStrategy"),
     ("UpdateSecretRequest", "Description"),
     ("PutParameterRequest", "Description"),
+    ("DeploymentGroupRequest", "triggerConfigurations"),
+];
+/// Fields that `{}` switches off, because the Go SDK omits `"enabled": false`.
+const CLEARED_MESSAGES: &[(&str, &str)] = &[
+    ("UpdateClusterRequest", "configuration"),
+    ("DeploymentGroupRequest", "alarmConfiguration"),
+    ("DeploymentGroupRequest", "autoRollbackConfiguration"),
 ];
 /// What an empty list becomes there, as messages cannot tell one from none: a list of one message without members.
 static EMPTY_LIST: LazyLock<Value> = LazyLock::new(|| Value::List(vec![Value::Members(vec![])]));
@@ -354,13 +361,15 @@ fn is_passed_over(message: &str, member: &str, value: &Value) -> bool {
 }
 
 fn clears(message: &str, member: &str, value: &Value) -> bool {
-    let is_nothing = match value {
-        Value::Text(text) => text.is_empty(),
-        Value::List(values) => values.is_empty(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Members(_) => false,
+    let cleared = match value {
+        Value::Text(text) if text.is_empty() => CLEARED,
+        Value::List(values) if values.is_empty() => CLEARED,
+        Value::Members(_) if value.is_empty() => CLEARED_MESSAGES,
+        _ => return false,
     };
-    let mut cleared = CLEARED.iter();
-    is_nothing && cleared.any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
+    cleared
+        .iter()
+        .any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
 }
 
 /// Of labels, only an absent value says nothing.

@@ -16,11 +16,21 @@ const MESSAGES: [Message; 12] = [
         )],
     ),
     (
-        "CreateClusterRequest",
-        &[(
-            "configuration",
-            "not supported yet; `ctl exec` needs no settings of the cluster",
-        )],
+        "ExecuteCommandConfiguration ExecuteCommandLogConfiguration",
+        &[
+            (
+                "kmsKeyId",
+                "not supported; sessions are encrypted with TLS only",
+            ),
+            (
+                "cloudWatchEncryptionEnabled",
+                "not supported; sessions are not recorded",
+            ),
+            (
+                "s3EncryptionEnabled",
+                "not supported; sessions are not recorded",
+            ),
+        ],
     ),
     (
         "RegisterTaskDefinitionRequest",
@@ -95,10 +105,6 @@ const MESSAGES: [Message; 12] = [
         &[
             ("services", "there are several; a request is for one"),
             ("monitoring", NOT_YET),
-            (
-                "role",
-                "not needed: load balancers find the tasks of a service by themselves",
-            ),
         ],
     ),
     (

@@ -13,6 +13,8 @@ pub(crate) enum Lists {
     Members,
     /// In Amazon EC2.
     Items,
+    /// In Route 53, a list `Tags` has elements `Tag`.
+    Singular,
 }
 
 /// Writes the element of this name; an absent value has none.
@@ -33,7 +35,12 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
             let has_times = is_time(name);
             let name = match lists {
                 Lists::Members => "member",
+                // The security groups of a launch template's network interface.
+                Lists::Items if name == "groupSet" && values.iter().all(Value::is_string) => {
+                    "groupId"
+                }
                 Lists::Items => "item",
+                Lists::Singular => name.strip_suffix('s').unwrap_or(name),
             };
             for value in values {
                 let time = value

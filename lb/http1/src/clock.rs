@@ -4,7 +4,7 @@
 //! moves that moment forward by the time it may take at the least rate, but never past now.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
@@ -76,6 +76,8 @@ pub enum Due {
 pub struct Clock {
     born: Instant,
     limits: Limits,
+    /// Replaces both time limits, unless it is 0.
+    timeout_seconds: AtomicU32,
     /// How much time a byte buys a slow client.
     nanoseconds_per_byte: u64,
     /// Nanoseconds from `born` until something last moved.
@@ -92,10 +94,29 @@ impl Clock {
         Self {
             born: Instant::now(),
             limits,
+            timeout_seconds: AtomicU32::new(0),
             nanoseconds_per_byte: NANOSECONDS.checked_div(rate).unwrap_or(u64::MAX),
             quiet_since: AtomicU64::new(0),
             stage: AtomicU8::new(Stage::Idle as u8),
             half_closed: AtomicBool::new(false),
+        }
+    }
+
+    /// Replaces both time limits, or restores them if `seconds` is 0. A timer that is already set does not move.
+    pub fn set_timeout(&self, seconds: u32) {
+        self.timeout_seconds.store(seconds, Relaxed);
+    }
+
+    fn limits(&self) -> Limits {
+        let timeout = Duration::from_secs(self.timeout_seconds.load(Relaxed).into());
+        if timeout.is_zero() {
+            self.limits
+        } else {
+            Limits {
+                idle: timeout,
+                silence: timeout,
+                ..self.limits
+            }
         }
     }
 
@@ -205,12 +226,13 @@ impl Clock {
 
     pub fn due(&self, now: Instant) -> Due {
         let (stage, half_closed) = (self.stage(), self.is_half_closed());
+        let limits = self.limits();
         let limit = match stage {
-            Stage::Idle | Stage::Head => self.limits.idle,
+            Stage::Idle | Stage::Head => limits.idle,
             Stage::Untimed => return Due::At(self.latest(now)),
-            Stage::Exchange | Stage::Upload if half_closed => self.limits.silence.min(HALF_CLOSED),
-            Stage::Exchange | Stage::Upload | Stage::Blocked => self.limits.silence,
-            Stage::Expired => self.limits.idle.min(self.limits.silence),
+            Stage::Exchange | Stage::Upload if half_closed => limits.silence.min(HALF_CLOSED),
+            Stage::Exchange | Stage::Upload | Stage::Blocked => limits.silence,
+            Stage::Expired => limits.idle.min(limits.silence),
             Stage::Over => return Due::Over(stage),
         };
         let (end, latest) = (self.quiet_since() + limit, self.latest(now));
@@ -239,7 +261,8 @@ impl Clock {
 
     /// Returns when the timer must fire at the latest. Either limit can begin to run at any time, so the shorter one counts.
     pub fn latest(&self, now: Instant) -> Instant {
-        now + self.limits.idle.min(self.limits.silence)
+        let limits = self.limits();
+        now + limits.idle.min(limits.silence)
     }
 
     fn quiet_since(&self) -> Instant {

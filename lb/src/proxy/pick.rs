@@ -125,6 +125,10 @@ impl<'a> Search<'a> {
             tried.rule = None;
             let table = shared.table.load();
             let listener = select::current(&table, client).ok_or(Refusal::NoTarget)?;
+            self.responder
+                .progress
+                .clock
+                .set_timeout(listener.idle_timeout_seconds);
             if let Some(meter) = listener.meter.as_ref().filter(|_| !measured) {
                 let taken = meter.take(client.address, now);
                 taken.map_err(Refusal::TooManyRequests)?;

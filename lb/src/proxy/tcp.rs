@@ -1,5 +1,5 @@
 //! A TCP connection that is passed on as it is. If a rule asks for a host, the client's first TLS message is read for the server name
-//! (SNI), and passed on like the rest.
+//! (SNI), and passed on like the rest. A TLS listener decrypts the connection first.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,8 @@ use bytes::BytesMut;
 use http::HeaderMap;
 use roadstead_http1::Limits;
 use rustls::server::Acceptor;
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
+use tokio_rustls::server::TlsStream;
 use tracing::debug;
 
 use super::attempt::connected;
@@ -23,6 +24,7 @@ use crate::routing::{self, Asked};
 use crate::socket::Socket;
 use crate::table::Told;
 use crate::target::Ticket;
+use crate::tls::Tls;
 use crate::upstream::{self, Http1Connection};
 
 /// Room for the longest first message of TLS.
@@ -43,6 +45,44 @@ pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: Told) {
     } else {
         (None, BytesMut::new())
     };
+    relay(accepted, stream, name, read).await;
+}
+
+pub(super) async fn serve_tls(accepted: Accepted, tls: &Tls, stream: Socket) {
+    match Box::pin(in_time(&accepted, tls.accept(stream))).await {
+        Ok(stream) => {
+            let name = stream.get_ref().1.server_name().map(str::to_owned);
+            relay(accepted, stream, name, BytesMut::new()).await;
+        }
+        Err(error) => {
+            debug!(client = %accepted.peer, error = &error as &dyn std::error::Error, "no handshake");
+        }
+    }
+}
+
+trait ClientStream: AsyncRead + AsyncWrite + Unpin {
+    fn socket(&self) -> &Socket;
+}
+
+impl ClientStream for Socket {
+    fn socket(&self) -> &Socket {
+        self
+    }
+}
+
+impl ClientStream for TlsStream<Socket> {
+    fn socket(&self) -> &Socket {
+        self.get_ref().0
+    }
+}
+
+/// `name` is the client's server name, and `read` has the bytes that were already read from the client.
+async fn relay(
+    accepted: Accepted,
+    stream: impl ClientStream,
+    name: Option<String>,
+    read: BytesMut,
+) {
     let limits = Limits {
         silence: accepted.shared.config.tcp_timeout,
         ..accepted.shared.limits
@@ -56,7 +96,7 @@ pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: Told) {
     };
     let read = match (
         ticket.target().proxy_protocol(),
-        stream.as_ref().local_addr(),
+        stream.socket().as_ref().local_addr(),
     ) {
         (Some(protocol), Ok(destination)) => {
             let source = SocketAddr::new(client.address, client.port);
@@ -76,7 +116,7 @@ pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: Told) {
         ticket,
         entry: None,
     };
-    let mut near = Side::new(stream, Socket::reset_at_end);
+    let mut near = Side::new(stream, |stream| stream.socket().reset_at_end());
     near.is_whole = tunnel.run(&responder, &mut near.stream, read).await;
 }
 

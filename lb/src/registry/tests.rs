@@ -16,6 +16,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
     let targets = targets
         .iter()
         .map(|(id, port, draining_until)| TargetDraft {
+            health_check_port: None,
             id: (*id).to_owned(),
             address: ([127, 0, 0, 1], *port).into(),
             draining_until: *draining_until,

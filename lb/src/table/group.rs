@@ -56,6 +56,7 @@ impl ProtocolVersion {
 pub(crate) struct TargetDraft {
     pub(crate) id: String,
     pub(crate) address: SocketAddr,
+    pub(crate) health_check_port: Option<u16>,
     /// Milliseconds since the epoch by which a draining target's requests must have ended.
     pub(crate) draining_until: Option<i64>,
     /// The agent on its host is silent.
@@ -87,6 +88,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         targets.push(TargetDraft {
             id: target.target_id.clone(),
             address: address.into(),
+            health_check_port: port(target.health_check_port),
             draining_until: target.draining.then_some(target.drain_deadline),
             suspect: target.suspect,
             zone: target.zone.clone(),
@@ -254,5 +256,6 @@ fn read_check(group: &lb::TargetGroup, check: &lb::HealthCheck) -> Result<Health
         unhealthy_threshold: or(check.unhealthy_threshold, 2),
         success_codes,
         suspect: false,
+        port: None,
     })
 }

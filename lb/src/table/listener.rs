@@ -21,6 +21,7 @@ pub(crate) struct ListenerDraft {
     pub(crate) speaks: Speaks,
     pub(crate) proxy_protocol: bool,
     pub(crate) access: Access,
+    pub(crate) idle_timeout_seconds: u32,
     pub(crate) rate_limit: Option<RateLimit>,
     pub(crate) rules: Vec<Rule<String>>,
     pub(crate) verifies_clients: bool,
@@ -48,6 +49,8 @@ pub(crate) enum Speaks {
     Https(Tls),
     /// It passes connections on as they are.
     Tcp(Told),
+    /// It decrypts connections, and passes their bytes on.
+    Tls(Tls),
 }
 
 /// What the rules of a TCP listener ask about a connection.
@@ -99,6 +102,7 @@ pub(super) fn read(
             ("HTTP", _) => Speaks::Http,
             ("HTTPS", Some(tls)) => Speaks::Https(tls),
             ("TCP", _) => tcp(name, &rules, groups)?,
+            ("TLS", Some(tls)) => tcp(name, &rules, groups).and(Ok(Speaks::Tls(tls)))?,
             (protocol, _) => {
                 return Err(TableError::Protocol {
                     listener: name.clone(),
@@ -112,6 +116,7 @@ pub(super) fn read(
             denied: ranges(name, &listener.denied_source_ips)?,
         },
         rate_limit: rate_limit(listener),
+        idle_timeout_seconds: listener.idle_timeout_seconds,
         rules,
         verifies_clients: !listener.client_authority.is_empty(),
         claims: Claims::read(listener)?,

@@ -60,10 +60,15 @@ impl Zones {
         let (name, kind) = (question.name(), question.query_type());
         let is_served = question.query_class() == DNSClass::IN
             && ![RecordType::AXFR, RecordType::IXFR].contains(&kind);
-        let zone = self.zones.iter().find(|zone| zone.soa.name.zone_of(name));
+        let zones = self.zones.iter().filter(|zone| zone.soa.name.zone_of(name));
+        let zone = zones.max_by_key(|zone| zone.soa.name.iter().len());
         let Some(zone) = zone.filter(|_| is_served) else {
             return ResponseCode::Refused;
         };
+        if let Some(servers) = zone.delegation(name) {
+            response.add_authorities(servers);
+            return ResponseCode::NoError;
+        }
         response.metadata.authoritative = true;
         let entries = zone.find(name);
         let chosen = choose(entries.unwrap_or_default(), kind, client);
@@ -79,6 +84,25 @@ impl Zones {
 }
 
 impl Zone {
+    /// Returns the NS records that delegate a name to other name servers.
+    fn delegation(&self, name: &Name) -> Option<Vec<Record>> {
+        for labels in self.soa.name.iter().len() + 1..=name.iter().len() {
+            let cut = name.trim_to(labels);
+            let servers = self
+                .names
+                .get(&cut)?
+                .iter()
+                .filter(|entry| entry.data.record_type() == RecordType::NS);
+            let servers = Vec::from_iter(
+                servers.map(|entry| Record::from_rdata(cut.clone(), entry.ttl, entry.data.clone())),
+            );
+            if !servers.is_empty() {
+                return Some(servers);
+            }
+        }
+        None
+    }
+
     /// Returns the records of a name, or those of the wildcard below its closest ancestor that exists (RFC 4592).
     fn find(&self, name: &Name) -> Option<&[Entry]> {
         if let Some(own) = self.names.get(name) {

@@ -30,6 +30,7 @@ impl Check {
         let query = url.query().map(|query| format!("?{query}"));
         let check = HealthCheck {
             question,
+            port: None,
             transport,
             path: format!("{}{}", url.path(), query.unwrap_or_default()),
             host: url.host_str().map(str::to_owned),

@@ -117,3 +117,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_delegated_name_gets_a_referral() {
+    let zones = zones(&[json!({"name": "eu.shop.test", "type": "NS", "value": "ns.other.test"})]);
+    let response = ask(&zones, "www.eu.shop.test", RecordType::A, Over::Udp);
+    assert!(!response.metadata.authoritative && response.answers.is_empty());
+    assert_eq!(response.authorities[0].data.to_string(), "ns.other.test.");
+}
+
+#[test]
+fn a_long_text_is_served_whole() {
+    let text = "k".repeat(600);
+    let zones = zones(&[json!({"type": "TXT", "value": text})]);
+    let response = ask(&zones, "www.shop.test", RecordType::TXT, Over::Tcp);
+    assert_eq!(response.answers[0].data.to_string(), text);
+}

@@ -31,6 +31,8 @@ mod https_targets;
 #[cfg(test)]
 mod interim;
 #[cfg(test)]
+mod listener_settings;
+#[cfg(test)]
 mod losses;
 #[cfg(test)]
 mod messages;

@@ -26,6 +26,7 @@ fn a_target_group_and_the_health_of_its_targets() {
     );
     let health = elb::TargetHealthDescription {
         target: Some(elb::TargetDescription {
+            availability_zone: None,
             id: some("i-1"),
             port: Some(49153),
         }),

@@ -1,33 +1,8 @@
 """Two services in a new cluster of another region, behind two load balancers on port 80. Each answers at its own name."""
 
-import json
-import subprocess
-import time
+from live import client, eventually, run
 
-import boto3
-
-session = boto3.Session(region_name="eu-west-1")
-ENDPOINT = json.loads(subprocess.check_output(["ctl", "aws", "env", "-o", "json"]))
-ecs, elb, ec2 = (
-    session.client(
-        name,
-        endpoint_url=ENDPOINT["AWS_ENDPOINT_URL"],
-        aws_access_key_id=ENDPOINT["AWS_ACCESS_KEY_ID"],
-        aws_secret_access_key=ENDPOINT["AWS_SECRET_ACCESS_KEY"],
-    )
-    for name in ("ecs", "elbv2", "ec2")
-)
-
-
-def run(command):
-    return subprocess.run(command.split(), capture_output=True, text=True, timeout=60, check=False).stdout
-
-
-def eventually(command, expected):
-    deadline = time.monotonic() + 60
-    while expected not in (output := run(command)):
-        assert time.monotonic() < deadline, f"`{command}` printed {output!r}, not {expected!r}"
-        time.sleep(0.2)
+ecs, elb, ec2 = client("ecs"), client("elbv2"), client("ec2")
 
 
 def deploy(name, subnets):

@@ -10,26 +10,8 @@ cd project
 cp "$own/$1" main.tf
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=shop.example -days 30 \
     -addext subjectAltName=DNS:shop.example -keyout key.pem -out certificate.pem 2>/dev/null
-cat >terraform.rc <<TEXT
-provider_installation {
-  filesystem_mirror {
-    path = "${TERRAFORM_PROVIDERS:?must name a mirror of the AWS provider}"
-  }
-}
-TEXT
-export TF_CLI_CONFIG_FILE=$PWD/terraform.rc CHECKPOINT_DISABLE=1 TF_IN_AUTOMATION=1 TF_CLI_ARGS=-no-color
-
-# says TEXT COMMAND...
-says() {
-    local text=$1 output status=0
-    shift
-    output=$("$@" 2>&1) || status=$?
-    if [ $status -ne 0 ] || ! grep -qF -- "$text" <<<"$output"; then
-        printf '%s\nterraform.sh: "%s" ended with %s and did not say "%s"\n' "$output" "$*" $status "$text" >&2
-        exit 1
-    fi
-    echo "$text"
-}
+# shellcheck source=tests/e2e/aws_clients/terraform_setup.sh
+source "$own/terraform_setup.sh"
 
 larger=(-var cpu=512 -var memory=1024)
 terraform init >/dev/null

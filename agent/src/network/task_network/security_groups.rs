@@ -52,20 +52,23 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
             .then_some(Ipv4Addr::LOCALHOST);
         table.set(&members_of(id), "type ipv4_addr;", members.chain(loopback));
     }
-    let combinations: BTreeSet<&[String]> = view
+    add_vpcs(table, view);
+    let combinations: BTreeSet<_> = view
         .tasks
         .iter()
-        .map(|task| task.security_groups.as_slice())
+        .map(|task| (&task.vpc, &task.security_groups))
         .collect();
     for (direction, egress, task, other) in [
         ("egress", true, CLIENT, SERVER),
         ("ingress", false, SERVER, CLIENT),
     ] {
-        let chain = |groups: &[String]| format!("{direction}_{:016x}", hash(&groups.join(" ")));
+        let chain = |vpc: &str, groups: &[String]| {
+            format!("{direction}_{:016x}", hash(&(groups.join(" ") + vpc)))
+        };
         let verdicts = view.tasks.iter().map(|task| {
             (
                 Ipv4Addr::from_bits(task.address).to_string(),
-                format!("goto {}", chain(&task.security_groups)),
+                format!("goto {}", chain(&task.vpc, &task.security_groups)),
             )
         });
         table.map(
@@ -78,7 +81,13 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
             "",
             &format!("{task} vmap @tasks_{direction}\n goto refuse"),
         );
-        for groups in &combinations {
+        for (vpc, groups) in &combinations {
+            let isolation = view.vpcs.contains_key(*vpc).then(|| {
+                format!(
+                    "{other} @vpc_tasks {other} != @{} goto refuse\n",
+                    members_of(vpc)
+                )
+            });
             let rules = groups
                 .iter()
                 .filter_map(|id| view.security_groups.get(id))
@@ -88,12 +97,29 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
                 peers.map(move |peer| format!("{} {other} {peer} return\n", traffic(rule)))
             });
             table.chain(
-                &chain(groups),
+                &chain(vpc, groups),
                 "",
-                &(lines.collect::<String>() + "goto refuse"),
+                &(isolation.into_iter().chain(lines).collect::<String>() + "goto refuse"),
             );
         }
     }
+}
+
+/// Adds a set of the tasks in each VPC, and one of all of them.
+fn add_vpcs(table: &mut Table, view: &NetworkView) {
+    for (id, vpc) in &view.vpcs {
+        table.set(
+            &members_of(id),
+            "type ipv4_addr;",
+            vpc.tasks.iter().copied().map(Ipv4Addr::from_bits),
+        );
+    }
+    let all = view.vpcs.values().flat_map(|vpc| &vpc.tasks);
+    table.set(
+        "vpc_tasks",
+        "type ipv4_addr;",
+        all.copied().map(Ipv4Addr::from_bits),
+    );
 }
 
 fn members_of(group: &str) -> String {

@@ -130,6 +130,7 @@ pub(in crate::command) async fn request(
     let request = RequestCertificateRequest {
         domain_name: names.first().cloned(),
         subject_alternative_names: names.iter().skip(1).cloned().collect(),
+        ..Default::default()
     };
     let response = connection
         .acm(async |mut acm| acm.request_certificate(request.clone()).await)

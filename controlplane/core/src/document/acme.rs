@@ -13,6 +13,8 @@ const MONTH: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Seconds after failures in a row; the last one repeats. Let's Encrypt allows five failures of a name in an hour.
 const PAUSES: [u64; 4] = [1, 60, 600, 3600];
 const LONGEST_FAILURE: usize = 500;
+/// ACM's name for the keys of all requested certificates.
+pub const KEY_ALGORITHM: &str = "EC_prime256v1";
 
 /// The one account with an authority.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -53,6 +55,19 @@ pub struct Order {
     pub failure: Option<String>,
     /// What load balancers answer while an attempt is under way.
     pub challenges: Vec<Challenge>,
+    /// Present if the certificate was requested with DNS validation, or has a wildcard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns: Option<DnsOrder>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DnsOrder {
+    pub idempotency_token: Option<String>,
+    /// The requested algorithm. Keys are always ECDSA P-256.
+    pub key_algorithm: Option<String>,
+    /// The number of the cluster's authority, if it has issued the current certificate for lack of an ACME account.
+    pub cluster_authority: Option<u32>,
 }
 
 impl Document for Order {
@@ -72,12 +87,14 @@ pub struct Challenge {
 pub enum Method {
     Http,
     TlsAlpn,
+    Dns,
 }
 
 impl Method {
     pub fn name(self) -> &'static str {
         match self {
             Self::Http => "http-01",
+            Self::Dns => "dns-01",
             Self::TlsAlpn => "tls-alpn-01",
         }
     }
@@ -93,7 +110,41 @@ impl Order {
             failures: 0,
             failure: None,
             challenges: Vec::new(),
+            dns: None,
         }
+    }
+
+    #[must_use]
+    pub fn cluster_authority(&self) -> Option<u32> {
+        self.dns.as_ref()?.cluster_authority
+    }
+
+    /// Returns the number of the cluster's authority, if that issues the next certificate.
+    #[must_use]
+    pub fn next_cluster_authority(&self, state: &ClusterState) -> Option<u32> {
+        (self.dns.is_some() && !super::is_there::<Account>(state, Account::NAME))
+            .then(|| state.trust.number())
+    }
+
+    /// A certificate from the cluster's authority is replaced as soon as there is an ACME account or a new authority.
+    #[must_use]
+    pub fn is_due(&self, state: &ClusterState, now: Timestamp) -> bool {
+        self.due <= now
+            || (self.failures == 0
+                && self.cluster_authority() != self.next_cluster_authority(state))
+    }
+
+    /// Returns a name that is in no public zone of this control plane, and so cannot be validated by DNS.
+    #[must_use]
+    pub fn unhosted_domain(&self, state: &ClusterState) -> Option<&String> {
+        self.domains
+            .iter()
+            .find(|domain| super::zone::Zone::hosting(state, domain).is_none())
+    }
+
+    #[must_use]
+    pub fn has_wildcard(&self) -> bool {
+        self.domains.iter().any(|domain| domain.starts_with("*."))
     }
 
     /// Chooses among the methods that these listeners can answer, and another one after a failure. A listener on the port that
@@ -115,6 +166,7 @@ impl Order {
         let due = now.after(life - MONTH.min(life / 3));
         Self {
             issued: true,
+            dns: self.dns,
             ..Self::new(self.certificate, self.domains, due)
         }
     }

@@ -4,11 +4,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::vpc::{default_vpc_id, derived_id};
 use super::{Document, DocumentKind};
 use crate::ClusterState;
 use crate::arn::name_id;
 
-/// The address range of the one VPC.
+/// The address range of the default VPC.
 pub const NETWORK: &str = "172.31.0.0/16";
 pub const DEFAULT: &str = "default";
 
@@ -19,22 +20,46 @@ pub struct SecurityGroup {
     pub description: String,
     pub tags: Vec<(String, String)>,
     pub rules: Vec<Rule>,
+    /// `None` for the default VPC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vpc: Option<String>,
 }
 
 impl Document for SecurityGroup {
     const KIND: DocumentKind = DocumentKind::SecurityGroup;
 }
 
-/// Each network has one that is there before anybody makes any.
-pub fn default_group(state: &ClusterState) -> SecurityGroup {
-    let id = format!("sg-0{}", name_id(&state.identity.control_plane_id));
-    SecurityGroup {
-        rules: Rule::of_default_group(&id),
-        id,
-        name: DEFAULT.to_owned(),
-        description: "default VPC security group".to_owned(),
-        tags: Vec::new(),
+impl SecurityGroup {
+    #[must_use]
+    pub fn vpc_id(&self, state: &ClusterState) -> String {
+        self.vpc.clone().unwrap_or_else(|| default_vpc_id(state))
     }
+}
+
+/// Returns the default groups that have never been changed, and so are not stored.
+pub fn unchanged_defaults(state: &ClusterState) -> impl Iterator<Item = SecurityGroup> {
+    let default = default_vpc_id(state);
+    let created = state
+        .documents_of(DocumentKind::Vpc)
+        .filter(|(id, _)| *id != default);
+    let vpcs = Vec::from_iter(created.map(|(id, _)| Some(id.to_owned())));
+    let groups = vpcs.into_iter().chain([None]).map(move |vpc| {
+        let id = derived_id("sg", vpc.as_ref().unwrap_or(&default));
+        SecurityGroup {
+            rules: Rule::of_default_group(&id),
+            id,
+            name: DEFAULT.to_owned(),
+            description: "default VPC security group".to_owned(),
+            tags: Vec::new(),
+            vpc,
+        }
+    });
+    groups.filter(|group| !super::is_there::<SecurityGroup>(state, &group.id))
+}
+
+/// Returns the group with this ID, whether it is stored or not.
+pub fn find(state: &ClusterState, id: &str) -> Result<Option<SecurityGroup>, crate::Rejection> {
+    Ok(super::find(state, id)?.or_else(|| unchanged_defaults(state).find(|group| group.id == id)))
 }
 
 pub const ALL_PROTOCOLS: &str = "-1";

@@ -1,5 +1,6 @@
 //! The health of what all clusters share: servers, load balancers, certificates, alarms, the task network and the registry.
 
+use crate::document::{self, acme::Order};
 use crate::state::alarm::AlarmState;
 use crate::state::certificate::Certificate;
 use crate::{ClusterState, Timestamp};
@@ -106,6 +107,9 @@ fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) 
             format!("{days} days left"),
         )
     };
+    let order = document::find::<Order>(state, certificate.id.as_str())
+        .ok()
+        .flatten();
     let (health, reason) = if state.listeners_with(&certificate.id).next().is_none() {
         (Health::Idle, "No listener uses it.")
     } else if certificate.not_after <= now {
@@ -117,6 +121,14 @@ fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) 
         (
             Health::Degraded,
             "It expires soon; `ctl certificate` imports or requests a new one.",
+        )
+    } else if order
+        .as_ref()
+        .is_some_and(|order| order.cluster_authority().is_some())
+    {
+        (
+            Health::Degraded,
+            "The cluster's own authority issued it, so browsers do not trust it. Run `ctl certificate register` to get a public certificate.",
         )
     } else {
         return row;

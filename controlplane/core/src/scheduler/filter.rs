@@ -14,6 +14,8 @@ pub enum Unfit {
     Inactive,
     /// In none of the groups that the task may go to.
     OtherCapacityProvider,
+    /// In none of the zones of the task's subnets.
+    OtherZone,
     /// The expression of a `memberOf` constraint does not choose it.
     MemberOf,
     /// Another host has a volume that the task needs.
@@ -45,6 +47,7 @@ impl Unfit {
             Self::Inactive => "INACTIVE",
             Self::OtherCapacityProvider => "CAPACITY",
             Self::VolumeElsewhere => "VOLUME",
+            Self::OtherZone => "LOCATION",
             Self::PinnedElsewhere => "SameInstance placement constraint unsatisfied.",
             Self::Draining => "DRAINING",
             Self::DiskPressure => "RESOURCE:DISK",
@@ -75,7 +78,9 @@ impl Unfit {
                 "a load balancer on this host listens on port {port}"
             )),
             Self::AwaitsDaemon => Some("a critical daemon does not run there yet".to_owned()),
-            Self::DiskPressure | Self::NoSecurityGroups => Some(format!("it {self}")),
+            Self::DiskPressure | Self::OtherZone | Self::NoSecurityGroups => {
+                Some(format!("it {self}"))
+            }
             Self::MemberOf
             | Self::PinnedElsewhere
             | Self::DistinctInstance
@@ -97,6 +102,7 @@ impl fmt::Display for Unfit {
                 "is not the instance that the sameInstance placement constraint keeps the service on"
             }
             Self::Draining => "is draining",
+            Self::OtherZone => "is not in the availability zone of any of the task's subnets",
             Self::DiskPressure => "is low on disk space",
             Self::NoSecurityGroups => {
                 "has no subnet in the task network, so it cannot enforce security groups"

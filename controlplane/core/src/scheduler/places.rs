@@ -17,12 +17,19 @@ use super::{
     Constraint, Demand, Kind, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter,
 };
 use crate::id::ContainerInstanceId;
+use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task_definition::Requirement;
 
 /// The agent keeps apart the service names and volumes of tasks from different clusters.
 const SHARED_HOST: Requirement = Requirement {
     attribute: "roadstead.capability.shared-host",
+    value: None,
+};
+
+/// The agent blocks traffic between tasks of different VPCs.
+const VPC_ISOLATION: Requirement = Requirement {
+    attribute: "roadstead.capability.vpc",
     value: None,
 };
 
@@ -41,6 +48,7 @@ pub struct Places<'p, 'a> {
     /// The instances that fit.
     zones: Vec<(Zone<'a>, BinaryHeap<Reverse<Rank<'a>>>)>,
     group: Arc<str>,
+    subnets: SubnetPlacement,
     /// With `distinctInstance`, the instances that have a task of the group in the snapshot.
     occupied: Option<BTreeSet<&'a ContainerInstanceId>>,
     /// The instance of the first task, if volumes or `sameInstance` tie the others to it.
@@ -55,6 +63,7 @@ impl<'p, 'a> Places<'p, 'a> {
             counts: BTreeMap::new(),
             occupied: distinct.then(|| demand.kind.occupied(scratch.state, demand.cluster)),
             group: demand.kind.group(),
+            subnets: SubnetPlacement::new(scratch.state, demand.cluster, demand.subnets),
             scratch,
             demand,
             tally: Tally::default(),
@@ -174,6 +183,7 @@ impl<'p, 'a> Places<'p, 'a> {
         let lacks = own
             .into_iter()
             .chain(self.lacks_disk(instance))
+            .chain(self.lacks_subnet(instance))
             .chain(unprepared);
         let farthest = broken.chain(lacks).min();
         farthest.or_else(|| {
@@ -185,12 +195,21 @@ impl<'p, 'a> Places<'p, 'a> {
 
     /// A task whose data is on this host may start there anyway: it has nowhere else to go, and may be needed to free space.
     fn lacks_disk(&self, instance: &ContainerInstance) -> Option<Unfit> {
-        if !instance.disk_pressure {
-            return None;
+        (instance.disk_pressure && !self.is_tied()).then_some(Unfit::DiskPressure)
+    }
+
+    /// A task follows its data, even if that is outside its subnets' zones.
+    fn lacks_subnet(&self, instance: &ContainerInstance) -> Option<Unfit> {
+        if !self.subnets.allows(instance) && !self.is_tied() {
+            return Some(Unfit::OtherZone);
         }
+        (self.subnets.names_created_subnet && !VPC_ISOLATION.met_by(instance))
+            .then_some(Unfit::MissingAttribute(VPC_ISOLATION))
+    }
+
+    fn is_tied(&self) -> bool {
         let mut volumes = self.demand.volumes.iter();
-        let has_volume = volumes.any(|id| self.scratch.state.volumes.contains_key(id));
-        (!has_volume && self.pinned_to().is_none()).then_some(Unfit::DiskPressure)
+        volumes.any(|id| self.scratch.state.volumes.contains_key(id)) || self.pinned_to().is_some()
     }
 
     fn pinned_to(&self) -> Option<&'a ContainerInstanceId> {

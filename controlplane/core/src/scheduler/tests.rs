@@ -71,6 +71,7 @@ fn place(
         capacity: Vec::new(),
         constraints: Vec::new(),
         instance: None,
+        subnets: &[],
     };
     let mut places = scratch.places(&demand);
     (0..count)
@@ -112,6 +113,7 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
         capacity: Vec::new(),
         constraints: Vec::new(),
         instance: None,
+        subnets: &[],
     };
     let state = state(vec![arm, old, able]);
     let mut scratch = Scratch::new(&state);
@@ -342,6 +344,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
         capacity: Vec::new(),
         constraints: Vec::new(),
         instance: None,
+        subnets: &[],
     };
     for (home, expected) in [(Some("b"), "b"), (None, "a")] {
         let state = state_with(home);
@@ -393,6 +396,7 @@ fn a_capacity_provider_is_its_hosts_or_all_of_them() {
             capacity: capacity::groups(&state, &cluster, None, &strategy),
             constraints: Vec::new(),
             instance: None,
+            subnets: &[],
         };
         let mut scratch = Scratch::new(&state);
         let mut places = scratch.places(&demand);

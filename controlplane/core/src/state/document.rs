@@ -36,6 +36,26 @@ pub enum DocumentKind {
     LoginProvider,
     BackupSchedule,
     DrillReceipt,
+    // Since format 12. `format` relies on this order.
+    Vpc,
+    Subnet,
+    RouteTable,
+    NetworkAcl,
+    InternetGateway,
+    EgressOnlyGateway,
+    NatGateway,
+    ElasticIp,
+    VpcEndpoint,
+    KeyPair,
+    LaunchTemplate,
+    LaunchConfiguration,
+    AutoScalingGroup,
+    InstanceProfile,
+    LogStream,
+    Dashboard,
+    ExecLogging,
+    CodeDeployApplication,
+    DeploymentGroup,
 }
 
 /// A document, by its kind and its name.
@@ -106,7 +126,13 @@ impl ClusterState {
         if [DocumentKind::CertificateOrder, DocumentKind::HostedZone].contains(&id.kind) {
             self.routing_version = self.version;
         }
-        if id.kind == DocumentKind::SecurityGroup {
+        if [
+            DocumentKind::SecurityGroup,
+            DocumentKind::Subnet,
+            DocumentKind::NetworkAcl,
+        ]
+        .contains(&id.kind)
+        {
             self.security_groups_changed();
         }
         vec![Event::DocumentChanged(id)]

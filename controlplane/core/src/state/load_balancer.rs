@@ -121,7 +121,9 @@ impl ClusterState {
         }
         let changes_routing = settings.enforces_security_groups
             || before.enforces_security_groups
-            || settings.addresses != before.addresses;
+            || settings.addresses != before.addresses
+            || settings.idle_timeout_seconds() != before.idle_timeout_seconds()
+            || (settings.subnets != before.subnets && crate::network::vpc::has_subnets(self));
         changed.settings = settings;
         let mut after = self.clone();
         after.load_balancers.insert(name.clone(), Arc::new(changed));
@@ -136,7 +138,9 @@ impl ClusterState {
     /// Records that the rules or the members of a security group have changed. Routing tables list the clients that groups admit.
     pub(super) fn security_groups_changed(&mut self) {
         let mut balancers = self.load_balancers.values();
-        if balancers.any(|one| one.settings.enforces_security_groups) {
+        if balancers.any(|one| one.settings.enforces_security_groups)
+            || crate::network::vpc::has_subnets(self)
+        {
             self.routing_version = self.version;
         }
     }

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::document::{DocumentId, DocumentKind};
 use super::task::Task;
 use super::task_definition::{ContainerDefinition, tag};
+use crate::document::monitoring::LogStream;
 use crate::id::Family;
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -140,6 +142,13 @@ impl ClusterState {
         let over: Vec<String> = over.map(|(name, _)| name.clone()).collect();
         for name in over {
             self.log_groups.remove(&name);
+        }
+        let streams = LogStream::names(self, &group).map(|stream| LogStream::key(&group, stream));
+        for name in Vec::from_iter(streams) {
+            self.documents.remove(&DocumentId {
+                kind: DocumentKind::LogStream,
+                name,
+            });
         }
         let deleted = LogGroup {
             deleted_at: Some(at),

@@ -61,6 +61,14 @@ impl ClusterState {
                 if node.location != Location::default() {
                     self.network.former_nodes.insert(id.clone(), node);
                 }
+                // Alias records resolve to the addresses of the nodes.
+                if self
+                    .documents_of(super::document::DocumentKind::HostedZone)
+                    .next()
+                    .is_some()
+                {
+                    self.routing_version = self.version;
+                }
                 Ok(vec![Event::LoadBalancerNodeForgotten(id.clone())])
             }
             None => Err(Rejection::stale(format!("load balancer node {id} is gone"))),

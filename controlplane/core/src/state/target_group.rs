@@ -95,16 +95,24 @@ pub struct TargetGroupSpec {
     pub elsewhere: Elsewhere,
 }
 
-/// What AWS's clients say of a group, and nothing here needs: each task has its own port, and one network leads to all.
+/// The ports, VPC and target type that AWS's clients declare. Traffic goes to each task's own port.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Declared {
     pub port: Option<u16>,
     pub vpc: Option<String>,
     /// `instance` or `ip`.
     pub target_type: Option<String>,
-    /// Where targets are asked, which may only be the port on which they serve.
     #[serde(default)]
     pub health_check_port: Option<u16>,
+}
+
+impl Declared {
+    /// Returns the container port for health checks. The group's own port stands for each target's traffic port.
+    #[must_use]
+    pub fn separate_health_check_port(&self) -> Option<u16> {
+        self.health_check_port
+            .filter(|port| Some(*port) != self.port)
+    }
 }
 
 /// Targets that serve the same thing.

@@ -158,6 +158,9 @@ pub struct NewTaskDefinition {
     /// The limit on what a task writes outside its shared volumes and host paths.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ephemeral_storage_gib: Option<u32>,
+    /// The empty fields that an AWS client sent in `containerDefinitions`, as JSON. They are only returned to AWS clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub empty_fields: Option<String>,
 }
 
 /// A registered revision.

@@ -12,4 +12,5 @@ mod releases;
 mod running;
 mod stateful;
 mod stories;
+mod subnets;
 mod turns;

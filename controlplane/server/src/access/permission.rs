@@ -60,7 +60,7 @@ impl Denial {
         let forbidden = |code, text| Fault::new(code, text).with_status(StatusCode::FORBIDDEN);
         match protocol {
             Protocol::Json | Protocol::Cbor => Fault::new("AccessDeniedException", self.message),
-            Protocol::Query => forbidden("AccessDenied", self.message),
+            Protocol::Query | Protocol::RestXml => forbidden("AccessDenied", self.message),
             Protocol::Ec2 => forbidden("UnauthorizedOperation", self.message),
         }
     }

@@ -2,9 +2,12 @@
 
 pub(super) mod acm;
 pub(super) mod application_autoscaling;
+mod autoscaling;
 pub(super) mod cloud_map;
 pub(super) mod cloudwatch;
+pub(super) mod code_deploy;
 pub(super) mod daemon;
+mod dashboard;
 pub(super) mod ec2;
 pub(crate) mod ecr;
 pub(crate) mod ecs;
@@ -12,6 +15,7 @@ pub(super) mod elb;
 pub(super) mod iam;
 pub(super) mod logs;
 pub(super) mod metric_data;
+pub(super) mod route53;
 pub(super) mod secretsmanager;
 pub(super) mod ssm;
 pub(crate) mod sts;
@@ -40,6 +44,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     iam::user::credential::OPERATIONS,
     iam::managed_policy::OPERATIONS,
     iam::identity_provider::OPERATIONS,
+    iam::instance_profile::OPERATIONS,
     sts::OPERATIONS,
     logs::OPERATIONS,
     secretsmanager::OPERATIONS,
@@ -56,5 +61,9 @@ pub(super) static OPERATIONS: &[Sections] = &[
     application_autoscaling::OPERATIONS,
     cloudwatch::OPERATIONS,
     metric_data::OPERATIONS,
+    dashboard::OPERATIONS,
     cloud_map::OPERATIONS,
+    route53::OPERATIONS,
+    code_deploy::OPERATIONS,
+    autoscaling::OPERATIONS,
 ];

@@ -34,6 +34,8 @@ pub(crate) struct RequestContext {
     pub(crate) address: String,
     /// Names the caller in logs, also when another server has forwarded the call.
     pub(crate) peer: String,
+    /// The empty fields of a task definition, which the handler's request type cannot represent.
+    pub(crate) empty_fields: Option<String>,
 }
 
 impl RequestContext {
@@ -44,6 +46,7 @@ impl RequestContext {
             dialect: Dialect::Native,
             address: String::new(),
             peer,
+            empty_fields: None,
         }
     }
 }

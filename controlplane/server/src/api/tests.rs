@@ -9,6 +9,8 @@ mod logs;
 mod metric_data;
 mod permissions;
 mod regions;
+mod route53;
 mod server;
 mod service_revision;
 mod shared_ports;
+mod vpcs;

@@ -1,7 +1,7 @@
 //! Certificates, without their keys: those never leave the control plane but for load balancers.
 
 use roadstead_core::document;
-use roadstead_core::document::acme::Order;
+use roadstead_core::document::acme::{KEY_ALGORITHM, Order};
 use roadstead_core::state::certificate::Certificate;
 use roadstead_core::{ClusterState, Rejection, Timestamp};
 use roadstead_proto::acm;
@@ -24,10 +24,32 @@ pub(crate) fn detail(
         true => "ISSUED",
     };
     let kind = order.as_ref().map_or("IMPORTED", |_| "AMAZON_ISSUED");
+    let dns = order.as_ref().and_then(|order| order.dns.as_ref());
+    // An authority may reorder the names, and Terraform would then replace the certificate.
+    let domains = dns
+        .and(order.as_ref())
+        .map_or(&certificate.domains, |order| &order.domains);
     Ok(acm::CertificateDetail {
         certificate_arn: Some(arns.certificate(&certificate.id)),
-        domain_name: certificate.domains.first().cloned(),
-        subject_alternative_names: certificate.domains.clone(),
+        domain_name: domains.first().cloned(),
+        subject_alternative_names: domains.clone(),
+        domain_validation_options: dns
+            .iter()
+            .flat_map(|_| domains)
+            .map(|domain| validation(domain, issued))
+            .collect(),
+        key_algorithm: dns.map(|dns| {
+            dns.key_algorithm
+                .as_deref()
+                .unwrap_or(KEY_ALGORITHM)
+                .to_owned()
+        }),
+        options: dns.map(|_| acm::CertificateOptions {
+            certificate_transparency_logging_preference: Some("ENABLED".to_owned()),
+        }),
+        issued_at: dns
+            .filter(|_| issued)
+            .map(|_| seconds(certificate.imported_at)),
         subject: issued.then(|| certificate.subject.clone()),
         issuer: issued.then(|| certificate.issuer.clone()),
         imported_at: issued.then(|| seconds(certificate.imported_at)),
@@ -36,12 +58,37 @@ pub(crate) fn detail(
         not_after: issued.then(|| seconds(certificate.not_after)),
         in_use_by: users.map(|one| arns.listener(&one.id)).collect(),
         r#type: Some(kind.to_owned()),
+        failure_reason: None,
         order: order.map(|order| acm::Order {
             next_attempt_at: Some(seconds(order.due)),
             failures: Some(order.failures),
             failure: order.failure,
         }),
     })
+}
+
+/// Projects create this record, but ACME uses a TXT record that Roadstead publishes itself. As in ACM, a wildcard shares the record of
+/// its parent name.
+fn validation(domain: &str, issued: bool) -> acm::DomainValidation {
+    let base = domain.trim_start_matches("*.");
+    let label = roadstead_core::arn::name_id(base);
+    acm::DomainValidation {
+        domain_name: Some(domain.to_owned()),
+        validation_method: Some("DNS".to_owned()),
+        validation_status: Some(
+            if issued {
+                "SUCCESS"
+            } else {
+                "PENDING_VALIDATION"
+            }
+            .to_owned(),
+        ),
+        resource_record: Some(acm::ValidationRecord {
+            name: Some(format!("_{label}.{base}.")),
+            r#type: Some("CNAME".to_owned()),
+            value: Some(format!("_{label}.acm-validations.invalid.")),
+        }),
+    }
 }
 
 /// Describes a certificate in a list.

@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+use hickory_proto::rr::rdata::{CNAME, NS, TXT};
+use hickory_proto::rr::{Name, RData};
+use hickory_proto::serialize::binary::BinEncodable as _;
 use roadstead_core::Rejection;
 use roadstead_core::document::zone::{Record, Zone};
 use roadstead_proto::console as wire;
@@ -23,6 +26,28 @@ pub(crate) fn host_name(text: &str) -> Result<String, Rejection> {
         ),
     )?;
     Ok(name.to_ascii_lowercase())
+}
+
+/// Like [`host_name`], but the first label may be `*`.
+pub(crate) fn wildcard_name(text: &str) -> Result<String, Rejection> {
+    match text.strip_prefix("*.") {
+        Some(parent) => Ok(format!("*.{}", host_name(parent)?)),
+        None => host_name(text),
+    }
+}
+
+/// Returns the number of a record's type, and its data in DNS's wire format.
+pub(crate) fn encode(record: &Record) -> Result<(u16, Vec<u8>), Box<dyn std::error::Error>> {
+    let value = record.value.as_str();
+    let name = || Name::from_labels(value.split('.').map(str::as_bytes));
+    let data = match record.r#type.as_str() {
+        "CNAME" => RData::CNAME(CNAME(name()?)),
+        "NS" => RData::NS(NS(name()?)),
+        "TXT" if value.is_empty() => RData::TXT(TXT::try_from(String::new())?),
+        "TXT" => RData::TXT(TXT::try_new(value.as_bytes().chunks(255))?),
+        other => RData::try_from_str(other.parse()?, value)?,
+    };
+    Ok((data.record_type().into(), data.to_bytes()?))
 }
 
 pub(crate) fn require(holds: bool, why: &str) -> Result<(), Rejection> {

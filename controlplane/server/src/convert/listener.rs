@@ -17,7 +17,14 @@ pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> el
         load_balancer_arn: Some(arns.load_balancer(&balancer.name)),
         load_balancer_name: Some(balancer.name.to_string()),
         created_time: Some(seconds(balancer.created_at)),
-        r#type: Some("application".to_owned()),
+        r#type: Some(
+            if settings.is_network {
+                "network"
+            } else {
+                "application"
+            }
+            .to_owned(),
+        ),
         state: Some(elb::LoadBalancerState {
             code: Some("active".to_owned()),
         }),

@@ -70,10 +70,13 @@ impl Wanted<'_> {
         match self.protocol {
             None | Some("HTTP") => self.plain(ListenerProtocol::Http),
             Some("TCP") => self.plain(ListenerProtocol::Tcp),
-            Some("HTTPS") => Ok(ListenerProtocol::Https(Tls {
-                certificates: self.default_certificate()?,
-                client_authority: self.client_authority()?.flatten(),
-            })),
+            Some(name @ ("HTTPS" | "TLS")) => secured(
+                name,
+                Tls {
+                    certificates: self.default_certificate()?,
+                    client_authority: self.client_authority()?.flatten(),
+                },
+            ),
             Some(other) => Err(unknown(other)),
         }
     }
@@ -93,8 +96,10 @@ impl Wanted<'_> {
                 let plain = self.plain(ListenerProtocol::Tcp)?;
                 Ok((plain != *known).then_some(plain))
             }
-            ("HTTPS", ListenerProtocol::Http | ListenerProtocol::Tcp) => self.create().map(Some),
-            ("HTTPS", ListenerProtocol::Https(tls)) => {
+            ("HTTPS" | "TLS", ListenerProtocol::Http | ListenerProtocol::Tcp) => {
+                self.create().map(Some)
+            }
+            ("HTTPS" | "TLS", ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls)) => {
                 let mut changed = tls.clone();
                 if !self.certificates.is_empty() {
                     let default = self.default_certificate()?;
@@ -107,7 +112,7 @@ impl Wanted<'_> {
                 if let Some(authority) = self.client_authority()? {
                     changed.client_authority = authority;
                 }
-                Ok((changed != *tls).then_some(ListenerProtocol::Https(changed)))
+                Ok(Some(secured(protocol, changed)?).filter(|changed| changed != known))
             }
             (other, _) => Err(unknown(other)),
         }
@@ -160,9 +165,19 @@ impl Wanted<'_> {
     }
 }
 
+fn secured(protocol: &str, tls: Tls) -> Result<ListenerProtocol, Rejection> {
+    match protocol {
+        "TLS" if tls.client_authority.is_some() => Err(Rejection::validation(
+            "mutualAuthentication needs the protocol HTTPS",
+        )),
+        "TLS" => Ok(ListenerProtocol::Tls(tls)),
+        _ => Ok(ListenerProtocol::Https(tls)),
+    }
+}
+
 fn unknown(protocol: &str) -> Rejection {
     Rejection::validation(format!(
-        "protocol '{protocol}' is not supported; use HTTP, HTTPS or TCP"
+        "protocol '{protocol}' is not supported; use HTTP, HTTPS, TCP or TLS"
     ))
 }
 

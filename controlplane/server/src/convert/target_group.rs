@@ -93,10 +93,10 @@ pub(crate) fn changed(
         ));
     }
     if let Some(port) = changes.health_check_port.as_deref() {
-        let own = spec.declared.port.filter(|own| own.to_string() == port);
+        let own = port.parse().ok().filter(|port| *port != 0);
         if own.is_none() && port != TRAFFIC_PORT {
             return Err(Rejection::validation(format!(
-                "healthCheckPort '{port}' is not supported; use {TRAFFIC_PORT}"
+                "healthCheckPort '{port}' must be 1 to 65535, or {TRAFFIC_PORT}"
             )));
         }
         spec.declared.health_check_port = own;

@@ -89,6 +89,7 @@ pub(crate) fn from_request(
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
         // A missing or negative size becomes 0, which validation rejects.
+        empty_fields: None,
         ephemeral_storage_gib: ephemeral_storage
             .map(|one| u32::try_from(one.size_in_gi_b()).unwrap_or(0)),
     })

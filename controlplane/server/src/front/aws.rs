@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod compatibility;
 mod compression;
+mod empty_fields;
 
 use std::net::SocketAddr;
 
@@ -38,6 +39,9 @@ pub(super) async fn respond_to(
     head: &Parts,
     body: Result<Vec<u8>, Fault>,
 ) -> Response<Vec<u8>> {
+    if let Some(rejection) = roadstead_wire::foreign::rejection(head) {
+        return rejection;
+    }
     let request_id = id::request();
     let protocol = protocol::of(head);
     let (mut call, mut is_logged) = (None, false);
@@ -63,6 +67,7 @@ pub(super) async fn respond_to(
             dialect: Dialect::Aws,
             address: address(&head.headers, from),
             peer,
+            empty_fields: empty_fields::collect(&asked.input)?,
         };
         let call = JsonCall {
             operation,
@@ -76,7 +81,8 @@ pub(super) async fn respond_to(
                 None => api.read().await?,
             }),
         };
-        call.run(api).await
+        let response = call.run(api).await?;
+        Ok(empty_fields::restore(api, operation.name, &response).unwrap_or(response))
     };
     let outcome = outcome.await;
     if let (false, Err(fault)) = (is_logged, &outcome) {

@@ -223,7 +223,7 @@ impl Reason {
         };
         match protocol {
             Protocol::Json | Protocol::Cbor => Fault::new(json, message),
-            Protocol::Query | Protocol::Ec2 => {
+            Protocol::Query | Protocol::Ec2 | Protocol::RestXml => {
                 Fault::new(form, message).with_status(StatusCode::FORBIDDEN)
             }
         }

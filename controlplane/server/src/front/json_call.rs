@@ -105,6 +105,7 @@ fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
             Some(Service::Acm | Service::Ssm | Service::ApplicationAutoScaling),
             "ValidationError",
         ) => "ValidationException",
+        (Some(Service::Route53), "ValidationError" | "InvalidParameterException") => "InvalidInput",
         _ => return fault,
     };
     Fault {

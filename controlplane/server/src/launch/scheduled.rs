@@ -50,6 +50,6 @@ fn checked(
     let wanted = Wanted::read(request)?;
     state.active_cluster(&wanted.cluster)?;
     let definition = &state.task_definitions[&resolve(state, wanted.definition.as_deref())?];
-    wanted.check_overrides(definition)?;
+    wanted.check(state, definition)?;
     Ok((wanted, definition))
 }

@@ -23,6 +23,7 @@ pub(super) fn of(state: &ClusterState) -> Names {
     let mut names = Names {
         zones: OWN_ZONES.map(str::to_owned).into(),
         ttl_seconds: TTL.as_secs(),
+        private_zones: super::private_zones::from_state(state),
         ..Names::default()
     };
     let mut scopes = BTreeMap::new();

@@ -9,14 +9,17 @@ mod listeners;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use roadstead_core::ClusterState;
+use roadstead_core::document::vpc::derived_id;
+use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task_definition::NetworkMode;
 use roadstead_proto::agent::security_group_rule::Peer;
-use roadstead_proto::agent::{GuardedTask, SecurityGroup, SecurityGroupRule};
+use roadstead_proto::agent::{GuardedTask, SecurityGroup, SecurityGroupRule, Vpc};
 
 use super::report;
 use in_force::{TCP, WHOLE_VPC, in_force};
@@ -24,18 +27,24 @@ use in_force::{TCP, WHOLE_VPC, in_force};
 pub(super) struct SecurityGroups {
     default: String,
     rules: BTreeMap<String, Vec<SecurityGroupRule>>,
+    /// By the ID of a group or a subnet.
     members: BTreeMap<String, BTreeSet<Ipv4Addr>>,
     load_balancers: BTreeSet<Ipv4Addr>,
     hosts: BTreeSet<Ipv4Addr>,
+    subnets: Arc<Subnets>,
+    vpc_tasks: BTreeMap<String, Vec<Ipv4Addr>>,
 }
 
 impl SecurityGroups {
     pub(super) fn of(state: &ClusterState) -> Self {
-        let (default, rules) = in_force(state);
+        let subnets = Arc::new(Subnets::from_state(state));
+        let default_vpc = &subnets.default_vpc;
         let load_balancers = nodes::sources(state);
         let mut groups = Self {
-            default,
-            rules,
+            default: derived_id("sg", default_vpc),
+            rules: in_force(state, &subnets),
+            vpc_tasks: subnets.task_addresses(state),
+            subnets: Arc::clone(&subnets),
             members: BTreeMap::new(),
             load_balancers: load_balancers.clone(),
             hosts: BTreeSet::new(),
@@ -46,25 +55,57 @@ impl SecurityGroups {
             .filter(|one| one.status != InstanceStatus::Inactive);
         for address in instances.filter_map(|one| one.address.parse().ok()) {
             groups.hosts.insert(address);
-            groups.join(&[], address);
+            groups.join(default_vpc, &[], address);
         }
         for host in state.members() {
-            groups.join(&[], host.subnet.gateway());
-            groups.join(&[], host.subnet.bridge());
+            groups.join(default_vpc, &[], host.subnet.gateway());
+            groups.join(default_vpc, &[], host.subnet.bridge());
             for task in state.live_tasks_on(&host.instance.id) {
                 if let Some(address) = task.assigned_address {
-                    groups.join(&task.settings.security_groups, address);
+                    groups.join(
+                        subnets.vpc(&task.settings.subnets),
+                        &task.settings.security_groups,
+                        address,
+                    );
+                    if let Some(subnet) = subnets.of_task(task, host.instance) {
+                        groups.add_member(subnet.id.clone(), address);
+                    }
                 }
             }
         }
-        // Every node serves every load balancer, so it is in the groups of all.
+        // Every node serves every load balancer, so it is in the groups and subnets of all.
         for address in load_balancers {
-            groups.join(&[], address);
-            for balancer in state.load_balancers.values() {
-                groups.join(&balancer.settings.security_groups, address);
+            groups.join(default_vpc, &[], address);
+            for settings in state
+                .load_balancers
+                .values()
+                .map(|balancer| &balancer.settings)
+            {
+                groups.join(
+                    subnets.vpc(&settings.subnets),
+                    &settings.security_groups,
+                    address,
+                );
+                for subnet in subnets.named(&settings.subnets) {
+                    groups.add_member(subnet.id.clone(), address);
+                }
             }
         }
         groups
+    }
+
+    /// Returns the tasks of each VPC, unless there is nothing to isolate.
+    pub(super) fn vpcs(&self) -> BTreeMap<String, Vpc> {
+        let vpcs = self.vpc_tasks.iter().filter(|_| self.vpc_tasks.len() > 1);
+        vpcs.map(|(id, tasks)| {
+            (
+                id.clone(),
+                Vpc {
+                    tasks: tasks.iter().map(|task| task.to_bits()).collect(),
+                },
+            )
+        })
+        .collect()
     }
 
     /// Returns the tasks of a host, and of each group what their rules need.
@@ -74,12 +115,20 @@ impl SecurityGroups {
         host: &Member,
     ) -> (Vec<GuardedTask>, BTreeMap<String, SecurityGroup>) {
         let tasks = state.live_tasks_on(&host.instance.id).filter_map(|task| {
+            let address = task.assigned_address?.into();
+            let vpc = self.subnets.vpc(&task.settings.subnets);
+            let mut groups = self.effective(vpc, &task.settings.security_groups);
+            if self
+                .subnets
+                .of_task(task, host.instance)
+                .is_some_and(|subnet| self.subnets.is_closed(subnet))
+            {
+                groups.clear();
+            }
             Some(GuardedTask {
-                address: task.assigned_address?.into(),
-                security_groups: self
-                    .effective(&task.settings.security_groups)
-                    .into_iter()
-                    .collect(),
+                address,
+                security_groups: Vec::from_iter(groups),
+                vpc: vpc.to_owned(),
             })
         });
         let tasks: Vec<GuardedTask> = tasks.collect();
@@ -119,7 +168,8 @@ impl SecurityGroups {
         let (name, named) = (&service.id.service, service.spec.settings.security_groups());
         let unknown = named.iter().filter(|id| !self.rules.contains_key(*id));
         let unknown = unknown.map(|id| format!("Service {name} names security group {id:?}, which does not exist; the default group acts in its place."));
-        let groups = Vec::from_iter(self.effective(named));
+        let subnets = service.spec.settings.subnets();
+        let groups = Vec::from_iter(self.effective(self.subnets.vpc(subnets), named));
         let ports = service
             .spec
             .load_balancers
@@ -134,7 +184,14 @@ impl SecurityGroups {
                 groups.join(", ")
             )
         });
-        unknown.chain(closed).collect()
+        unknown
+            .chain(closed)
+            .chain(acl_problem(
+                &self.subnets,
+                subnets,
+                &format!("service {name}"),
+            ))
+            .collect()
     }
 
     fn lets_load_balancers_in(&self, groups: &[String], port: u16) -> bool {
@@ -158,27 +215,38 @@ impl SecurityGroups {
         })
     }
 
-    fn join(&mut self, named: &[String], address: Ipv4Addr) {
-        for id in self
-            .effective(named)
-            .into_iter()
-            .chain([WHOLE_VPC.to_owned()])
-        {
-            self.members.entry(id).or_default().insert(address);
+    fn join(&mut self, vpc: &str, named: &[String], address: Ipv4Addr) {
+        let whole = (vpc == self.subnets.default_vpc).then(|| WHOLE_VPC.to_owned());
+        for id in self.effective(vpc, named).into_iter().chain(whole) {
+            self.add_member(id, address);
         }
     }
 
-    fn effective(&self, named: &[String]) -> BTreeSet<String> {
+    fn add_member(&mut self, id: String, address: Ipv4Addr) {
+        self.members.entry(id).or_default().insert(address);
+    }
+
+    fn effective(&self, vpc: &str, named: &[String]) -> BTreeSet<String> {
+        let default = || derived_id("sg", vpc);
         let known = named.iter().map(|id| {
             if self.rules.contains_key(id) {
-                id
+                id.clone()
             } else {
-                &self.default
+                default()
             }
         });
-        known
-            .chain(named.is_empty().then_some(&self.default))
-            .cloned()
-            .collect()
+        known.chain(named.is_empty().then(default)).collect()
     }
+}
+
+/// Reports a network ACL that blocks one of the subnets of `owner`.
+fn acl_problem(subnets: &Subnets, ids: &[String], owner: &str) -> Option<String> {
+    let subnet = subnets
+        .named(ids)
+        .find(|subnet| subnets.is_closed(subnet))?;
+    Some(format!(
+        "Network ACL {} blocks all traffic of {owner} in {}. Add an inbound and an outbound entry that allow all traffic.",
+        subnet.network_acl_id(),
+        subnet.id
+    ))
 }

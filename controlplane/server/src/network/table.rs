@@ -26,19 +26,29 @@ const PRIVATE: [&str; 7] = [
 pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
     let node = state.load_balancer_nodes.get(node);
     let host = node.and_then(|node| nodes::host_of(state, node));
-    if let Some(host) = host {
-        for target in table
-            .target_groups
-            .iter_mut()
-            .flat_map(|group| &mut group.targets)
-        {
-            if let Some(own) = own_address(state, &host, target) {
-                (target.address, target.port) = own;
-            }
+    for target in table
+        .target_groups
+        .iter_mut()
+        .flat_map(|group| &mut group.targets)
+    {
+        if let Some(own) = host.and_then(|host| own_address(state, &host, target)) {
+            (target.address, target.port) = own;
+        } else if let Some(port) = published_health_check_port(state, target) {
+            target.health_check_port = port.into();
         }
     }
     keep_internal(table, state);
     SecurityGroups::restrict_listeners(table, state, host.as_ref());
+}
+
+fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<u16> {
+    let port = u16::try_from(target.health_check_port)
+        .ok()
+        .filter(|port| *port != 0)?;
+    let task = state.tasks.get(&TaskId::new(&target.target_id))?;
+    task.containers
+        .iter()
+        .find_map(|container| task.host_port(&container.name, port))
 }
 
 /// Returns the task's own address and port, where the node's host reaches them.

@@ -56,6 +56,7 @@ impl<'a> Views<'a> {
             translations: self.translations.for_host(host),
             tasks,
             security_groups,
+            vpcs: self.groups.vpcs(),
             host_ports: self.groups.host_ports(state, host),
             names: Some(names::for_host(self.names.clone(), state, host)),
         }

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use roadstead_core::arn::Arns;
 use roadstead_core::document::acme::{Challenge, Method, Order};
+use roadstead_core::document::zone::Zone;
 use roadstead_core::id::{DeploymentId, NodeId, TargetGroupName, TaskId};
+use roadstead_core::network::zones;
 use roadstead_core::state::load_balancer::{Listener, ListenerProtocol};
 use roadstead_core::state::service::Counts;
 use roadstead_core::state::target_group::{Stickiness, TargetHealthCheck};
@@ -13,7 +16,9 @@ use roadstead_core::targets::{self, GroupTargets};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Rejection, arn};
+use roadstead_proto::console::DnsRecord;
 use roadstead_proto::lb;
+use sha2::{Digest as _, Sha256};
 use tonic::Status;
 
 use super::load_balancer_rule;
@@ -30,7 +35,10 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
         control_plane_id: state.identity.control_plane_id.clone(),
         listeners: listeners
             .into_iter()
-            .map(|one| listener(&arns, &weights.in_force(one)))
+            .map(|one| lb::Listener {
+                idle_timeout_seconds: idle_timeout(state, one).unwrap_or(0),
+                ..listener(&arns, &weights.in_force(one))
+            })
             .collect(),
         target_groups: targets::groups(state)
             .into_iter()
@@ -44,13 +52,23 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
 
 /// Adds the zones, and the answers to the challenges of certificate authorities.
 pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Result<(), Rejection> {
-    table.zones = document::all(state)?
+    table.zones = zones::public(state)?
         .into_iter()
         .map(crate::convert::dns::to_proto)
         .collect();
     let orders = document::all::<Order>(state)?.into_iter();
     for challenge in orders.flat_map(|order| order.challenges) {
         match challenge.method {
+            Method::Dns => {
+                let apex = Zone::hosting(state, &challenge.domain);
+                if let Some(zone) = table
+                    .zones
+                    .iter_mut()
+                    .find(|zone| zone.name.as_deref() == apex)
+                {
+                    zone.records.push(challenge_record(&challenge));
+                }
+            }
             Method::Http => {
                 let listeners = table.listeners.iter_mut();
                 for listener in listeners.filter(|one| one.protocol == "HTTP") {
@@ -66,6 +84,17 @@ pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Resu
     Ok(())
 }
 
+/// RFC 8555, section 8.4.
+fn challenge_record(challenge: &Challenge) -> DnsRecord {
+    DnsRecord {
+        name: Some(format!("_acme-challenge.{}", challenge.domain)),
+        r#type: Some("TXT".to_owned()),
+        value: Some(BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&challenge.key_authorization))),
+        ttl: Some(1),
+        ..DnsRecord::default()
+    }
+}
+
 fn challenge_rule(challenge: &Challenge) -> lb::Rule {
     lb::Rule {
         host_patterns: vec![challenge.domain.clone()],
@@ -77,6 +106,14 @@ fn challenge_rule(challenge: &Challenge) -> lb::Rule {
         }),
         ..lb::Rule::default()
     }
+}
+
+fn idle_timeout(state: &ClusterState, listener: &Listener) -> Option<u32> {
+    let balancer = state.load_balancers.get(&listener.id.load_balancer)?;
+    balancer
+        .settings
+        .idle_timeout_seconds()
+        .filter(|_| listener.protocol.is_http())
 }
 
 fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
@@ -93,7 +130,7 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
     let certificates = listener.protocol.certificates().iter();
     let client_authority = match &listener.protocol {
         ListenerProtocol::Http | ListenerProtocol::Tcp => None,
-        ListenerProtocol::Https(tls) => tls.client_authority.clone(),
+        ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls) => tls.client_authority.clone(),
     };
     let attributes = &listener.attributes;
     lb::Listener {
@@ -114,7 +151,15 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
 }
 
 fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
+    // `network::table` replaces a container port with its host port where that is needed.
+    let health_check_port = found
+        .group
+        .spec
+        .declared
+        .separate_health_check_port()
+        .map_or(0, u32::from);
     let targets = found.targets.into_iter().map(|target| lb::Target {
+        health_check_port,
         target_id: target.task.to_string(),
         address: target.address,
         port: u32::from(target.port),
@@ -129,12 +174,16 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
     });
     let spec = &found.group.spec;
     let elsewhere = &spec.elsewhere;
-    let remote = elsewhere.remote.iter().map(|address| lb::Target {
-        target_id: address.to_string(),
-        address: address.ip().to_string(),
-        port: address.port().into(),
-        ..lb::Target::default()
-    });
+    let remote = elsewhere
+        .remote
+        .union(&elsewhere.registered)
+        .map(|address| lb::Target {
+            health_check_port,
+            target_id: address.to_string(),
+            address: address.ip().to_string(),
+            port: address.port().into(),
+            ..lb::Target::default()
+        });
     let failover = elsewhere.failover.as_ref();
     lb::TargetGroup {
         target_group_arn: arns.target_group(&found.group.name),

@@ -30,6 +30,8 @@ pub enum ListenerProtocol {
     Https(Tls),
     /// Passes connections on as they are.
     Tcp,
+    /// Decrypts connections, and passes their bytes on.
+    Tls(Tls),
 }
 
 impl ListenerProtocol {
@@ -40,7 +42,13 @@ impl ListenerProtocol {
             Self::Http => "HTTP",
             Self::Https(_) => "HTTPS",
             Self::Tcp => "TCP",
+            Self::Tls(_) => "TLS",
         }
+    }
+
+    #[must_use]
+    pub fn is_http(&self) -> bool {
+        matches!(self, Self::Http | Self::Https(_))
     }
 
     /// Returns the certificates, the default one first.
@@ -48,7 +56,7 @@ impl ListenerProtocol {
     pub fn certificates(&self) -> &[CertificateId] {
         match self {
             Self::Http | Self::Tcp => &[],
-            Self::Https(tls) => &tls.certificates,
+            Self::Https(tls) | Self::Tls(tls) => &tls.certificates,
         }
     }
 }
@@ -56,7 +64,17 @@ impl ListenerProtocol {
 impl ClusterState {
     /// Checks that what a listener speaks goes with its rules and its target groups.
     pub(super) fn check_fits(&self, listener: &Listener) -> Result<(), Rejection> {
-        let is_tcp = listener.protocol == ListenerProtocol::Tcp;
+        let is_tcp = !listener.protocol.is_http();
+        if !is_tcp
+            && self
+                .load_balancers
+                .get(&listener.id.load_balancer)
+                .is_some_and(|balancer| balancer.settings.is_network)
+        {
+            return Err(Rejection::validation(
+                "the listeners of a network load balancer must use TCP or TLS",
+            ));
+        }
         let rules = listener.rules.iter().map(|(_, rule)| rule);
         let actions = rules.clone().map(|rule| &rule.action);
         let actions = actions.chain([&listener.default]);
@@ -113,13 +131,16 @@ impl ClusterState {
     }
 
     pub(super) fn check_protocol(&self, protocol: &ListenerProtocol) -> Result<(), Rejection> {
-        let ListenerProtocol::Https(tls) = protocol else {
+        let (ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls)) = protocol else {
             return Ok(());
         };
         if tls.certificates.is_empty() {
             return Err(Rejection::new(
                 Exception::CertificateNotFound,
-                "A certificate must be specified for HTTPS listeners",
+                format!(
+                    "A certificate must be specified for {} listeners",
+                    protocol.name()
+                ),
             ));
         }
         if tls.certificates.len() > MOST_CERTIFICATES {
@@ -185,7 +206,8 @@ impl ClusterState {
         change: impl FnOnce(&mut Vec<CertificateId>) -> Result<(), Rejection>,
     ) -> Result<Vec<Event>, Rejection> {
         let mut changed = self.listener(id)?.as_ref().clone();
-        let ListenerProtocol::Https(tls) = &mut changed.protocol else {
+        let (ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls)) = &mut changed.protocol
+        else {
             return Err(Rejection::validation(format!(
                 "the listener on port {} speaks {} and has no certificates",
                 changed.port,

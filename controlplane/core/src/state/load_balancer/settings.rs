@@ -12,6 +12,7 @@ const MOST_NAMES: usize = 50;
 const MOST_ATTRIBUTES: usize = 50;
 const LONGEST: usize = 1024;
 const MAX_ADDRESSES: usize = 16;
+const IDLE_TIMEOUT: &str = "idle_timeout.timeout_seconds";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadBalancerSettings {
@@ -21,6 +22,9 @@ pub struct LoadBalancerSettings {
     #[serde(default)]
     pub enforces_security_groups: bool,
     pub internal: bool,
+    /// Whether its type is `network` instead of `application`.
+    #[serde(default)]
+    pub is_network: bool,
     pub ip_address_type: Option<String>,
     /// Those that somebody has set, by their names in ELB.
     pub attributes: BTreeMap<String, String>,
@@ -55,6 +59,19 @@ impl LoadBalancerSettings {
             )));
         }
         Ok(())
+    }
+
+    /// `None` leaves the timeouts to each node's configuration.
+    #[must_use]
+    pub fn idle_timeout_seconds(&self) -> Option<u32> {
+        self.attributes.get(IDLE_TIMEOUT)?.parse().ok()
+    }
+
+    /// Returns the keys of the changed attributes that are only stored.
+    pub fn attributes_without_effect(&self) -> impl Iterator<Item = &String> {
+        self.attributes
+            .keys()
+            .filter(|key| !["deletion_protection.enabled", IDLE_TIMEOUT].contains(&key.as_str()))
     }
 
     /// Whether somebody has asked that it is not deleted.

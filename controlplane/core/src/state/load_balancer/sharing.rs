@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Condition, Listener, ListenerProtocol, LoadBalancer};
+use super::{Condition, Listener, LoadBalancer};
 use crate::Rejection;
 use crate::id::{CertificateId, LoadBalancerName};
 use crate::network::names;
@@ -165,6 +165,7 @@ impl ClusterState {
     #[must_use]
     pub fn shared_port_problems(&self) -> Vec<String> {
         let mut problems = BTreeSet::new();
+        let aliases = crate::network::zones::names_pointing_to_balancers(self);
         for (name, balancer) in &self.load_balancers {
             problems.extend(self.port_conflicts(name));
             let hidden = self
@@ -184,7 +185,10 @@ impl ClusterState {
                     .iter()
                     .any(|one| one.hosts.contains(name) || one.certificates.contains_key(name))
             };
-            if claims.hosts.len() == 1 && claims.certificates.keys().all(is_taken) {
+            if claims.hosts.len() == 1
+                && claims.certificates.keys().all(is_taken)
+                && !aliases.values().any(|target| target == name)
+            {
                 problems.insert(format!(
                     "Load balancer {name} shares port {} with an older one and has no public host name of its own, so clients outside the cluster \
                      reach the older one. Run `ctl setting set load-balancer-domain DOMAIN`, or add a host rule.",
@@ -238,7 +242,7 @@ impl ClusterState {
             balancer.is_some_and(|one| one.settings.internal)
         };
         let protocols = [one.protocol.name(), other.protocol.name()];
-        if one.protocol == ListenerProtocol::Tcp || other.protocol == ListenerProtocol::Tcp {
+        if !one.protocol.is_http() || !other.protocol.is_http() {
             Some("a TCP connection has no host name".to_owned())
         } else if protocols[0] != protocols[1] {
             Some(format!(

@@ -52,8 +52,10 @@ pub struct ServiceSettings {
     pub capacity_providers: Vec<CapacityProvider>,
     pub platform_version: Option<String>,
     pub network_configuration: Option<NetworkConfiguration>,
-    /// Whether the user has named ECS as the deployment controller; there is no other.
+    /// Whether the user has named a deployment controller.
     pub names_controller: bool,
+    /// Whether the controller is `CODE_DEPLOY`, which lets a deployment group deploy the service.
+    pub uses_code_deploy: bool,
     /// Whether the placement strategy is the user's own.
     pub names_placement_strategy: bool,
     pub managed_tags: Option<bool>,
@@ -65,6 +67,9 @@ pub struct ServiceSettings {
     pub scheduling: Scheduling,
     pub registries: Vec<ServiceRegistry>,
     pub service_connect: Option<ServiceConnect>,
+    /// The role with which ECS would register targets. Roadstead needs none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
 }
 
 /// What an update changes for tasks that begin from then on; `None` leaves it as it is.
@@ -105,6 +110,12 @@ impl ServiceSettings {
     pub fn security_groups(&self) -> &[String] {
         let network = self.network_configuration.as_ref();
         network.map_or(&[], |network| &network.security_groups)
+    }
+
+    #[must_use]
+    pub fn subnets(&self) -> &[String] {
+        let network = self.network_configuration.as_ref();
+        network.map_or(&[], |network| &network.subnets)
     }
 
     /// Returns the settings after an update.
@@ -148,6 +159,7 @@ impl ServiceSettings {
                     .placement_constraints
                     .contains(&Constraint::DistinctInstance),
             security_groups: self.security_groups().to_vec(),
+            subnets: self.subnets().to_vec(),
             ..TaskSettings::default()
         }
     }

@@ -1,4 +1,4 @@
-//! Requests that do not go to a group's own tasks: to the load balancers of another region, or to another group.
+//! Requests that do not go to a group's own tasks: to registered addresses, to another region, or to another group.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -11,6 +11,7 @@ use crate::state::ClusterState;
 use crate::{Exception, Rejection};
 
 const MOST_ADDRESSES: usize = 32;
+const MAX_REGISTERED: usize = 1000;
 
 /// Where a group leads, other than to tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,9 @@ pub struct Elsewhere {
     pub health_check_host: String,
     /// It takes the requests while no target of this group is healthy.
     pub failover: Option<TargetGroupName>,
+    /// Targets from `RegisterTargets`. They share the group's traffic with its tasks.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub registered: BTreeSet<SocketAddr>,
 }
 
 impl ClusterState {
@@ -35,8 +39,19 @@ impl ClusterState {
             )))
         };
         let Elsewhere {
-            remote, failover, ..
+            remote,
+            failover,
+            registered,
+            ..
         } = &spec.elsewhere;
+        if registered.len() > MAX_REGISTERED {
+            return refuse(&format!(
+                "can have at most {MAX_REGISTERED} registered targets"
+            ));
+        }
+        if !registered.is_empty() && !remote.is_empty() {
+            return refuse("cannot have both registered targets and remote addresses");
+        }
         if remote.is_empty() && failover.is_none() {
             return Ok(());
         }

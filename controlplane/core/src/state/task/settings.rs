@@ -43,6 +43,8 @@ pub struct TaskSettings {
     pub replaces: Option<TaskId>,
     /// Empty stands for the default group.
     pub security_groups: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub subnets: Vec<String>,
 }
 
 impl TaskSettings {

@@ -50,6 +50,7 @@ fn shop() -> NewTaskDefinition {
         volumes: Vec::new(),
         pid_mode: None,
         ephemeral_storage_gib: None,
+        empty_fields: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

@@ -205,7 +205,15 @@ impl NewTaskDefinition {
             let of = |one: &ContainerDefinition| {
                 one.memory_reservation_mib.or(one.memory_mib).unwrap_or(0)
             };
-            if sum(of) > u64::from(memory) {
+            // On Fargate, hard limits may add up to more than the task's limit, which still applies to all containers together.
+            let fits_fargate = self.requires_compatibilities == ["FARGATE"]
+                && self
+                    .containers
+                    .iter()
+                    .all(|container| of(container) <= memory)
+                && sum(|container| container.memory_reservation_mib.unwrap_or(0))
+                    <= u64::from(memory);
+            if sum(of) > u64::from(memory) && !fits_fargate {
                 return refuse(
                     "When you are using EC2 launch type, sum of container memory must not exceed task memory.",
                 );

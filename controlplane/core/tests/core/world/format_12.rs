@@ -70,6 +70,26 @@ impl World {
             at: self.now,
         });
         self.keep_settings_and_a_borrower();
+        self.keep_a_registered_target();
+    }
+
+    fn keep_a_registered_target(&mut self) {
+        let mut spec = self
+            .state
+            .target_groups
+            .values()
+            .next()
+            .expect("web has a target group")
+            .spec
+            .clone();
+        spec.elsewhere
+            .registered
+            .insert(([192, 0, 2, 8], 80).into());
+        spec.declared.health_check_port = Some(9090);
+        self.must(&Command::CreateTargetGroup {
+            name: roadstead_core::id::TargetGroupName::new("registered"),
+            spec,
+        });
     }
 
     fn keep_settings_and_a_borrower(&mut self) {

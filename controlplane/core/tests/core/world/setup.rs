@@ -81,6 +81,7 @@ pub(super) fn definition(family: &str, host_port: u16) -> NewTaskDefinition {
         volumes: Vec::new(),
         pid_mode: None,
         ephemeral_storage_gib: None,
+        empty_fields: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

@@ -6,14 +6,17 @@ use serde_json::json;
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
 /// Reads of everything that is served, but no secret.
-const READS: [&str; 26] = [
+const READS: [&str; 31] = [
     "acm:Describe*",
     "acm:List*",
     "application-autoscaling:Describe*",
     "application-autoscaling:List*",
+    "autoscaling:Describe*",
     "cloudwatch:Describe*",
     "cloudwatch:Get*",
     "cloudwatch:List*",
+    "codedeploy:Get*",
+    "codedeploy:List*",
     "ec2:Describe*",
     "ecr:Describe*",
     "ecr:GetLifecyclePolicy",
@@ -29,6 +32,8 @@ const READS: [&str; 26] = [
     "logs:Filter*",
     "logs:Get*",
     "logs:List*",
+    "route53:Get*",
+    "route53:List*",
     "secretsmanager:Describe*",
     "secretsmanager:List*",
     "ssm:Describe*",
@@ -69,7 +74,7 @@ const POWER: [&str; 12] = [
 ];
 
 /// Those that tasks, hosts and pipelines of Amazon ECS have, with what they allow.
-const AWS: [(&str, &[&[&str]]); 35] = [
+const AWS: [(&str, &[&[&str]]); 40] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
         &[&PULL, &WRITE_LOGS],
@@ -171,6 +176,21 @@ const AWS: [(&str, &[&[&str]]); 35] = [
             "logs:Get*",
             "logs:List*",
             "logs:Filter*",
+        ]],
+    ),
+    ("AmazonRoute53FullAccess", &[&["route53:*"]]),
+    (
+        "AmazonRoute53ReadOnlyAccess",
+        &[&["route53:Get*", "route53:List*"]],
+    ),
+    ("AutoScalingFullAccess", &[&["autoscaling:*"]]),
+    ("AWSCodeDeployFullAccess", &[&["codedeploy:*"]]),
+    (
+        "AWSCodeDeployDeployerAccess",
+        &[&[
+            "codedeploy:CreateDeployment",
+            "codedeploy:Get*",
+            "codedeploy:List*",
         ]],
     ),
     ("AWSCertificateManagerFullAccess", &[&["acm:*"]]),

@@ -2,6 +2,7 @@
 
 mod listener;
 pub(in crate::api) mod load_balancer;
+mod registered_target;
 pub(in crate::api) mod report;
 mod rule;
 mod tag;
@@ -44,6 +45,10 @@ operations! {
         ModifyRule: rule::modify, write(Global(Operator)).on(&[on::elb::rule]);
         SetRulePriorities: rule::set_priorities, write(Global(Operator)).on(&[on::elb::prioritized_rule]);
         DeleteRule: rule::delete, write(Global(Operator)).on(&[on::elb::rule]);
+    }
+    [aws(ElasticLoadBalancing)] {
+        RegisterTargets: registered_target::register, write(Global(Operator)).on(&[on::elb::target_group]);
+        DeregisterTargets: registered_target::deregister, write(Global(Operator)).on(&[on::elb::target_group]);
     }
 }
 

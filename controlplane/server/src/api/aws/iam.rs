@@ -2,6 +2,7 @@
 
 pub(in crate::api) mod access_key;
 pub(in crate::api) mod identity_provider;
+pub(in crate::api) mod instance_profile;
 pub(in crate::api) mod managed_policy;
 mod policy_document;
 pub(in crate::api) mod role;

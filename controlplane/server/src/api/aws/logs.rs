@@ -1,5 +1,6 @@
 //! CloudWatch Logs over the log groups that containers write to. Nobody calls it by gRPC: its messages are here.
 
+mod declared_stream;
 mod event;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,8 @@ operations! {
         ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::log_group]);
         TagResource: tag, write(Global(Operator)).on(&[on::log_group]);
         UntagResource: untag, write(Global(Operator)).on(&[on::log_group]);
+        CreateLogStream: declared_stream::create, write(Global(Operator)).on(&[on::log_group]);
+        DeleteLogStream: declared_stream::delete, write(Global(Operator)).on(&[on::log_group]);
         DescribeLogStreams: event::describe_streams, read(Global(Viewer)).on(&[on::log_group]);
         FilterLogEvents: event::filter, read(Global(Viewer)).on(&[on::log_group]);
         GetLogEvents: event::stream::get, read(Global(Viewer)).on(&[on::log_group]);

@@ -2,18 +2,17 @@
 
 mod record;
 
-use roadstead_core::document::zone::Zone;
+use roadstead_core::document::zone::{MAX_ZONES, Zone, is_in};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 
 use crate::api::aws::elb::report;
 use crate::api::{Api, operations};
-use crate::convert::dns::{host_name, to_proto};
+use crate::convert::dns::{host_name, to_proto, wildcard_name};
 use crate::convert::within;
 use crate::error::Refusal;
 use crate::store::document::{self, Document};
 
-const MOST_ZONES: usize = 20;
 const MOST_NAME_SERVERS: usize = 8;
 
 operations! {
@@ -42,10 +41,10 @@ async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone
     let servers = servers?;
     let state = document::change(api, &name, |state, known: Option<Zone>| {
         let others: Vec<_> = names(state).filter(|other| *other != name).collect();
-        within(others.len() + 1, MOST_ZONES, "The list of zones")?;
+        within(others.len() + 1, MAX_ZONES, "The list of zones")?;
         if let Some(other) = others
             .iter()
-            .find(|other| is_in(&name, other) || is_in(other, &name))
+            .find(|other| known.is_none() && (is_in(&name, other) || is_in(other, &name)))
         {
             return Err(
                 Rejection::validation(format!("zone {name} would overlap zone {other}")).into(),
@@ -82,7 +81,7 @@ async fn list_zones(
     api: &Api,
     _: wire::ListZonesRequest,
 ) -> Result<wire::ListZonesResponse, Refusal> {
-    let zones = document::all(&*api.read().await?)?;
+    let zones = Zone::public(&*api.read().await?)?;
     let zones = zones.into_iter().map(to_proto).collect();
     let reports = report::newest(&api.node, &api.services.reigns).await;
     let health = reports.into_iter().flat_map(|one| one.addresses).collect();
@@ -98,7 +97,7 @@ async fn delete_record(
     api: &Api,
     request: wire::DeleteRecordRequest,
 ) -> Result<wire::Zone, Refusal> {
-    let name = record::name(request.name())?;
+    let name = wildcard_name(request.name())?;
     change_zone_of(api, &name, |zone| {
         let mut records = zone.records.iter();
         let at =
@@ -116,7 +115,7 @@ async fn change_zone_of(
     change: impl Fn(&mut Zone) -> Result<(), Rejection> + Sync,
 ) -> Result<wire::Zone, Refusal> {
     let state = api.read().await?;
-    let apex = names(&state).find(|zone| is_in(name, zone));
+    let apex = Zone::hosting(&state, name);
     let apex = apex.ok_or_else(|| no_zone(name))?;
     let changed = document::change(api, apex, |_, zone| {
         let mut zone = zone.ok_or_else(|| no_zone(name))?;
@@ -131,11 +130,6 @@ async fn change_zone_of(
 
 fn names(state: &ClusterState) -> impl Iterator<Item = &str> {
     state.documents_of(Zone::KIND).map(|(name, _)| name)
-}
-
-fn is_in(name: &str, zone: &str) -> bool {
-    let below = name.strip_suffix(zone);
-    below.is_some_and(|below| below.is_empty() || below.ends_with('.'))
 }
 
 fn no_zone(name: &str) -> Rejection {

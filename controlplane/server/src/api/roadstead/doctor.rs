@@ -4,6 +4,7 @@ mod findings;
 
 use std::cmp::Reverse;
 
+use roadstead_core::no_effect;
 use roadstead_proto::console::hosts_client::HostsClient;
 use roadstead_proto::console::{
     ControlPlaneMember, DescribeControlPlaneRequest, DiagnoseRequest, DiagnoseResponse, Finding,
@@ -40,6 +41,7 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
             .into_iter()
             .filter_map(findings::from_health),
     );
+    findings.extend(no_effect::notes(&api.newest()).into_iter().map(from_note));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
@@ -53,6 +55,21 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
         findings: findings.into_iter().map(to_proto).collect(),
         roles,
     })
+}
+
+fn from_note(mut note: no_effect::Note) -> findings::Finding {
+    const MAX_NAMES: usize = 10;
+    if note.resources.len() > MAX_NAMES {
+        let more = note.resources.drain(MAX_NAMES..).count();
+        note.resources.push(format!("and {more} more"));
+    }
+    findings::Finding {
+        severity: findings::Severity::Note,
+        check: "settings",
+        about: note.setting.to_owned(),
+        found: format!("stored without effect: {}", note.resources.join(", ")),
+        advice: note.behaviour.to_owned(),
+    }
 }
 
 async fn inspect(api: &Api) -> Result<Vec<RoleReport>, Status> {

@@ -18,6 +18,8 @@ use super::on::{Members, Subject};
 use crate::access::grant::MinimumRole::{self, Global, InAnyCluster};
 use crate::access::policies;
 use crate::access::task_role::{role, role_arn};
+use crate::api::aws::code_deploy::app_spec::Revision;
+use crate::api::aws::code_deploy::settings::EcsService;
 use crate::api::aws::daemon;
 use crate::convert::{self, name};
 
@@ -89,6 +91,38 @@ pub(crate) fn to_update_service(subject: &Subject<'_>) -> Vec<Need> {
     let new = definitions.filter(|definition| !has_run(state, members, &definition.id));
     new.flat_map(|definition| of(state, &definition.content))
         .collect()
+}
+
+/// A deployment group lets others deploy its service. In AWS the group's role limits that; here its creator's permissions do.
+pub(crate) fn to_control_services(subject: &Subject<'_>) -> Vec<Need> {
+    let services = subject
+        .members
+        .get("ecsServices")
+        .and_then(|services| request::read::<Vec<EcsService>>(services).ok());
+    let ids = services
+        .iter()
+        .flatten()
+        .filter_map(|service| service.id().ok());
+    ids.map(|id| {
+        Need::new(
+            "ecs:UpdateService",
+            subject.state.arns().service(&id),
+            Global(Operator),
+        )
+    })
+    .collect()
+}
+
+pub(crate) fn to_deploy_app_spec(subject: &Subject<'_>) -> Vec<Need> {
+    let revision = subject
+        .members
+        .get("revision")
+        .and_then(|revision| request::read::<Revision>(revision).ok());
+    let target = revision.and_then(|revision| revision.target().ok());
+    let definition = target.and_then(|target| registered(subject.state, &target.task_definition));
+    definition.map_or_else(Vec::new, |definition| {
+        of(subject.state, &definition.content)
+    })
 }
 
 pub(crate) fn to_execute(subject: &Subject<'_>) -> Vec<Need> {

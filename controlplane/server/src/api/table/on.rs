@@ -2,6 +2,7 @@
 //!
 //! Each function reads a name or an ARN as the handlers do, so that a policy means the same resource however a request spells it.
 
+pub(crate) mod ec2;
 pub(crate) mod ecs;
 pub(crate) mod elb;
 pub(crate) mod iam;
@@ -206,4 +207,50 @@ pub(crate) fn cloud_map(subject: &Subject<'_>) -> Vec<String> {
     subject.each(&["Id", "NamespaceId", "ServiceId", "ResourceARN"], |text| {
         Some(crate::api::aws::cloud_map::arn(subject.state, text))
     })
+}
+
+pub(crate) fn hosted_zone(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Id", "ResourceId"], |id| {
+        Some(format!(
+            "arn:aws:route53:::hostedzone/{}",
+            crate::api::aws::route53::short_id(id)
+        ))
+    })
+}
+
+pub(crate) fn dashboard(subject: &Subject<'_>) -> Vec<String> {
+    let account = &subject.state.identity.account;
+    subject.each(&["DashboardName", "DashboardNames"], |name| {
+        Some(format!("arn:aws:cloudwatch::{account}:dashboard/{name}"))
+    })
+}
+
+pub(crate) fn dns_change(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Id"], |id| {
+        Some(format!(
+            "arn:aws:route53:::change/{}",
+            crate::api::aws::route53::short_id(id)
+        ))
+    })
+}
+
+/// A deployment's resource is its deployment group.
+pub(crate) fn code_deploy(subject: &Subject<'_>) -> Vec<String> {
+    let (state, members) = (subject.state, &subject.members);
+    let arn = |resource: String| state.arns().of("codedeploy", &resource);
+    let group = members.text(&["currentDeploymentGroupName", "deploymentGroupName"]);
+    let named = subject.each(&["applicationName"], |application| {
+        Some(arn(match group {
+            Some(group) => format!("deploymentgroup:{application}/{group}"),
+            None => format!("application:{application}"),
+        }))
+    });
+    let deployments = subject.each(&["deploymentId"], |id| {
+        let (group, _) = crate::api::aws::code_deploy::deployment::find(state, id).ok()?;
+        Some(arn(format!("deploymentgroup:{}", group.key())))
+    });
+    let tagged = subject.each(&["ResourceArn"], |text| {
+        Some(arn(text.splitn(6, ':').nth(5)?.to_owned()))
+    });
+    [named, deployments, tagged].concat()
 }

@@ -63,6 +63,23 @@ impl Server {
             .await
     }
 
+    /// Calls an operation that must succeed, and returns the text at a JSON pointer of its response.
+    pub(super) async fn field(&self, action: &str, input: Value, pointer: &str) -> String {
+        let response = self.aws(action, input).await.unwrap();
+        let text = response.pointer(pointer).and_then(Value::as_str);
+        text.unwrap_or_else(|| panic!("{response} has no {pointer}"))
+            .to_owned()
+    }
+
+    /// Calls an operation that must fail with `expected` in its code or message.
+    pub(super) async fn rejects(&self, action: &str, input: Value, expected: &str) {
+        let Fault { code, message, .. } = self.aws(action, input).await.expect_err(expected);
+        assert!(
+            code.contains(expected) || message.contains(expected),
+            "{action}: {code}: {message}"
+        );
+    }
+
     /// Calls an operation through a front end's permission check and audit.
     pub(super) async fn call(
         &self,
@@ -79,6 +96,7 @@ impl Server {
                 peer: caller.name().to_owned(),
                 caller,
                 dialect: Dialect::Aws,
+                empty_fields: None,
                 address: format!("ws://{address}"),
             },
             origin: Origin {

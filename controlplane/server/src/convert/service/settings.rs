@@ -16,6 +16,7 @@ const LONGEST_TOKEN: usize = 36;
 /// The most that AWS grants a network interface.
 const MOST_SECURITY_GROUPS: usize = 16;
 const LONGEST_ID: usize = 255;
+const MAX_SUBNETS: usize = 256;
 
 pub(super) fn from_request(
     request: &ecs::CreateServiceRequest,
@@ -29,9 +30,11 @@ pub(super) fn from_request(
     }
     let controller = request.deployment_controller.as_ref();
     let controller = controller.and_then(|one| one.r#type.as_deref());
-    if let Some(other) = controller.filter(|controller| *controller != "ECS") {
+    if let Some(other) =
+        controller.filter(|controller| !["ECS", "CODE_DEPLOY"].contains(controller))
+    {
         return Err(Rejection::invalid(format!(
-            "deploymentController {other} is not supported; use ECS, which replaces the tasks of a service itself."
+            "deploymentController {other} is not supported; use ECS or CODE_DEPLOY."
         )));
     }
     let rebalancing = request.availability_zone_rebalancing.as_deref();
@@ -41,6 +44,7 @@ pub(super) fn from_request(
         platform_version: request.platform_version.clone(),
         network_configuration: network(request.network_configuration.as_ref())?,
         names_controller: controller.is_some(),
+        uses_code_deploy: controller == Some("CODE_DEPLOY"),
         names_placement_strategy: !request.placement_strategy.is_empty(),
         managed_tags: request.enable_ecs_managed_tags,
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
@@ -53,6 +57,8 @@ pub(super) fn from_request(
         // `discovery` reads these.
         registries: Vec::new(),
         service_connect: None,
+        // The handler resolves it.
+        role: None,
     })
 }
 
@@ -96,11 +102,17 @@ pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs
         capacity_provider_strategy: strategy_to_proto(&settings.capacity_providers),
         platform_version: settings.platform_version.clone(),
         network_configuration: network_to_proto(settings),
-        deployment_controller: settings
-            .names_controller
-            .then(|| ecs::DeploymentController {
-                r#type: Some("ECS".to_owned()),
-            }),
+        deployment_controller: Some(ecs::DeploymentController {
+            r#type: Some(
+                if settings.uses_code_deploy {
+                    "CODE_DEPLOY"
+                } else {
+                    "ECS"
+                }
+                .to_owned(),
+            ),
+        }),
+        role_arn: settings.role.clone(),
         enable_ecs_managed_tags: Some(settings.managed_tags.unwrap_or(false)),
         propagate_tags: Some(propagate_tags.to_owned()),
         enable_execute_command: Some(settings.execute_command.unwrap_or(false)),
@@ -187,6 +199,11 @@ pub(crate) fn network(
     if groups.len() > MOST_SECURITY_GROUPS || groups.iter().any(|id| id.len() > LONGEST_ID) {
         return Err(Rejection::invalid(format!(
             "securityGroups may have at most {MOST_SECURITY_GROUPS} ids of {LONGEST_ID} characters."
+        )));
+    }
+    if given.subnets.len() > MAX_SUBNETS || given.subnets.iter().any(|id| id.len() > LONGEST_ID) {
+        return Err(Rejection::invalid(format!(
+            "subnets can have at most {MAX_SUBNETS} IDs of {LONGEST_ID} characters."
         )));
     }
     Ok(Some(NetworkConfiguration {

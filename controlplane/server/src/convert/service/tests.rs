@@ -180,7 +180,7 @@ fn capacity_providers_stand_in_the_place_of_a_launch_type() {
 
 #[test]
 fn other_deployment_controllers_are_refused_by_name() {
-    for controller in ["CODE_DEPLOY", "EXTERNAL"] {
+    for controller in ["OTHER", "EXTERNAL"] {
         let request = ecs::CreateServiceRequest {
             deployment_controller: Some(ecs::DeploymentController {
                 r#type: Some(controller.to_owned()),

@@ -107,7 +107,7 @@ This page lists the AWS operations that Roadstead supports, with one table for e
 
 - An operation that is not in a table fails with an error that names the operation.
 - A request that sets a **rejected field** fails with an error that names the field.
-- An **ignored field** is accepted but has no effect.
+- An **ignored field** is accepted but has no effect. `*` means that the whole resource is only stored.
 
 The tables compare Roadstead's request types with the API model of botocore {}, which the AWS CLI and boto3 use. This page is generated.
 To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`.

@@ -83,6 +83,7 @@ impl Tab {
             )
         };
         let context = RequestContext {
+            empty_fields: None,
             caller,
             dialect: operation.service.map_or(Dialect::Native, |_| Dialect::Aws),
             address: self.address.clone(),

@@ -68,7 +68,8 @@ impl Tls {
         {
             return Ok(Arc::clone(config));
         }
-        let (certificate, key) = pki::issue_for_names(&authority, &self.names)?;
+        let (certificate, key) =
+            pki::issue_for_names(&authority, "Roadstead for AWS's tools", &self.names)?;
         let config = config(&certificate, key.as_bytes())?;
         *own = Some((
             authority,

@@ -5,40 +5,60 @@ use std::collections::BTreeMap;
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
 use roadstead_core::document::security_group::{
-    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, default_group,
+    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, unchanged_defaults,
 };
+use roadstead_core::network::vpc::Subnets;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_proto::agent::{SecurityGroupRule, security_group_rule};
 use tracing::warn;
 
 use crate::network::cidr;
 
-/// A group that everything is in. It stands for the range that DescribeVpcs gives, which no task has an address of.
+/// A group of everything in the default VPC. It stands for that VPC's range, which no task has an address of.
 pub(crate) const WHOLE_VPC: &str = "vpc";
 pub(crate) const TCP: u32 = 6;
 
-/// Returns the id of the default group, and the rules of each group. A group that cannot be read allows nothing.
-pub(crate) fn in_force(state: &ClusterState) -> (String, BTreeMap<String, Vec<SecurityGroupRule>>) {
-    let default = default_group(state);
+/// Returns the rules of each group. A group that cannot be read allows nothing.
+pub(crate) fn in_force(
+    state: &ClusterState,
+    subnets: &Subnets,
+) -> BTreeMap<String, Vec<SecurityGroupRule>> {
     let rules = |group: &SecurityGroup| {
+        let vpc = group.vpc_id(state);
         group
             .rules
             .iter()
-            .filter_map(for_agents)
+            .filter_map(|rule| for_agents(rule, &vpc, subnets))
             .flatten()
             .collect()
     };
-    let mut groups = BTreeMap::from([(default.id.clone(), rules(&default))]);
+    let mut groups: BTreeMap<_, _> = unchanged_defaults(state)
+        .map(|group| (group.id.clone(), rules(&group)))
+        .collect();
     for (id, text) in state.documents_of(DocumentKind::SecurityGroup) {
         let group = serde_json::from_str(text)
             .inspect_err(|error| warn!(id, %error, "a security group cannot be read"));
         groups.insert(id.to_owned(), group.as_ref().map(rules).unwrap_or_default());
     }
-    (default.id, groups)
+    groups
+}
+
+/// Returns the sets of members that a rule for `range` matches, besides the addresses that are really in the range.
+pub(super) fn members_in_range(range: Ipv4Net, vpc: &str, subnets: &Subnets) -> Vec<String> {
+    if range.prefix_len() == 0 {
+        return Vec::new();
+    }
+    let whole =
+        (vpc == subnets.default_vpc && range.to_string() == NETWORK).then(|| WHOLE_VPC.to_owned());
+    subnets
+        .within(vpc, range)
+        .map(|subnet| subnet.id.clone())
+        .chain(whole)
+        .collect()
 }
 
 /// `None` for a rule that no packet of IPv4 fits.
-fn for_agents(rule: &Rule) -> Option<Vec<SecurityGroupRule>> {
+fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityGroupRule>> {
     use security_group_rule::Peer::{Group, Range};
     let (protocol, most) = match rule.protocol.as_str() {
         ALL_PROTOCOLS => (None, 0),
@@ -56,11 +76,9 @@ fn for_agents(rule: &Rule) -> Option<Vec<SecurityGroupRule>> {
     let peers = match &rule.peer {
         Peer::Group(id) => vec![Group(id.clone())],
         Peer::Ipv4(range) => {
-            let whole = (range == NETWORK).then(|| Group(WHOLE_VPC.to_owned()));
-            [Range(cidr(range.parse::<Ipv4Net>().ok()?))]
-                .into_iter()
-                .chain(whole)
-                .collect()
+            let range = range.parse().ok()?;
+            let members = members_in_range(range, vpc, subnets).into_iter().map(Group);
+            [Range(cidr(range))].into_iter().chain(members).collect()
         }
         Peer::Ipv6(_) | Peer::PrefixList(_) => return None,
     };

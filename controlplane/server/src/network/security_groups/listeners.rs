@@ -6,14 +6,15 @@ use std::net::Ipv4Addr;
 use ipnet::{IpNet, Ipv4Net};
 use roadstead_core::ClusterState;
 use roadstead_core::document::security_group::{
-    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, default_group,
+    ALL_PROTOCOLS, Peer, Rule, SecurityGroup, unchanged_defaults,
 };
 use roadstead_core::network::Member;
+use roadstead_core::network::vpc::{self, Subnets};
 use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
 use roadstead_proto::lb;
 
-use super::SecurityGroups;
-use super::in_force::WHOLE_VPC;
+use super::in_force::members_in_range;
+use super::{SecurityGroups, acl_problem};
 use crate::store::document;
 
 /// The attribute in which an agent reports the subnet of its bridge.
@@ -27,7 +28,7 @@ impl Rules {
     /// If the groups cannot be read, none of them admits anyone.
     fn from_state(state: &ClusterState) -> Self {
         let stored = document::all::<SecurityGroup>(state).unwrap_or_default();
-        let groups = [default_group(state)].into_iter().chain(stored);
+        let groups = unchanged_defaults(state).chain(stored);
         Self(groups.map(|group| (group.id, group.rules)).collect())
     }
 
@@ -69,7 +70,7 @@ impl SecurityGroups {
         let enforced =
             with_groups(state).filter(|(_, balancer)| balancer.settings.enforces_security_groups);
         let enforced = Vec::from_iter(enforced);
-        if enforced.is_empty() {
+        if enforced.is_empty() && !vpc::has_subnets(state) {
             return;
         }
         let (groups, rules) = (Self::of(state), Rules::from_state(state));
@@ -80,19 +81,73 @@ impl SecurityGroups {
                 arns.listener(&listener.id),
             );
             let admitted: Vec<IpNet> = peers
-                .flat_map(|peer| groups.addresses(peer, host))
+                .flat_map(|peer| {
+                    groups.addresses(peer, groups.subnets.vpc(&balancer.settings.subnets), host)
+                })
                 .collect();
             let listeners = table.listeners.iter_mut();
             for listener in listeners.filter(|one| one.listener_arn == arn) {
                 restrict(listener, &IpNet::aggregate(&admitted));
             }
         }
+        groups.isolate_listeners(table, state);
+    }
+
+    /// Closes internal load balancers to the tasks of other VPCs, and applies network ACLs.
+    fn isolate_listeners(&self, table: &mut lb::Table, state: &ClusterState) {
+        let arns = state.arns();
+        for (name, balancer) in &state.load_balancers {
+            let subnets = &balancer.settings.subnets;
+            let denied = if self
+                .subnets
+                .named(subnets)
+                .any(|subnet| self.subnets.is_closed(subnet))
+            {
+                EVERYONE.map(str::to_owned).into()
+            } else if balancer.settings.internal {
+                let others = self
+                    .vpc_tasks
+                    .iter()
+                    .filter(|(vpc, _)| *vpc != self.subnets.vpc(subnets));
+                let tasks = others
+                    .flat_map(|(_, tasks)| tasks)
+                    .copied()
+                    .map(Ipv4Net::from);
+                Vec::from_iter(
+                    Ipv4Net::aggregate(&tasks.collect())
+                        .iter()
+                        .map(ToString::to_string),
+                )
+            } else {
+                continue;
+            };
+            let own = Vec::from_iter(
+                state
+                    .listeners_of(name)
+                    .map(|listener| arns.listener(&listener.id)),
+            );
+            for listener in table
+                .listeners
+                .iter_mut()
+                .filter(|listener| own.contains(&listener.listener_arn))
+            {
+                listener.denied_source_ips.extend_from_slice(&denied);
+            }
+        }
     }
 
     /// Reports listeners that admit no client, and groups from version 0.2.0 that would block clients if they were enforced.
     pub(in crate::network) fn listener_problems(state: &ClusterState) -> Vec<String> {
+        let subnets = Subnets::from_state(state);
+        let blocked = state.load_balancers.iter().filter_map(|(name, balancer)| {
+            acl_problem(
+                &subnets,
+                &balancer.settings.subnets,
+                &format!("load balancer {name}"),
+            )
+        });
         if with_groups(state).next().is_none() {
-            return Vec::new();
+            return blocked.collect();
         }
         let rules = Rules::from_state(state);
         let problem = |(listener, balancer): (&Listener, &LoadBalancer)| {
@@ -122,17 +177,24 @@ impl SecurityGroups {
                  To enforce them, run `ctl load-balancer update {name} --enforce-security-groups`."
             ))
         };
-        with_groups(state).filter_map(problem).collect()
+        with_groups(state)
+            .filter_map(problem)
+            .chain(blocked)
+            .collect()
     }
 
-    fn addresses(&self, peer: &Peer, host: Option<&Member>) -> Vec<IpNet> {
+    fn addresses(&self, peer: &Peer, vpc: &str, host: Option<&Member>) -> Vec<IpNet> {
         match peer {
-            Peer::Ipv4(range) if range == NETWORK => range
-                .parse()
-                .into_iter()
-                .chain(self.members_of(WHOLE_VPC, host))
-                .collect(),
-            Peer::Ipv4(range) | Peer::Ipv6(range) => range.parse().into_iter().collect(),
+            Peer::Ipv4(range) => {
+                let sets = range
+                    .parse()
+                    .into_iter()
+                    .flat_map(|range| members_in_range(range, vpc, &self.subnets));
+                sets.flat_map(|id| self.members_of(&id, host))
+                    .chain(range.parse().ok())
+                    .collect()
+            }
+            Peer::Ipv6(range) => range.parse().into_iter().collect(),
             Peer::Group(id) => self.members_of(id, host),
             Peer::PrefixList(_) => Vec::new(),
         }

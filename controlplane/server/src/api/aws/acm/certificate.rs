@@ -95,7 +95,10 @@ pub(super) async fn describe(
 ) -> Result<DescribeCertificateResponse, Refusal> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
-    let detail = convert::detail(&state, state.certificate(&id)?, clock::now())?;
+    let mut detail = convert::detail(&state, state.certificate(&id)?, clock::now())?;
+    if api.context.dialect.is_aws() && !detail.domain_validation_options.is_empty() {
+        detail.failure_reason = detail.order.take().and_then(|order| order.failure);
+    }
     Ok(DescribeCertificateResponse {
         certificate: Some(detail),
     })

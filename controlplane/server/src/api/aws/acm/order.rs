@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use rcgen::KeyPair;
-use roadstead_core::document::acme::{Account, Order};
+use roadstead_core::document::acme::{Account, DnsOrder, Order};
+use roadstead_core::document::zone::is_in;
+use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{
     self, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
@@ -15,7 +17,7 @@ use serde_json::json;
 
 use crate::acme::client::Client;
 use crate::api::Api;
-use crate::convert::dns::host_name;
+use crate::convert::dns::{require, wildcard_name};
 use crate::convert::name;
 use crate::convert::{given, within};
 use crate::error::Refusal;
@@ -76,16 +78,31 @@ pub(super) async fn request(
 ) -> Result<RequestCertificateResponse, Refusal> {
     let domains = domains(&request)?;
     let state = api.read().await?;
-    Account::of(&state)?;
+    let (id, now) = (id::certificate(), clock::now());
+    let mut order = Order::new(id.clone(), domains.clone(), now);
+    order.dns = dns_order(&request, &order)?;
+    if request.validation_method.is_none() {
+        if let Some(domain) = order
+            .unhosted_domain(&state)
+            .filter(|_| order.has_wildcard())
+        {
+            return Err(Rejection::validation(format!("a wildcard is validated by DNS, which needs a zone for {domain}; create one with `ctl dns`, or import a certificate")).into());
+        }
+        Account::of(&state)?;
+    }
     let answer = |order: &Order| RequestCertificateResponse {
         certificate_arn: Some(state.arns().certificate(&order.certificate)),
     };
     let orders = document::all::<Order>(&state)?;
-    let is_same = |one: &&Order| BTreeSet::from_iter(&one.domains) == BTreeSet::from_iter(&domains);
+    // Terraform replaces a certificate by creating the new one first, so those must not be merged.
+    let token = |order: &Order| order.dns.as_ref()?.idempotency_token.clone();
+    let is_same = |other: &&Order| {
+        BTreeSet::from_iter(&other.domains) == BTreeSet::from_iter(&domains)
+            && token(other) == token(&order)
+    };
     if let Some(known) = orders.iter().find(is_same) {
         return Ok(answer(known));
     }
-    let (id, now) = (id::certificate(), clock::now());
     let made = rcgen::generate_simple_self_signed(domains.clone()).map_err(no_key)?;
     let (pem, key) = (
         made.cert.pem(),
@@ -98,14 +115,67 @@ pub(super) async fn request(
         .sealing
         .seal(&sealing::certificate(&id), &key)
         .await?;
-    let order = Order::new(id.clone(), domains, now);
     let place = document::replacement(&state, id.as_str(), &order)?;
     let import = Command::ImportCertificate {
-        certificate: said.with_key(id, sealed, now),
+        certificate: said.with_key(id.clone(), sealed, now),
         replaces: false,
     };
-    api.write_whole(vec![import, place]).await?;
+    let mut commands = vec![import, place];
+    if !request.tags.is_empty() {
+        let added = request
+            .tags
+            .iter()
+            .map(|tag| (tag.key().to_owned(), tag.value().to_owned()))
+            .collect();
+        commands.push(Command::Tag {
+            resource: Tagged::Certificate(id),
+            added,
+            removed: Vec::new(),
+        });
+    }
+    api.write_whole(commands).await?;
     Ok(answer(&order))
+}
+
+fn dns_order(
+    request: &RequestCertificateRequest,
+    order: &Order,
+) -> Result<Option<DnsOrder>, Rejection> {
+    require(
+        matches!(request.validation_method(), "" | "DNS"),
+        "ValidationMethod must be DNS, because ACME cannot validate by email",
+    )?;
+    let logging = request.options.as_ref().map_or(
+        "",
+        acm::CertificateOptions::certificate_transparency_logging_preference,
+    );
+    require(
+        matches!(logging, "" | "ENABLED"),
+        "certificate transparency logging cannot be disabled, because ACME authorities log every certificate",
+    )?;
+    if request.validation_method.is_none() && !order.has_wildcard() {
+        require(
+            request.key_algorithm.is_none(),
+            "KeyAlgorithm needs ValidationMethod DNS",
+        )?;
+        return Ok(None);
+    }
+    // The cluster's authority may sign this certificate, and these names identify the cluster's own servers and agents.
+    require(
+        !order
+            .domains
+            .iter()
+            .any(|domain| is_in(domain, "roadstead")),
+        "names in the domain `roadstead` are reserved",
+    )?;
+    Ok(Some(DnsOrder {
+        idempotency_token: request
+            .validation_method
+            .as_ref()
+            .map(|_| request.idempotency_token.clone().unwrap_or_else(id::hex32)),
+        key_algorithm: request.key_algorithm.clone(),
+        cluster_authority: None,
+    }))
 }
 
 pub(super) async fn renew(
@@ -134,11 +204,7 @@ fn domains(request: &RequestCertificateRequest) -> Result<Vec<String>, Rejection
     let first = given(request.domain_name.as_deref(), "DomainName")?;
     let mut domains = Vec::new();
     for name in [first].into_iter().chain(others.iter().map(String::as_str)) {
-        if name.starts_with("*.") {
-            let why = "a listener cannot prove a wildcard; name each host, or import a certificate";
-            return Err(Rejection::validation(why));
-        }
-        let name = host_name(name)?;
+        let name = wildcard_name(name)?;
         if !domains.contains(&name) {
             domains.push(name);
         }

@@ -3,6 +3,7 @@
 use roadstead_core::wildcard;
 use roadstead_wire::Fault;
 use serde::Deserialize;
+use serde_json::Value;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -41,6 +42,54 @@ pub(super) fn of_tags(tags: &[(String, String)], name: &str) -> Option<Vec<Strin
         _ => None,
     });
     name.starts_with("tag").then(|| values.collect())
+}
+
+/// The names of filters, separated by spaces, and the path to their values in a description.
+pub(in crate::api) type FilterPaths = &'static [(&'static str, &'static str)];
+
+/// Keeps the descriptions that match all filters.
+pub(super) fn select(
+    descriptions: Vec<Value>,
+    filters: &[Filter],
+    paths: FilterPaths,
+) -> Result<Vec<Value>, Fault> {
+    let matches = |description: &Value| {
+        let tags = values_at(description, "tagSet.key")
+            .into_iter()
+            .zip(values_at(description, "tagSet.value"));
+        let tags = Vec::from_iter(tags);
+        fits(filters, |name| {
+            match paths
+                .iter()
+                .find(|(names, _)| names.split(' ').any(|known| known == name))
+            {
+                Some((_, path)) => Some(values_at(description, path)),
+                None => of_tags(&tags, name),
+            }
+        })
+    };
+    // An unknown filter is an error even if there is nothing to filter.
+    matches(&Value::Null)?;
+    Ok(descriptions
+        .into_iter()
+        .filter(|description| matches(description) == Ok(true))
+        .collect())
+}
+
+fn values_at(value: &Value, path: &str) -> Vec<String> {
+    match value {
+        Value::Null => Vec::new(),
+        Value::Array(items) => items
+            .iter()
+            .flat_map(|item| values_at(item, path))
+            .collect(),
+        Value::Object(_) => {
+            let (field, rest) = path.split_once('.').unwrap_or((path, ""));
+            values_at(&value[field], rest)
+        }
+        Value::String(text) => vec![text.clone()],
+        Value::Bool(_) | Value::Number(_) => vec![value.to_string()],
+    }
 }
 
 #[cfg(test)]

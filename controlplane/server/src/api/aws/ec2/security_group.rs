@@ -4,15 +4,19 @@ mod permission;
 pub(super) mod rule;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::{DEFAULT, Rule, SecurityGroup, default_group};
+use roadstead_core::document::security_group::{
+    DEFAULT, Rule, SecurityGroup, find, unchanged_defaults,
+};
+use roadstead_core::document::vpc::{Vpc, default_vpc_id};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::filter::{Filter, fits, of_tags};
-use super::{network, not_found, required};
+use super::tag::TagSpecification;
+use super::{not_found, required, resource};
 use crate::api::Api;
-use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::tag;
 use crate::error::Refusal;
 use crate::id;
 use crate::store::document::{self};
@@ -20,15 +24,8 @@ use permission::permissions;
 
 fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, Refusal> {
     let mut groups = document::all::<SecurityGroup>(state)?;
-    let own = default_group(state);
-    if groups.iter().all(|group| group.id != own.id) {
-        groups.push(own);
-    }
+    groups.extend(unchanged_defaults(state));
     Ok(groups)
-}
-
-pub(super) fn exists(state: &ClusterState, id: &str) -> Result<bool, Refusal> {
-    Ok(groups(state)?.iter().any(|group| group.id == id))
 }
 
 fn unknown(id: &str) -> Refusal {
@@ -47,7 +44,7 @@ fn named(
         return Ok(id);
     };
     let mut groups = groups(state)?.into_iter();
-    let found = groups.find(|group| group.name == name);
+    let found = groups.find(|group| group.name == name && group.vpc.is_none());
     Ok(found.ok_or_else(|| unknown(&name))?.id)
 }
 
@@ -57,11 +54,8 @@ async fn change(
     id: &str,
     change: impl Fn(&mut SecurityGroup) -> Result<(), Refusal> + Sync,
 ) -> Result<SecurityGroup, Refusal> {
-    let state = document::change(api, id, |state, known: Option<SecurityGroup>| {
-        let own = default_group(state);
-        let mut group = known
-            .or_else(|| (own.id == id).then_some(own))
-            .ok_or_else(|| unknown(id))?;
+    let state = document::change(api, id, |state, _| {
+        let mut group = find(state, id)?.ok_or_else(|| unknown(id))?;
         change(&mut group)?;
         Ok(Some(group))
     });
@@ -80,14 +74,6 @@ pub(super) async fn tag(
         Ok(())
     });
     tagged.await.map(drop)
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TagSpecification {
-    #[serde(rename = "ResourceType")]
-    _resource_type: String,
-    tag: Vec<Tag>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -129,18 +115,16 @@ pub(super) async fn create(
     required(&request.group_name, "GroupName")?;
     required(&request.group_description, "GroupDescription")?;
     let id = id::security_group();
-    let tags = request
-        .tag_specification
-        .into_iter()
-        .flat_map(|one| one.tag);
-    let tags = pairs(tags.collect());
+    let tags = super::tag::initial(request.tag_specification);
     let (name, vpc) = (request.group_name, request.vpc_id);
     let state = document::change(api, &id, |state, _| {
-        let own = network(state);
-        if let Some(other) = vpc.as_ref().filter(|vpc| **vpc != own) {
-            return Err(not_found("InvalidVpcID.NotFound", "vpc ID", other));
-        }
-        if groups(state)?.iter().any(|group| group.name == name) {
+        let default = default_vpc_id(state);
+        let own = resource::find::<Vpc>(state, vpc.as_ref().unwrap_or(&default))?.id;
+        let vpc = (own != default).then(|| own.clone());
+        if groups(state)?
+            .iter()
+            .any(|group| group.name == name && group.vpc == vpc)
+        {
             let text = format!("The security group '{name}' already exists for VPC '{own}'");
             return Err(Fault::new("InvalidGroup.Duplicate", text).into());
         }
@@ -149,6 +133,7 @@ pub(super) async fn create(
             name: name.clone(),
             description: request.group_description.clone(),
             tags: tags.clone(),
+            vpc,
             rules: vec![Rule::everywhere(id::security_group_rule())],
         }))
     });
@@ -195,7 +180,9 @@ pub(super) async fn describe(
     request: DescribeSecurityGroupsRequest,
 ) -> Result<DescribeSecurityGroupsResponse, Refusal> {
     let state = api.read().await?;
-    let (all, vpc) = (groups(&state)?, network(&state));
+    let mut all = groups(&state)?;
+    // As in AWS, `GroupName` refers to the default VPC.
+    all.retain(|group| request.group_name.is_empty() || group.vpc.is_none());
     let account = &state.identity.account;
     for id in &request.group_id {
         if all.iter().all(|group| group.id != *id) {
@@ -209,6 +196,7 @@ pub(super) async fn describe(
     }
     let mut found = Vec::new();
     for group in all {
+        let vpc = group.vpc_id(&state);
         let named = |names: &[String], own: &String| names.is_empty() || names.contains(own);
         let fits = fits(&request.filter, |name| {
             Some(match name {
@@ -262,14 +250,13 @@ pub(super) async fn delete(
     request: DeleteSecurityGroupRequest,
 ) -> Result<DeleteSecurityGroupResponse, Refusal> {
     let id = named(&*api.read().await?, request.group_id, request.group_name)?;
-    let deleted = document::change(api, &id, |state, known: Option<SecurityGroup>| {
-        if id == default_group(state).id {
+    let deleted = document::change(api, &id, |state, _: Option<SecurityGroup>| {
+        if find(state, &id)?.ok_or_else(|| unknown(&id))?.name == DEFAULT {
             let text = format!(
                 "the specified group: \"{id}\" name: \"{DEFAULT}\" cannot be deleted by a user"
             );
             return Err(Fault::new("CannotDelete", text).into());
         }
-        known.ok_or_else(|| unknown(&id))?;
         if let Some(user) = user_of(state, &id)? {
             let text = format!("resource {id} has a dependent object: {user}");
             return Err(Fault::new("DependencyViolation", text).into());

@@ -1,12 +1,34 @@
-//! Tags of security groups and their rules; nothing else of Amazon EC2 that is here has any.
+//! Tags of EC2 resources.
 
-use roadstead_wire::Fault;
+use roadstead_core::document::Tags;
+use roadstead_core::document::compute::{KeyPair, LaunchTemplate};
+use roadstead_core::document::vpc::{
+    EgressOnlyGateway, ElasticIp, InternetGateway, NatGateway, NetworkAcl, RouteTable, Subnet, Vpc,
+    VpcEndpoint,
+};
 use serde::{Deserialize, Serialize};
 
+use super::resource::{self, Identified};
 use super::security_group::{self, rule};
 use crate::api::Api;
-use crate::convert::tag::{Tag, pairs};
-use crate::error::Refusal;
+use crate::convert::tag::{self, Tag, pairs};
+use crate::error::{Refusal, fault};
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct TagSpecification {
+    #[serde(rename = "ResourceType")]
+    _resource_type: String,
+    tag: Vec<Tag>,
+}
+
+/// Returns the tags of a `Create` request.
+pub(super) fn initial(specifications: Vec<TagSpecification>) -> Tags {
+    specifications
+        .into_iter()
+        .flat_map(|specification| pairs(specification.tag))
+        .collect()
+}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -39,19 +61,58 @@ async fn change(
     added: &[(String, String)],
     removed: &[String],
 ) -> Result<Done, Refusal> {
-    let has_tags = |id: &String| id.starts_with("sg-") || id.starts_with("sgr-");
-    if let Some(other) = resources.iter().find(|id| !has_tags(id)) {
-        let text = format!(
-            "The ID '{other}' is not valid: only security groups and their rules have tags here"
-        );
-        return Err(Fault::new("InvalidID", text).into());
+    if let Some(id) = resources.iter().find(|id| !PREFIXES.contains(&prefix(id))) {
+        return Err(fault("InvalidID", format!("The ID '{id}' is not valid")));
     }
     for id in resources {
-        if id.starts_with("sgr-") {
-            rule::tag(api, id, added, removed).await?;
-        } else {
-            security_group::tag(api, id, added, removed).await?;
-        }
+        change_one(api, id, added, removed).await?;
     }
     Ok(Done { done: true })
+}
+
+fn prefix(id: &str) -> &str {
+    id.split_once('-').map_or("", |(prefix, _)| prefix)
+}
+
+/// Declares the resource types by the prefix of their IDs.
+macro_rules! tagged {
+    ($($prefix:literal: $type:ty,)+) => {
+        const PREFIXES: &[&str] = &["sg", "sgr", $($prefix),+];
+
+        $(impl Identified for $type {
+            fn id(&self) -> &str {
+                &self.id
+            }
+
+            fn tags(&mut self) -> &mut Tags {
+                &mut self.tags
+            }
+        })+
+
+        async fn change_one(api: &Api, id: &str, added: &[(String, String)], removed: &[String]) -> Result<(), Refusal> {
+            let update = |tags: &mut Tags| {
+                tag::change(tags, added.to_vec(), removed);
+                Ok(())
+            };
+            match prefix(id) {
+                $($prefix => resource::change::<$type>(api, id, &|_, found| update(&mut found.tags)).await.map(drop),)+
+                "sgr" => rule::tag(api, id, added, removed).await,
+                _ => security_group::tag(api, id, added, removed).await,
+            }
+        }
+    };
+}
+
+tagged! {
+    "vpc": Vpc,
+    "subnet": Subnet,
+    "rtb": RouteTable,
+    "acl": NetworkAcl,
+    "igw": InternetGateway,
+    "eigw": EgressOnlyGateway,
+    "nat": NatGateway,
+    "eipalloc": ElasticIp,
+    "vpce": VpcEndpoint,
+    "key": KeyPair,
+    "lt": LaunchTemplate,
 }

@@ -166,6 +166,7 @@ async fn update_cluster_settings(
     request: UpdateClusterSettingsRequest,
 ) -> Result<UpdateClusterResponse, Refusal> {
     let request = UpdateClusterRequest {
+        configuration: None,
         service_connect_defaults: None,
         cluster: request.cluster,
         settings: request.settings,

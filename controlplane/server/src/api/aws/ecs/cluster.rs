@@ -1,5 +1,7 @@
 //! Operations on clusters.
 
+mod configuration;
+
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::cluster::Cluster;
 use roadstead_core::{ClusterState, Command};
@@ -42,6 +44,9 @@ pub(super) async fn create(
             tags: Some(tags),
         });
     }
+    if is_new {
+        commands.extend(configuration::set(&state, &name, request.configuration)?);
+    }
     if !request.capacity_providers.is_empty() {
         let strategy = &request.default_capacity_provider_strategy;
         commands.push(Command::PutClusterCapacityProviders {
@@ -72,8 +77,12 @@ pub(super) async fn update(
         tags: None,
     };
     let mut commands = vec![update];
+    let state = api.read().await?;
+    if request.configuration.is_some() {
+        commands.extend(configuration::set(&state, &name, request.configuration)?);
+    }
     commands.extend(default_namespace(
-        &*api.read().await?,
+        &state,
         &name,
         request.service_connect_defaults,
     )?);
@@ -129,6 +138,9 @@ pub(super) async fn delete(
             cluster: name.clone(),
         })
         .await?;
+    if let Some(removal) = configuration::set(&state, &name, None)? {
+        api.write(removal).await?;
+    }
     Ok(DeleteClusterResponse {
         cluster: found(api, &state, &name, &[]),
     })
@@ -174,7 +186,7 @@ pub(super) async fn list(
 }
 
 /// What a description has only when it is asked for.
-pub(super) const ALL: [&str; 2] = ["SETTINGS", "TAGS"];
+pub(super) const ALL: [&str; 3] = ["CONFIGURATIONS", "SETTINGS", "TAGS"];
 /// Of a cluster of which nothing is said.
 const DEFAULT_SETTING: (&str, &str) = ("containerInsights", "disabled");
 
@@ -195,6 +207,9 @@ pub(super) fn found(
     if !api.context.dialect.is_aws() {
         let hosts = state.host_cluster(name);
         described.borrows_hosts_from = (hosts != name).then(|| hosts.to_string());
+    }
+    if include.contains(&"CONFIGURATIONS") {
+        described.configuration = configuration::describe(state, name);
     }
     if include.contains(&"TAGS") {
         described.tags = convert::tags_to_proto(&cluster.tags);

@@ -58,7 +58,7 @@ async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Atte
     // Whoever asks was allowed to run this revision, and no newer one.
     wanted.definition = Some(id.to_string());
     let definition = &state.task_definitions[&id];
-    wanted.check_overrides(definition)?;
+    wanted.check(&state, definition)?;
     check_constraints(
         &wanted.constraints,
         &definition.content.placement_constraints,

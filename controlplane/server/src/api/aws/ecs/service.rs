@@ -1,6 +1,7 @@
 //! Operations on services.
 
 use roadstead_core::id::ServiceId;
+use roadstead_core::network::vpc::check_one_vpc;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
 use roadstead_core::{ClusterState, Command, Rejection, arn};
@@ -37,6 +38,15 @@ pub(super) async fn create(
     spec.settings.registries =
         discovery::registries(&state, &request.service_registries)?.unwrap_or_default();
     check_alarms(api, &state, &spec.rollout)?;
+    check_one_vpc(
+        &state,
+        spec.settings.subnets(),
+        spec.settings.security_groups(),
+    )?;
+    spec.settings.role = request
+        .role
+        .map(|role| role_arn(&state, role))
+        .transpose()?;
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);
     let command = Command::CreateService {
@@ -51,7 +61,7 @@ pub(super) async fn create(
     })
 }
 
-pub(super) async fn update(
+pub(in crate::api) async fn update(
     api: &Api,
     request: UpdateServiceRequest,
 ) -> Result<UpdateServiceResponse, Refusal> {
@@ -76,6 +86,9 @@ pub(super) async fn update(
     update.settings.service_connect = discovery::service_connect(&state, &id.cluster, connect)?;
     update.settings.registries = discovery::registries(&state, &request.service_registries)?;
     check_alarms(api, &state, &update.rollout)?;
+    if let Some(network) = &update.network_configuration {
+        check_one_vpc(&state, &network.subnets, &network.security_groups)?;
+    }
     let command = Command::UpdateService {
         id: id.clone(),
         update,
@@ -86,6 +99,21 @@ pub(super) async fn update(
     Ok(UpdateServiceResponse {
         service: found(&state, &id),
     })
+}
+
+/// A request can name a role by its ARN or by its path and name.
+fn role_arn(state: &ClusterState, role: String) -> Result<String, Rejection> {
+    if role.len() > 2048 {
+        return Err(Rejection::invalid("role can have at most 2048 characters."));
+    }
+    if role.starts_with("arn:") {
+        return Ok(role);
+    }
+    Ok(format!(
+        "arn:aws:iam::{}:role/{}",
+        state.identity.account,
+        role.trim_start_matches('/')
+    ))
 }
 
 /// A mistyped alarm would guard nothing. AWS's tools may name one that they create after the service.
@@ -154,7 +182,34 @@ pub(super) async fn describe(
             None => response.failures.push(missing(state.arns().service(&id))),
         }
     }
+    if api.context.dialect.is_aws() {
+        response
+            .services
+            .iter_mut()
+            .for_each(hide_code_deploy_settings);
+    }
     Ok(response)
+}
+
+/// In AWS these settings belong to the deployment group, and Terraform would remove them from the service.
+fn hide_code_deploy_settings(service: &mut ecs::Service) {
+    if service
+        .deployment_controller
+        .as_ref()
+        .is_none_or(|controller| controller.r#type() != "CODE_DEPLOY")
+    {
+        return;
+    }
+    for balancer in &mut service.load_balancers {
+        balancer.advanced_configuration = None;
+    }
+    if let Some(configuration) = &mut service.deployment_configuration {
+        *configuration = ecs::DeploymentConfiguration {
+            maximum_percent: configuration.maximum_percent,
+            minimum_healthy_percent: configuration.minimum_healthy_percent,
+            ..Default::default()
+        };
+    }
 }
 
 pub(super) async fn list(

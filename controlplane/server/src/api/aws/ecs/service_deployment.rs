@@ -120,7 +120,7 @@ async fn describe_revisions(
     Ok(response)
 }
 
-async fn stop(
+pub(in crate::api) async fn stop(
     api: &Api,
     request: wire::StopServiceDeploymentRequest,
 ) -> Result<wire::StopServiceDeploymentResponse, Refusal> {
@@ -141,7 +141,7 @@ async fn stop(
     })
 }
 
-async fn go_on(
+pub(in crate::api) async fn go_on(
     api: &Api,
     request: wire::ContinueServiceDeploymentRequest,
 ) -> Result<wire::ContinueServiceDeploymentResponse, Refusal> {

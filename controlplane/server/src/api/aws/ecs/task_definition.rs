@@ -29,7 +29,13 @@ pub(super) async fn register(
     api: &Api,
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Refusal> {
-    let definition = checked(request)?;
+    let mut definition = checked(request)?;
+    // An older server would drop them.
+    definition.empty_fields = api
+        .context
+        .empty_fields
+        .clone()
+        .filter(|_| !api.node.has_older_member());
     let content = definition.clone();
     let state = api
         .write(Command::RegisterTaskDefinition {

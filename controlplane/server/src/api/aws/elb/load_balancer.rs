@@ -6,8 +6,10 @@ mod network;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use roadstead_core::arn::name_id;
+use roadstead_core::document::vpc::Subnet;
+use roadstead_core::document::zone::load_balancer_zone_id;
 use roadstead_core::id::LoadBalancerName;
+use roadstead_core::network::vpc::{Subnets, check_one_vpc};
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -48,16 +50,18 @@ pub(super) async fn create(
     api: &Api,
     request: CreateLoadBalancerRequest,
 ) -> Result<CreateLoadBalancerResponse, Refusal> {
-    match request.r#type.as_deref() {
-        None | Some("application") => {}
+    let is_network = match request.r#type.as_deref() {
+        None | Some("application") => false,
+        Some("network") => true,
         Some(other) => {
             return Err(Rejection::validation(format!(
-                "type '{other}' is not supported; use application"
+                "type '{other}' is not supported; use application or network"
             ))
             .into());
         }
-    }
+    };
     let settings = LoadBalancerSettings {
+        is_network,
         internal: match request.scheme.as_deref() {
             None | Some("internet-facing") => false,
             Some("internal") => true,
@@ -77,6 +81,7 @@ pub(super) async fn create(
     };
     let state = api.read().await?;
     network::check(&state, &settings)?;
+    check_one_vpc(&state, &settings.subnets, &settings.security_groups)?;
     let name = LoadBalancerName::new(request.name.unwrap_or_default());
     // As in AWS, repeating a request returns the load balancer that it created.
     let existing = state
@@ -110,6 +115,7 @@ fn is_same_request(existing: &LoadBalancerSettings, wanted: &LoadBalancerSetting
     let same =
         |one: &[String], other: &[String]| BTreeSet::from_iter(one) == BTreeSet::from_iter(other);
     existing.internal == wanted.internal
+        && existing.is_network == wanted.is_network
         && existing.enforces_security_groups == wanted.enforces_security_groups
         && existing.ip_address_type.as_deref().unwrap_or("ipv4")
             == wanted.ip_address_type.as_deref().unwrap_or("ipv4")
@@ -198,13 +204,13 @@ fn described(
     state: &ClusterState,
     names: &[LoadBalancerName],
 ) -> Result<Vec<LoadBalancer>, Rejection> {
-    let arns = state.arns();
+    let (arns, subnets) = (state.arns(), Subnets::from_state(state));
     let find = |name: &LoadBalancerName| {
         let found = state.load_balancers.get(name).map(|one| LoadBalancer {
-            vpc_id: Some(ec2::network(state)),
+            vpc_id: Some(subnets.vpc(&one.settings.subnets).to_owned()),
             availability_zones: zones(state, &one.settings.subnets),
             dns_name: state.dns_name(one),
-            canonical_hosted_zone_id: Some(hosted_zone_id(state)),
+            canonical_hosted_zone_id: Some(load_balancer_zone_id(name)),
             ..load_balancer_to_proto(&arns, one)
         });
         found.ok_or_else(|| {
@@ -217,24 +223,11 @@ fn described(
     names.iter().map(find).collect()
 }
 
-/// All load balancers of a control plane are in one zone, as those of an AWS region are.
-fn hosted_zone_id(state: &ClusterState) -> String {
-    format!(
-        "Z{}",
-        name_id(&state.identity.control_plane_id).to_ascii_uppercase()
-    )
-}
-
 fn zones(state: &ClusterState, subnets: &[String]) -> Vec<AvailabilityZone> {
-    if subnets.is_empty() {
-        return Vec::new();
-    }
-    let known = ec2::zones(state);
     let zone = |subnet: &String| AvailabilityZone {
-        zone_name: known
-            .iter()
-            .find(|zone| zone.subnet == *subnet)
-            .map(|zone| zone.name.clone()),
+        zone_name: ec2::resource::find::<Subnet>(state, subnet)
+            .ok()
+            .map(|subnet| subnet.zone),
         subnet_id: Some(subnet.clone()),
     };
     subnets.iter().map(zone).collect()

@@ -57,6 +57,7 @@ pub(super) async fn remote_health(
             target: Some(TargetDescription {
                 id: Some(address.ip().to_string()),
                 port: Some(address.port().into()),
+                availability_zone: None,
             }),
             target_health: Some(TargetHealth {
                 state: Some(worst.map_or("unavailable", |one| &one.state).to_owned()),

@@ -105,6 +105,10 @@ fn told(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
     if api.context.dialect.is_aws() {
         for group in &mut groups {
             group.attributes.clear();
+            // Terraform rejects these beside a TCP health check.
+            if group.protocol() == "TCP" && group.health_check_protocol() == "TCP" {
+                (group.matcher, group.health_check_path) = (None, None);
+            }
         }
     }
     groups
@@ -190,7 +194,8 @@ pub(super) async fn health(
         .get(&name)
         .ok_or_else(|| not_found(&name))?;
     let arn = state.home_arns().target_group(&name);
-    let remote = report::remote_health(api, &arn, &group.spec.elsewhere.remote).await;
+    let addresses = &group.spec.elsewhere.remote | &group.spec.elsewhere.registered;
+    let remote = report::remote_health(api, &arn, &addresses).await;
     let found = targets::groups(&state)
         .into_iter()
         .find(|one| one.group.name == name);
@@ -233,6 +238,7 @@ fn target_health(
         target: Some(elb::TargetDescription {
             id: instance.map(|instance| instance.id.to_string()),
             port: Some(i32::from(target.port)),
+            availability_zone: None,
         }),
         target_health: Some(convert::health(target, verdict, group_in_use)),
         task_arn: task.map(|task| state.arns().task(&task.cluster, &task.id)),
@@ -254,7 +260,7 @@ fn described(
     names.iter().map(find).collect()
 }
 
-fn not_found(name: &TargetGroupName) -> Rejection {
+pub(super) fn not_found(name: &TargetGroupName) -> Rejection {
     Rejection::new(
         Exception::TargetGroupNotFound,
         format!("Target group '{name}' not found"),

@@ -9,6 +9,7 @@ use roadstead_core::document::managed_policy::ManagedPolicy;
 use roadstead_core::document::managed_policy::{arn_of, short};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::policy_document;
 use super::user;
@@ -26,6 +27,7 @@ operations! {
         CreatePolicy: create, write(Global(Admin));
         GetPolicy: get, read(Global(Admin)).on(&[on::iam::policy]);
         ListPolicies: list, read(Global(Admin));
+        ListEntitiesForPolicy: list_entities, read(Global(Admin)).on(&[on::iam::policy]);
         GetPolicyVersion: version::get, read(Global(Admin)).on(&[on::iam::policy]);
         ListPolicyVersions: version::list, read(Global(Admin)).on(&[on::iam::policy]);
         CreatePolicyVersion: version::create, write(Global(Admin)).on(&[on::iam::policy]);
@@ -103,6 +105,38 @@ struct OnePolicy {
 
 #[derive(Debug, Serialize)]
 struct Nothing {}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ListEntitiesForPolicyRequest {
+    policy_arn: String,
+    entity_filter: Option<String>,
+}
+
+async fn list_entities(
+    api: &Api,
+    request: ListEntitiesForPolicyRequest,
+) -> Result<serde_json::Value, Refusal> {
+    let (state, arn) = (api.read().await?, &request.policy_arn);
+    check_there(&state, arn)?;
+    let includes = |kind: &str| {
+        request
+            .entity_filter
+            .as_ref()
+            .is_none_or(|filter| filter == kind)
+    };
+    let roles = state
+        .roles
+        .values()
+        .filter(|role| includes("Role") && role.attached_policies.contains(arn));
+    let users = user::with_policy(&state, arn).filter(|_| includes("User"));
+    Ok(json!({
+        "PolicyRoles": Vec::from_iter(roles.map(|role| json!({"RoleName": role.name, "RoleId": role.id}))),
+        "PolicyUsers": Vec::from_iter(users.map(|name| json!({"UserName": name}))),
+        "PolicyGroups": [],
+        "IsTruncated": false,
+    }))
+}
 
 /// Counts the roles and users that have a policy.
 fn attachments(state: &ClusterState, arn: &str) -> usize {

@@ -37,7 +37,7 @@ operations! {
         AttachRolePolicy: policy::attach, write(Global(Admin)).on(&[on::iam::role, on::iam::policy]);
         DetachRolePolicy: policy::detach, write(Global(Admin)).on(&[on::iam::role, on::iam::policy]);
         ListAttachedRolePolicies: policy::list_attached, read(Global(Admin)).on(&[on::iam::role]);
-        ListInstanceProfilesForRole: policy::list_instance_profiles, read(Global(Admin)).on(&[on::iam::role]);
+        ListInstanceProfilesForRole: super::instance_profile::list_for_role, read(Global(Admin)).on(&[on::iam::role]);
         CreateServiceLinkedRole: service_linked::create_linked, write(Global(Admin));
         DeleteServiceLinkedRole: service_linked::delete_linked, write(Global(Admin)).on(&[on::iam::role]);
         GetServiceLinkedRoleDeletionStatus: service_linked::deletion_status, read(Global(Admin));
@@ -48,7 +48,7 @@ const SHORTEST_SESSION: u32 = 3600;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Role {
+pub(super) struct Role {
     path: String,
     role_name: String,
     role_id: String,
@@ -254,7 +254,7 @@ fn found(state: &ClusterState, name: &RoleName) -> Result<OneRole, Refusal> {
     Ok(OneRole { role })
 }
 
-fn told(state: &ClusterState, role: &Kept) -> Role {
+pub(super) fn told(state: &ClusterState, role: &Kept) -> Role {
     Role {
         path: role.path.clone(),
         role_name: role.name.to_string(),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
 use futures_util::future::join_all;
+use roadstead_core::document::monitoring;
 use roadstead_core::id::TaskId;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_store::LogStream as Stored;
@@ -197,11 +198,19 @@ pub(super) async fn describe_streams(
     };
     let is_wanted = |name: &str| name.starts_with(&prefix);
     let streams = streams(api, &state, &group, is_wanted).await?;
-    let items = streams.into_iter().map(|stream| {
-        let time = write_times.get(&stream.name).copied().unwrap_or(0);
+    let declared = monitoring::LogStream::names(&state, &group)
+        .filter(|name| is_wanted(name))
+        .map(str::to_owned);
+    let names: std::collections::BTreeSet<_> = streams
+        .into_iter()
+        .map(|stream| stream.name)
+        .chain(declared)
+        .collect();
+    let items = names.into_iter().map(|name| {
+        let time = write_times.get(&name).copied().unwrap_or(0);
         page::Item {
-            key: format!("{time:020}/{}", stream.name),
-            text: stream.name,
+            key: format!("{time:020}/{name}"),
+            text: name,
         }
     });
     let wanted = page::Wanted {
@@ -240,7 +249,7 @@ async fn write_times(
     Ok(times)
 }
 
-fn group(
+pub(super) fn group(
     state: &ClusterState,
     name: Option<String>,
     identifier: Option<String>,
@@ -263,7 +272,7 @@ fn group(
 }
 
 /// Returns the streams of a group whose names are wanted, in every cluster: groups are not in one.
-async fn streams(
+pub(super) async fn streams(
     api: &Api,
     state: &ClusterState,
     group: &str,

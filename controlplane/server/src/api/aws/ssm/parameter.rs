@@ -1,6 +1,7 @@
 //! Operations on parameters. Every value is sealed, whatever its type.
 
 mod filter;
+mod public;
 pub(in crate::api) mod tag;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -93,6 +94,13 @@ pub(super) async fn get(
     let (written, version) = convert::versioned(&written);
     let (name, _) = convert::name(Some(written))?;
     let state = api.read().await?;
+    if let Some(public) = public::find(&state, written)
+        .filter(|_| version.is_none() && !state.parameters.contains_key(&name))
+    {
+        return Ok(GetParameterResponse {
+            parameter: Some(public),
+        });
+    }
     let known = state.parameter(&name)?;
     if let Some(version) = version.filter(|one| *one != known.version.to_string()) {
         let text = format!(
@@ -123,7 +131,10 @@ pub(super) async fn get_several(
                 let opened = open(api, &state, &name, parameter, decrypt).await?;
                 response.parameters.push(opened);
             }
-            None => response.invalid_parameters.push(written),
+            None => match public::find(&state, &written) {
+                Some(public) => response.parameters.push(public),
+                None => response.invalid_parameters.push(written),
+            },
         }
     }
     Ok(response)

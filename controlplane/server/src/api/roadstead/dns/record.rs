@@ -5,22 +5,13 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use reqwest::Url;
 use roadstead_core::Rejection;
-use roadstead_core::document::zone::{Record, Zone};
+use roadstead_core::document::zone::{MAX_RECORDS, Record, Zone};
 use roadstead_proto::console::DnsRecord;
 
-use crate::convert::dns::{host_name, require};
+use crate::convert::dns::{host_name, require, wildcard_name};
 use crate::webhook;
 
-const MOST_RECORDS: usize = 200;
 const USUAL_TTL: u32 = 30;
-
-/// The name of a record may be a wildcard.
-pub(super) fn name(text: &str) -> Result<String, Rejection> {
-    match text.strip_prefix("*.") {
-        Some(parent) => Ok(format!("*.{}", host_name(parent)?)),
-        None => host_name(text),
-    }
-}
 
 pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
     let address = record.value().parse::<IpAddr>().ok();
@@ -67,7 +58,7 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
         webhook::check_address(address).map_err(Rejection::validation)?;
     }
     Ok(Record {
-        name: name(record.name())?,
+        name: wildcard_name(record.name())?,
         r#type: kind.to_owned(),
         value,
         ttl: record.ttl.or(Some(USUAL_TTL)),
@@ -76,6 +67,7 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
         region: record.region,
         near: record.near,
         health_check: record.health_check,
+        ..Record::default()
     })
 }
 
@@ -99,8 +91,8 @@ pub(super) fn put(zone: &mut Zone, new: Record) -> Result<(), Rejection> {
         "a CNAME must be the only record of its name, which cannot be the zone's own",
     )?;
     require(
-        zone.records.len() < MOST_RECORDS,
-        &format!("a zone may have {MOST_RECORDS} records"),
+        zone.records.len() < MAX_RECORDS,
+        &format!("a zone may have {MAX_RECORDS} records"),
     )?;
     zone.records.push(new);
     zone.records

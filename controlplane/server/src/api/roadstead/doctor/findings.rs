@@ -10,7 +10,7 @@ use roadstead_proto::console::{
 
 use crate::convert::date;
 
-pub(super) const CHECKS: [&str; 11] = [
+pub(super) const CHECKS: [&str; 12] = [
     "roles",
     "health",
     "versions",
@@ -22,6 +22,7 @@ pub(super) const CHECKS: [&str; 11] = [
     "firewall",
     "kernel",
     "backups",
+    "settings",
 ];
 
 /// Seconds: beyond the first, logs of two hosts are out of order; beyond the second, AWS's signatures are about to fail.
@@ -33,6 +34,7 @@ const OLDEST_KERNEL: (u32, u32) = (4, 18);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
+    Note,
     Warning,
     Problem,
 }
@@ -40,6 +42,7 @@ pub(super) enum Severity {
 impl Severity {
     pub(super) fn name(self) -> &'static str {
         match self {
+            Self::Note => "note",
             Self::Warning => "warning",
             Self::Problem => "problem",
         }
@@ -394,8 +397,11 @@ mod tests {
             ..status
         };
         let found = of(&status, &[sound, sick], false, 0.0);
-        // `from_health` makes the findings of the health check.
-        for check in CHECKS.into_iter().filter(|check| *check != "health") {
+        // `from_health` and `from_note` make the findings of the other two checks.
+        for check in CHECKS
+            .into_iter()
+            .filter(|check| !["health", "settings"].contains(check))
+        {
             assert_eq!(
                 found.iter().filter(|one| one.check == check).count(),
                 1,

@@ -1,6 +1,6 @@
 //! The resources of IAM requests.
 
-use roadstead_core::document::user;
+use roadstead_core::document::{self, compute::InstanceProfile, user};
 use roadstead_core::id::RoleName;
 
 use super::Subject;
@@ -42,4 +42,21 @@ pub(crate) fn provider(subject: &Subject<'_>) -> Vec<String> {
 /// For operations that act on the caller when the request names no user.
 pub(crate) fn caller(subject: &Subject<'_>) -> Vec<String> {
     vec![subject.caller.arn(subject.state)]
+}
+
+pub(crate) fn instance_profile(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["InstanceProfileName"], |name| {
+        let stored = document::find::<InstanceProfile>(subject.state, name)
+            .ok()
+            .flatten();
+        let path = stored
+            .as_ref()
+            .map(|profile| profile.path.as_str())
+            .or_else(|| subject.members.text(&["Path"]));
+        Some(format!(
+            "arn:aws:iam::{}:instance-profile{}{name}",
+            subject.state.identity.account,
+            path.unwrap_or("/")
+        ))
+    })
 }

@@ -33,7 +33,7 @@ fn load_balancers(fixture: &Fixture) -> Vec<Case> {
         ),
         refused(
             "CreateLoadBalancer",
-            json!({"Name": "new", "Type": "network"}),
+            json!({"Name": "new", "Type": "gateway"}),
             INVALID,
             "type",
         ),

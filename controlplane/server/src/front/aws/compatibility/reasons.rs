@@ -4,7 +4,7 @@
 pub(super) const ELSEWHERE: &str = " (not needed for Amazon ECS)";
 
 /// Operations that are not served, by service and pattern; the first that fits counts.
-pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
+pub(super) const ABSENT: [(&str, &[&str], &str); 22] = [
     (
         "ecs",
         &["*ExpressGateway*"],
@@ -49,11 +49,7 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
         ],
         " (users sign in with `ctl`)",
     ),
-    (
-        "logs",
-        &["PutLogEvents", "CreateLogStream", "DeleteLogStream"],
-        " (only agents write logs)",
-    ),
+    ("logs", &["PutLogEvents"], " (only agents write logs)"),
     ("secretsmanager", &["*"], " yet"),
     ("ssm", &["*"], " yet"),
     (
@@ -66,13 +62,11 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 20] = [
         &["*TrustStore*"],
         " (the client CA certificate is set on the listener)",
     ),
-    (
-        "elasticloadbalancing",
-        &["RegisterTargets", "DeregisterTargets"],
-        " (service tasks are registered as targets automatically)",
-    ),
+    ("route53", &["*"], " yet"),
+    ("codedeploy", &["*"], " yet"),
+    ("autoscaling", &["*"], " (groups launch no instances)"),
     ("elasticloadbalancing", &["*"], " yet"),
-    ("ec2", &["*"], " (there is only one network)"),
+    ("ec2", &["*"], " yet"),
     (
         "ecr",
         &["*Scan*", "*Lifecycle*", "*Template*", "*CacheRule"],
@@ -117,7 +111,103 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 33] = [
+    (
+        "codedeploy",
+        &["CreateDeploymentGroup", "UpdateDeploymentGroup"],
+        &["triggerConfigurations"],
+        "no SNS messages are sent",
+    ),
+    (
+        "codedeploy",
+        &["CreateDeploymentGroup", "UpdateDeploymentGroup"],
+        &["serviceRoleArn"],
+        "the caller needs `ecs:UpdateService` instead",
+    ),
+    (
+        "codedeploy",
+        &["CreateDeployment"],
+        &["description"],
+        "it is not stored",
+    ),
+    (
+        "ec2",
+        &[
+            "CreateRoute*",
+            "ReplaceRoute*",
+            "Create*Gateway",
+            "ModifyVpcEndpoint",
+            "CreateVpcEndpoint",
+        ],
+        &["*"],
+        "tasks use their host's routes",
+    ),
+    (
+        "ec2",
+        &["AllocateAddress"],
+        &["*"],
+        "the address is a placeholder",
+    ),
+    (
+        "ec2",
+        &["ModifyVpcAttribute", "ModifySubnetAttribute"],
+        &["*"],
+        "every task has a private IPv4 address and a DNS resolver",
+    ),
+    (
+        "ec2",
+        &["CreateVpc", "AssociateVpcCidrBlock"],
+        &["AmazonProvidedIpv6CidrBlock"],
+        "tasks use only IPv4",
+    ),
+    (
+        "ec2",
+        &["CreateLaunchTemplate*", "ImportKeyPair"],
+        &["*"],
+        "no instances are launched",
+    ),
+    (
+        "autoscaling",
+        &["Create*", "Update*", "Enable*"],
+        &["*"],
+        "no instances are launched",
+    ),
+    (
+        "iam",
+        &["CreateInstanceProfile"],
+        &["*"],
+        "hosts authenticate with certificates",
+    ),
+    (
+        "monitoring",
+        &["PutDashboard"],
+        &["DashboardBody"],
+        "dashboards are not displayed",
+    ),
+    (
+        "route53",
+        &["ChangeResourceRecordSets"],
+        &["EvaluateTargetHealth"],
+        "an alias resolves even if its target is unhealthy",
+    ),
+    (
+        "acm",
+        &["RequestCertificate"],
+        &["KeyAlgorithm"],
+        "keys are always ECDSA P-256",
+    ),
+    (
+        "ecs",
+        &["CreateCluster", "UpdateCluster"],
+        &["configuration"],
+        "the output of ECS Exec is not recorded",
+    ),
+    (
+        "ecs",
+        &["CreateService"],
+        &["role"],
+        "targets are registered without a role",
+    ),
     (
         "ecs",
         &["CreateService", "UpdateService"],
@@ -133,8 +223,8 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
     (
         "ecs",
         &["CreateService", "UpdateService", "RunTask", "StartTask"],
-        &["platformVersion", "subnets", "assignPublicIp"],
-        "all tasks share one network",
+        &["platformVersion", "assignPublicIp"],
+        "tasks run on your hosts, with private addresses",
     ),
     (
         "ecs",
@@ -168,15 +258,15 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 18] = [
     ),
     (
         "elasticloadbalancing",
-        &["CreateLoadBalancer", "SetSubnets", "SetIpAddressType"],
-        &["Subnets", "IpAddressType"],
+        &["CreateLoadBalancer", "SetIpAddressType"],
+        &["IpAddressType"],
         "every load balancer host serves every listener",
     ),
     (
         "elasticloadbalancing",
         &["ModifyLoadBalancerAttributes"],
         &["Attributes"],
-        "only `deletion_protection.enabled` has an effect",
+        "only `deletion_protection.enabled` and `idle_timeout.timeout_seconds` have an effect",
     ),
     (
         "elasticloadbalancing",

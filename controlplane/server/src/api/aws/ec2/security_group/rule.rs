@@ -11,7 +11,7 @@ use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits};
 use crate::api::aws::ec2::not_found;
 use crate::api::aws::ec2::tag::Done;
-use crate::convert::tag::{self, pairs};
+use crate::convert::tag;
 use crate::error::Refusal;
 
 const MOST_RULES: usize = 200;
@@ -131,8 +131,7 @@ async fn authorize(
     egress: bool,
 ) -> Result<AuthorizeResponse, Refusal> {
     let state = api.read().await?;
-    let tags = std::mem::take(&mut request.tag_specification).into_iter();
-    let tags = pairs(tags.flat_map(|one| one.tag).collect());
+    let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification));
     let (id, mut rules) = request.read(&state, egress)?;
     for rule in &mut rules {
         rule.tags.clone_from(&tags);

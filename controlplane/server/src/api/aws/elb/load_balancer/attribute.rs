@@ -1,8 +1,7 @@
-//! The attributes of a load balancer as a whole: keys and values, as ELB has them. Deletion protection acts; the others are kept.
-
-use std::collections::BTreeMap;
+//! The attributes of a load balancer as a whole: keys and values, as ELB has them. `ctl doctor` lists those that are only stored.
 
 use roadstead_core::Rejection;
+use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use serde::{Deserialize, Serialize};
 
 use super::change;
@@ -41,6 +40,28 @@ const KNOWN: [(&str, &str); 24] = [
     ("zonal_shift.config.enabled", "false"),
 ];
 
+const OF_NETWORK: [(&str, &str); 9] = [
+    ("access_logs.s3.bucket", ""),
+    ("access_logs.s3.enabled", "false"),
+    ("access_logs.s3.prefix", ""),
+    ("deletion_protection.enabled", "false"),
+    ("dns_record.client_routing_policy", "any_availability_zone"),
+    ("ipv6.deny_all_igw_traffic", "false"),
+    ("load_balancing.cross_zone.enabled", "true"),
+    ("secondary_ips.auto_assigned.per_subnet", "0"),
+    ("zonal_shift.config.enabled", "false"),
+];
+
+type Defaults = &'static [(&'static str, &'static str)];
+
+fn defaults(settings: &LoadBalancerSettings) -> Defaults {
+    if settings.is_network {
+        &OF_NETWORK
+    } else {
+        &KNOWN
+    }
+}
+
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Attribute {
@@ -66,13 +87,11 @@ pub(super) async fn modify(
     request: ModifyLoadBalancerAttributesRequest,
 ) -> Result<Attributes, Refusal> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
-    for attribute in &request.attributes {
-        check(attribute)?;
-    }
     let settings = change(api, &name, |_, settings| {
-        for Attribute { key, value } in &request.attributes {
+        for attribute @ Attribute { key, value } in &request.attributes {
+            check(attribute, defaults(settings))?;
             let usual = |(known, usual): &(&str, &str)| known == key && usual == value;
-            if KNOWN.iter().any(usual) {
+            if defaults(settings).iter().any(usual) {
                 settings.attributes.remove(key);
             } else {
                 settings.attributes.insert(key.clone(), value.clone());
@@ -80,19 +99,17 @@ pub(super) async fn modify(
         }
         Ok(())
     });
-    Ok(told(&settings.await?.attributes))
+    Ok(told(&settings.await?))
 }
 
-fn check(attribute: &Attribute) -> Result<(), Rejection> {
+fn check(attribute: &Attribute, defaults: Defaults) -> Result<(), Rejection> {
     let Attribute { key, value } = attribute;
-    if !KNOWN.iter().any(|(known, _)| known == key) {
+    if !defaults.iter().any(|(known, _)| known == key) {
         let text = format!("Load balancer attribute key '{key}' is not recognized");
         return Err(Rejection::validation(text));
     }
-    if key.ends_with("s3.enabled") && value == "true" {
-        let text = format!(
-            "{key} is not supported: there is no Amazon S3. The journal of each load balancer has its requests."
-        );
+    if key == "idle_timeout.timeout_seconds" && !matches!(value.parse(), Ok(1..=4000_u32)) {
+        let text = format!("{key} must be 1 to 4000, not '{value:.20}'");
         return Err(Rejection::validation(text));
     }
     Ok(())
@@ -110,11 +127,12 @@ pub(super) async fn describe(
 ) -> Result<Attributes, Refusal> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let state = api.read().await?;
-    Ok(told(&state.load_balancer(&name)?.settings.attributes))
+    Ok(told(&state.load_balancer(&name)?.settings))
 }
 
-fn told(changed: &BTreeMap<String, String>) -> Attributes {
-    let attributes = KNOWN.iter().map(|(key, usual)| Attribute {
+fn told(settings: &LoadBalancerSettings) -> Attributes {
+    let changed = &settings.attributes;
+    let attributes = defaults(settings).iter().map(|(key, usual)| Attribute {
         key: (*key).to_owned(),
         value: changed.get(*key).map_or(*usual, String::as_str).to_owned(),
     });

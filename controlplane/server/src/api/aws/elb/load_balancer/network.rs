@@ -1,5 +1,8 @@
-//! Subnets and security groups of a load balancer. Subnets are only checked and stored, because every node serves every listener.
+//! Subnets and security groups of a load balancer. Subnets select its VPC, but every node serves every listener.
 
+use roadstead_core::document::security_group;
+use roadstead_core::document::vpc::Subnet;
+use roadstead_core::network::vpc::check_one_vpc;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::elb::{AvailabilityZone, SetSecurityGroupsRequest, SetSecurityGroupsResponse};
@@ -14,14 +17,13 @@ use crate::error::Refusal;
 
 /// Refuses subnets and security groups that are not there.
 pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), Refusal> {
-    let known = ec2::zones(state);
-    let unknown = |subnet: &&String| known.iter().all(|zone| zone.subnet != **subnet);
+    let unknown = |id: &&String| ec2::resource::find::<Subnet>(state, id).is_err();
     if let Some(subnet) = settings.subnets.iter().find(unknown) {
         let text = format!("The subnet ID '{subnet}' does not exist");
         return Err(Fault::new("SubnetNotFound", text).into());
     }
     for group in &settings.security_groups {
-        if !ec2::has_security_group(state, group)? {
+        if security_group::find(state, group)?.is_none() {
             let text = format!("The security group '{group}' does not exist");
             return Err(Fault::new("InvalidSecurityGroup", text).into());
         }
@@ -52,7 +54,8 @@ pub(super) async fn set_security_groups(
         ..LoadBalancerSettings::default()
     };
     check(&*api.read().await?, &wanted)?;
-    let settings = change(api, &name, |_, settings| {
+    let settings = change(api, &name, |state, settings| {
+        check_one_vpc(state, &settings.subnets, &wanted.security_groups)?;
         settings.security_groups.clone_from(&wanted.security_groups);
         settings.enforces_security_groups = !wanted.security_groups.is_empty();
         Ok(())
@@ -95,7 +98,8 @@ pub(super) async fn set_subnets(
         ..LoadBalancerSettings::default()
     };
     check(&*api.read().await?, &wanted)?;
-    let settings = change(api, &name, |_, settings| {
+    let settings = change(api, &name, |state, settings| {
+        check_one_vpc(state, &wanted.subnets, &settings.security_groups)?;
         settings.subnets.clone_from(&wanted.subnets);
         Ok(())
     });

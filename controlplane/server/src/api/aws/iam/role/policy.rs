@@ -143,25 +143,3 @@ pub(super) async fn list_attached(
         &state.role(&name)?.attached_policies,
     ))
 }
-
-pub(super) type ListInstanceProfilesForRoleRequest = ListRolePoliciesRequest;
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct ListInstanceProfilesForRoleResponse {
-    /// Hosts have certificates here, and no profiles.
-    instance_profiles: [(); 0],
-    is_truncated: bool,
-}
-
-pub(super) async fn list_instance_profiles(
-    api: &Api,
-    request: ListInstanceProfilesForRoleRequest,
-) -> Result<ListInstanceProfilesForRoleResponse, Refusal> {
-    let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
-    api.read().await?.role(&name)?;
-    Ok(ListInstanceProfilesForRoleResponse {
-        instance_profiles: [],
-        is_truncated: false,
-    })
-}

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use roadstead_core::document::monitoring::LogStream;
 use roadstead_core::id::TaskId;
 use roadstead_core::{Exception, Rejection};
 use serde::{Deserialize, Serialize};
@@ -170,6 +171,9 @@ pub(in crate::api) async fn get(
     let group = group(&state, request.log_group_name, request.log_group_identifier)?;
     let name = request.log_stream_name.unwrap_or_default();
     let all = streams(api, &state, &group, |one| one == name).await?;
+    if all.is_empty() && LogStream::names(&state, &group).any(|declared| declared == name) {
+        return Ok(Page::new(section, most).answer());
+    }
     let stream = all.into_iter().next().ok_or_else(|| {
         let text = "The specified log stream does not exist.";
         Rejection::new(Exception::ResourceNotFoundException, text)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
-use roadstead_wire::json::{DEEPEST, Value};
+use crate::json::{DEEPEST, Value};
 
 /// How many bytes aliases may add: they can make a small file grow without end.
 const MOST_REPEATED: usize = 8 << 20;
@@ -17,7 +17,7 @@ const VALUE: usize = 32;
 ///
 /// # Errors
 /// Says in which line and column what is wrong.
-pub(super) fn parse(text: &str) -> Result<Value, String> {
+pub fn parse(text: &str) -> Result<Value, String> {
     let mut builder = Builder::default();
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| at(error.marker(), error.info()))?;
@@ -181,8 +181,8 @@ fn weight(value: &Value) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::super::json;
     use super::*;
+    use crate::json;
 
     #[test]
     fn yaml_gives_the_values_of_json() {

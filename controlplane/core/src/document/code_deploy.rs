@@ -1,0 +1,47 @@
+//! CodeDeploy's applications and deployment groups. A deployment needs no document, because it is a deployment of the group's service.
+
+use serde::{Deserialize, Serialize};
+
+use super::compute::Settings;
+use super::{Document, DocumentKind, Tags};
+use crate::id::ServiceId;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CodeDeployApplication {
+    pub name: String,
+    pub tags: Tags,
+}
+
+impl Document for CodeDeployApplication {
+    const KIND: DocumentKind = DocumentKind::CodeDeployApplication;
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct DeploymentGroup {
+    pub application: String,
+    pub name: String,
+    pub service: ServiceId,
+    /// The fields of `CreateDeploymentGroup`.
+    pub settings: Settings,
+    pub tags: Tags,
+}
+
+impl Document for DeploymentGroup {
+    const KIND: DocumentKind = DocumentKind::DeploymentGroup;
+}
+
+impl DeploymentGroup {
+    /// Returns the name of its document, which also ends its ARN.
+    #[must_use]
+    pub fn key(&self) -> String {
+        format!("{}/{}", self.application, self.name)
+    }
+
+    #[must_use]
+    pub fn has_triggers(&self) -> bool {
+        self.settings
+            .get("triggerConfigurations")
+            .is_some_and(|triggers| triggers.get(0).is_some())
+    }
+}

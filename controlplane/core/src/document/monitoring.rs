@@ -1,0 +1,63 @@
+//! Logging and dashboard resources that clients declare.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind};
+use crate::Timestamp;
+
+/// A stream that `CreateLogStream` created. The streams of containers need no document.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LogStream {
+    pub created_at: Timestamp,
+}
+
+impl Document for LogStream {
+    const KIND: DocumentKind = DocumentKind::LogStream;
+}
+
+impl LogStream {
+    /// Returns the document's name. A stream name has no colon.
+    #[must_use]
+    pub fn key(group: &str, stream: &str) -> String {
+        format!("{group}:{stream}")
+    }
+
+    /// Returns the names of a group's declared streams.
+    pub fn names<'a>(
+        state: &'a crate::ClusterState,
+        group: &'a str,
+    ) -> impl Iterator<Item = &'a str> {
+        let keys = state
+            .documents_of(Self::KIND)
+            .filter_map(|(key, _)| key.rsplit_once(':'));
+        keys.filter_map(move |(owner, stream)| (owner == group).then_some(stream))
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Dashboard {
+    pub name: String,
+    pub body: String,
+}
+
+impl Document for Dashboard {
+    const KIND: DocumentKind = DocumentKind::Dashboard;
+}
+
+/// A cluster's `executeCommandConfiguration`, stored under the cluster's name.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExecLogging {
+    pub cluster: String,
+    /// `NONE`, `DEFAULT` or `OVERRIDE`.
+    pub logging: Option<String>,
+    pub log_group: Option<String>,
+    pub bucket: Option<String>,
+    pub key_prefix: Option<String>,
+}
+
+impl Document for ExecLogging {
+    const KIND: DocumentKind = DocumentKind::ExecLogging;
+}

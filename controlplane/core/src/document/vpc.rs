@@ -1,0 +1,209 @@
+//! VPCs and the resources in them. `network::vpc` decides what they mean for tasks.
+//!
+//! The default VPC, its subnets, and each VPC's main route table, default ACL and default security group have derived IDs. They are
+//! stored only after they are changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use serde::{Deserialize, Serialize};
+
+use super::{Document, DocumentKind, Tags};
+use crate::ClusterState;
+use crate::arn::name_id;
+
+#[must_use]
+pub fn default_vpc_id(state: &ClusterState) -> String {
+    format!("vpc-0{}", name_id(&state.identity.control_plane_id))
+}
+
+/// Returns the ID of a resource that every VPC has, such as its default security group.
+#[must_use]
+pub fn derived_id(prefix: &str, vpc: &str) -> String {
+    vpc.replacen("vpc", prefix, 1)
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Vpc {
+    pub id: String,
+    pub tags: Tags,
+    pub range: Ipv4Net,
+    pub secondary_ranges: Vec<Ipv4Net>,
+    pub ipv6_range: Option<Ipv6Net>,
+    pub dns_support: bool,
+    pub dns_hostnames: bool,
+    pub address_usage_metrics: bool,
+}
+
+impl Document for Vpc {
+    const KIND: DocumentKind = DocumentKind::Vpc;
+}
+
+impl Vpc {
+    pub fn ranges(&self) -> impl Iterator<Item = &Ipv4Net> {
+        [&self.range].into_iter().chain(&self.secondary_ranges)
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Subnet {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+    pub range: Ipv4Net,
+    pub ipv6_range: Option<Ipv6Net>,
+    pub zone: String,
+    /// One of the subnets that the default VPC has for each zone.
+    pub is_default: bool,
+    /// `None` for the VPC's main route table.
+    pub route_table: Option<String>,
+    /// `None` for the VPC's default ACL.
+    pub network_acl: Option<String>,
+    pub launch: LaunchOptions,
+}
+
+impl Document for Subnet {
+    const KIND: DocumentKind = DocumentKind::Subnet;
+}
+
+impl Subnet {
+    #[must_use]
+    pub fn network_acl_id(&self) -> String {
+        self.network_acl
+            .clone()
+            .unwrap_or_else(|| derived_id("acl", &self.vpc))
+    }
+}
+
+/// A subnet's settings for EC2 instances.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LaunchOptions {
+    pub public_ip: bool,
+    pub ipv6_address: bool,
+    pub dns64: bool,
+    pub a_record: bool,
+    pub aaaa_record: bool,
+    pub hostname_type: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RouteTable {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+    /// The ID of each destination's target.
+    pub routes: BTreeMap<IpNet, String>,
+}
+
+impl Document for RouteTable {
+    const KIND: DocumentKind = DocumentKind::RouteTable;
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NetworkAcl {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+    pub entries: Vec<AclEntry>,
+}
+
+impl Document for NetworkAcl {
+    const KIND: DocumentKind = DocumentKind::NetworkAcl;
+}
+
+impl NetworkAcl {
+    /// ACLs are stateless, so no connection works unless both directions are allowed.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        let allows = |egress| {
+            self.entries
+                .iter()
+                .any(|entry| entry.egress == egress && !entry.ipv6)
+        };
+        allows(true) && allows(false)
+    }
+}
+
+/// Allows all traffic of one direction and address family. The API rejects every other kind of entry.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AclEntry {
+    pub number: u32,
+    pub egress: bool,
+    pub ipv6: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct InternetGateway {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: Option<String>,
+}
+
+impl Document for InternetGateway {
+    const KIND: DocumentKind = DocumentKind::InternetGateway;
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EgressOnlyGateway {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+}
+
+impl Document for EgressOnlyGateway {
+    const KIND: DocumentKind = DocumentKind::EgressOnlyGateway;
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NatGateway {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+    pub subnet: String,
+    /// The allocation ID. A private gateway has none.
+    pub elastic_ip: Option<String>,
+}
+
+impl Document for NatGateway {
+    const KIND: DocumentKind = DocumentKind::NatGateway;
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ElasticIp {
+    pub id: String,
+    pub tags: Tags,
+    /// A placeholder that is not routed on the internet.
+    pub address: Ipv4Addr,
+}
+
+impl Document for ElasticIp {
+    const KIND: DocumentKind = DocumentKind::ElasticIp;
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct VpcEndpoint {
+    pub id: String,
+    pub tags: Tags,
+    pub vpc: String,
+    pub service: String,
+    pub endpoint_type: String,
+    pub private_dns: bool,
+    pub route_tables: BTreeSet<String>,
+    pub subnets: BTreeSet<String>,
+    pub security_groups: BTreeSet<String>,
+}
+
+impl Document for VpcEndpoint {
+    const KIND: DocumentKind = DocumentKind::VpcEndpoint;
+}

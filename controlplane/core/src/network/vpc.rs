@@ -1,0 +1,187 @@
+//! What VPCs and subnets mean for tasks and load balancers.
+//!
+//! All tasks get their addresses from the one task network. A subnet that a user has created adds a label: it selects a zone, puts the
+//! task in a VPC, and lets security group rules refer to the task by the subnet's range. Default and unknown subnets do none of that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ipnet::Ipv4Net;
+
+use crate::document::vpc::{NetworkAcl, Subnet, default_vpc_id};
+use crate::document::{self, security_group};
+use crate::id::ClusterName;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::document::DocumentKind;
+use crate::state::task::Task;
+use crate::{ClusterState, Rejection};
+
+const ZONE: &str = "ecs.availability-zone";
+
+#[must_use]
+pub fn has_subnets(state: &ClusterState) -> bool {
+    state.documents_of(DocumentKind::Subnet).next().is_some()
+}
+
+/// The subnets that users have created, parsed once for many lookups.
+#[derive(Debug)]
+pub struct Subnets {
+    pub default_vpc: String,
+    by_id: BTreeMap<String, Subnet>,
+    closed_acls: BTreeSet<String>,
+}
+
+impl Subnets {
+    #[must_use]
+    pub fn from_state(state: &ClusterState) -> Self {
+        let subnets = document::readable::<Subnet>(state)
+            .into_iter()
+            .filter(|subnet| !subnet.is_default);
+        let acls = document::readable::<NetworkAcl>(state).into_iter();
+        Self {
+            default_vpc: default_vpc_id(state),
+            by_id: subnets.map(|subnet| (subnet.id.clone(), subnet)).collect(),
+            closed_acls: acls
+                .filter(|acl| !acl.is_open())
+                .map(|acl| acl.id)
+                .collect(),
+        }
+    }
+
+    pub fn named<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = &'a Subnet> {
+        ids.iter().filter_map(|id| self.by_id.get(id))
+    }
+
+    /// Returns the VPC of a task or load balancer that names these subnets.
+    #[must_use]
+    pub fn vpc<'a>(&'a self, ids: &'a [String]) -> &'a str {
+        self.named(ids)
+            .next()
+            .map_or(&self.default_vpc, |subnet| &subnet.vpc)
+    }
+
+    /// Returns the task's subnet in the zone of its host, or else its first one.
+    #[must_use]
+    pub fn of_task<'a>(&'a self, task: &'a Task, host: &ContainerInstance) -> Option<&'a Subnet> {
+        self.named(&task.settings.subnets)
+            .min_by_key(|subnet| zone(host) != Some(&subnet.zone))
+    }
+
+    /// Returns the subnets of a VPC that are entirely inside a range.
+    pub fn within<'a>(&'a self, vpc: &'a str, range: Ipv4Net) -> impl Iterator<Item = &'a Subnet> {
+        self.by_id
+            .values()
+            .filter(move |subnet| subnet.vpc == vpc && range.contains(&subnet.range))
+    }
+
+    /// Returns whether the subnet's network ACL blocks all traffic.
+    #[must_use]
+    pub fn is_closed(&self, subnet: &Subnet) -> bool {
+        self.closed_acls.contains(&subnet.network_acl_id())
+    }
+
+    /// Returns the addresses of the tasks in each VPC.
+    #[must_use]
+    pub fn task_addresses(
+        &self,
+        state: &ClusterState,
+    ) -> BTreeMap<String, Vec<std::net::Ipv4Addr>> {
+        let mut vpcs = BTreeMap::<&str, Vec<_>>::new();
+        for host in state.members() {
+            for task in state.live_tasks_on(&host.instance.id) {
+                if let Some(address) = task.assigned_address {
+                    vpcs.entry(self.vpc(&task.settings.subnets))
+                        .or_default()
+                        .push(address);
+                }
+            }
+        }
+        vpcs.into_iter()
+            .map(|(vpc, tasks)| (vpc.to_owned(), tasks))
+            .collect()
+    }
+}
+
+fn created(state: &ClusterState, id: &str) -> Option<Subnet> {
+    document::find::<Subnet>(state, id)
+        .ok()?
+        .filter(|subnet| !subnet.is_default)
+}
+
+fn zone(host: &ContainerInstance) -> Option<&str> {
+    host.attribute(ZONE).filter(|zone| !zone.is_empty())
+}
+
+/// The hosts that a task's subnets allow.
+#[derive(Debug, Default)]
+pub struct SubnetPlacement {
+    pub names_created_subnet: bool,
+    /// Empty if no host is in any of the subnets' zones. The task then runs anywhere, so that a project from AWS works unchanged.
+    pub zones: BTreeSet<String>,
+}
+
+impl SubnetPlacement {
+    #[must_use]
+    pub fn new(state: &ClusterState, cluster: &ClusterName, subnets: &[String]) -> Self {
+        let mut zones: BTreeSet<_> = subnets
+            .iter()
+            .filter_map(|id| Some(created(state, id)?.zone))
+            .collect();
+        if zones.is_empty() {
+            return Self::default();
+        }
+        let cluster = state.host_cluster(cluster);
+        let has_host = state.container_instances.values().any(|host| {
+            host.cluster == *cluster
+                && host.status != InstanceStatus::Inactive
+                && zone(host).is_some_and(|zone| zones.contains(zone))
+        });
+        if !has_host {
+            zones.clear();
+        }
+        Self {
+            names_created_subnet: true,
+            zones,
+        }
+    }
+
+    #[must_use]
+    pub fn allows(&self, host: &ContainerInstance) -> bool {
+        self.zones.is_empty() || zone(host).is_some_and(|zone| self.zones.contains(zone))
+    }
+}
+
+/// Rejects subnets and security groups that are not all in one VPC. An unknown ID counts as part of the default VPC.
+pub fn check_one_vpc(
+    state: &ClusterState,
+    subnets: &[String],
+    groups: &[String],
+) -> Result<(), Rejection> {
+    let mut vpcs = BTreeMap::new();
+    for id in subnets {
+        vpcs.insert(
+            created(state, id).map_or_else(|| default_vpc_id(state), |subnet| subnet.vpc),
+            id.as_str(),
+        );
+    }
+    if subnets.is_empty() {
+        vpcs.insert(default_vpc_id(state), "a resource without subnets");
+    }
+    for id in groups {
+        let vpc = security_group::find(state, id)?.and_then(|group| group.vpc);
+        vpcs.insert(vpc.unwrap_or_else(|| default_vpc_id(state)), id);
+    }
+    if vpcs.len() == 1 {
+        return Ok(());
+    }
+    let places = vpcs.iter().map(|(vpc, id)| {
+        if *vpc == default_vpc_id(state) {
+            format!("{id} is in the default VPC or does not exist")
+        } else {
+            format!("{id} is in {vpc}")
+        }
+    });
+    Err(Rejection::invalid(format!(
+        "Subnets and security groups must be in one VPC, but {}.",
+        Vec::from_iter(places).join(", and ")
+    )))
+}

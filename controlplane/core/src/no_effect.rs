@@ -1,0 +1,192 @@
+//! Lists the stored settings that have no effect here, for `ctl doctor`.
+
+use crate::ClusterState;
+use crate::document::acme::{KEY_ALGORITHM, Order};
+use crate::document::code_deploy::DeploymentGroup;
+use crate::document::monitoring::ExecLogging;
+use crate::document::readable;
+use crate::document::vpc::{Subnet, Vpc};
+use crate::document::zone::Zone;
+use crate::network::vpc::SubnetPlacement;
+use crate::state::document::DocumentKind;
+use crate::state::service::{Service, ServiceStatus};
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Note {
+    pub setting: &'static str,
+    /// What happens instead.
+    pub behaviour: &'static str,
+    pub resources: Vec<String>,
+}
+
+fn note(
+    setting: &'static str,
+    behaviour: &'static str,
+    resources: impl Iterator<Item = String>,
+) -> Note {
+    Note {
+        setting,
+        behaviour,
+        resources: resources.collect(),
+    }
+}
+
+#[must_use]
+pub fn notes(state: &ClusterState) -> Vec<Note> {
+    let all = whole_resources(state)
+        .into_iter()
+        .chain(document_settings(state))
+        .chain(other_settings(state));
+    all.filter(|note| !note.resources.is_empty()).collect()
+}
+
+fn whole_resources(state: &ClusterState) -> Vec<Note> {
+    use DocumentKind as Kind;
+    let names = |kinds: &'static [Kind]| {
+        kinds
+            .iter()
+            .flat_map(|kind| state.documents_of(*kind))
+            .map(|(name, _)| name.to_owned())
+    };
+    vec![
+        note(
+            "route tables, gateways and VPC endpoints",
+            "Tasks in every subnet reach other networks through their host. Use egress rules in security groups to restrict that.",
+            names(&[
+                Kind::RouteTable,
+                Kind::InternetGateway,
+                Kind::EgressOnlyGateway,
+                Kind::NatGateway,
+                Kind::VpcEndpoint,
+            ]),
+        ),
+        note(
+            "elastic IPs",
+            "Their addresses are placeholders. Outbound connections come from the task's host.",
+            names(&[Kind::ElasticIp]),
+        ),
+        note(
+            "Auto Scaling groups and their launch settings",
+            "No instances are launched, and their security groups do not apply. Tasks run on the hosts that you have joined.",
+            names(&[
+                Kind::AutoScalingGroup,
+                Kind::LaunchTemplate,
+                Kind::LaunchConfiguration,
+                Kind::InstanceProfile,
+                Kind::KeyPair,
+            ]),
+        ),
+        note(
+            "CloudWatch dashboards",
+            "They are not displayed. Use the console or Grafana.",
+            names(&[Kind::Dashboard]),
+        ),
+    ]
+}
+
+fn document_settings(state: &ClusterState) -> Vec<Note> {
+    let vpcs = readable::<Vpc>(state)
+        .into_iter()
+        .filter(|vpc| vpc.ipv6_range.is_some() || !vpc.dns_support);
+    let subnets = readable::<Subnet>(state)
+        .into_iter()
+        .filter(|subnet| subnet.launch.public_ip || subnet.launch.dns64);
+    let clusters = readable::<ExecLogging>(state)
+        .into_iter()
+        .filter(|exec| exec.logging.as_deref() != Some("NONE"));
+    let groups = readable::<DeploymentGroup>(state)
+        .into_iter()
+        .filter(DeploymentGroup::has_triggers);
+    let records = readable::<Zone>(state)
+        .into_iter()
+        .flat_map(|zone| zone.records);
+    let aliases = records.filter(|record| {
+        record
+            .alias
+            .as_ref()
+            .is_some_and(|alias| alias.evaluate_target_health)
+    });
+    let certificates = readable::<Order>(state).into_iter().filter_map(|order| {
+        (order.dns?.key_algorithm? != KEY_ALGORITHM).then(|| order.domains.join(" "))
+    });
+    vec![
+        note(
+            "IPv6, public IP and DNS options of VPCs and subnets",
+            "Every task has a private IPv4 address and a DNS resolver.",
+            vpcs.map(|vpc| vpc.id)
+                .chain(subnets.map(|subnet| subnet.id)),
+        ),
+        note(
+            "triggers of CodeDeploy deployment groups",
+            "No SNS messages are sent.",
+            groups.map(|group| group.key()),
+        ),
+        note(
+            "ECS Exec logging",
+            "The audit log records the start of each session, but not its output.",
+            clusters.map(|exec| exec.cluster),
+        ),
+        note(
+            "EvaluateTargetHealth of alias records",
+            "An alias resolves even if its target is unhealthy.",
+            aliases.map(|record| record.name),
+        ),
+        note(
+            "KeyAlgorithm of certificates",
+            "Requested certificates have ECDSA P-256 keys. Import a certificate to use another key type.",
+            certificates,
+        ),
+    ]
+}
+
+fn other_settings(state: &ClusterState) -> Vec<Note> {
+    let services = |condition: &dyn Fn(&Service) -> bool| {
+        let matching = state
+            .services
+            .values()
+            .filter(|service| service.status == ServiceStatus::Active && condition(service));
+        Vec::from_iter(matching.map(|service| service.id.to_string())).into_iter()
+    };
+    let attributes = state.load_balancers.iter().flat_map(|(name, balancer)| {
+        balancer
+            .settings
+            .attributes_without_effect()
+            .map(move |key| format!("{name} ({key})"))
+    });
+    vec![
+        note(
+            "availability zones of subnets",
+            "No host is in these zones, so the tasks run on any host. Set the hosts' ecs.availability-zone attribute.",
+            services(&|service| {
+                let placement = SubnetPlacement::new(
+                    state,
+                    &service.id.cluster,
+                    service.spec.settings.subnets(),
+                );
+                placement.names_created_subnet && placement.zones.is_empty()
+            }),
+        ),
+        note(
+            "assignPublicIp of services",
+            "Tasks have no public address. Clients reach them through a load balancer.",
+            services(&|service| {
+                service
+                    .spec
+                    .settings
+                    .network_configuration
+                    .as_ref()
+                    .is_some_and(|network| network.assign_public_ip == Some(true))
+            }),
+        ),
+        note(
+            "role of services",
+            "Targets are registered without a role.",
+            services(&|service| service.spec.settings.role.is_some()),
+        ),
+        note(
+            "load balancer attributes",
+            "Logs are not delivered to S3, and HTTP handling is fixed. See docs/guides/load-balancer/differences.md.",
+            attributes,
+        ),
+    ]
+}

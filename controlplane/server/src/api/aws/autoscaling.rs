@@ -1,0 +1,59 @@
+//! EC2 Auto Scaling. Groups and launch configurations are stored, and launch no instances.
+
+mod group;
+mod launch_configuration;
+
+use roadstead_core::ClusterState;
+use roadstead_core::arn::name_id;
+use roadstead_core::document::compute::Settings;
+use serde_json::Value;
+
+use super::ec2::launch_template::check_field_names;
+use crate::api::operations;
+use crate::error::Refusal;
+
+operations! {
+    [aws(AutoScaling)] {
+        CreateAutoScalingGroup: group::create, write(Global(Operator));
+        DescribeAutoScalingGroups: group::describe, read(Global(Viewer));
+        UpdateAutoScalingGroup: group::update, write(Global(Operator));
+        DescribeScalingActivities: group::activities, read(Global(Viewer));
+        EnableMetricsCollection: group::enable_metrics, write(Global(Operator));
+        DisableMetricsCollection: group::disable_metrics, write(Global(Operator));
+        CreateOrUpdateTags: group::add_tags, write(Global(Operator));
+        DeleteTags: group::remove_tags, write(Global(Operator));
+        DeleteAutoScalingGroup: group::delete, write(Global(Operator));
+        CreateLaunchConfiguration: launch_configuration::create, write(Global(Operator));
+        // User data often contains credentials.
+        DescribeLaunchConfigurations: launch_configuration::describe, read(Global(Operator));
+        DeleteLaunchConfiguration: launch_configuration::delete, write(Global(Operator));
+    }
+}
+
+fn arn(state: &ClusterState, kind: &str, name: &str) -> String {
+    state.arns().of(
+        "autoscaling",
+        &format!("{kind}:{}:{kind}Name/{name}", name_id(name)),
+    )
+}
+
+/// Returns the fields that a request has set.
+fn settings(request: &Value) -> Result<Settings, Refusal> {
+    check_field_names(request)?;
+    let fields = request
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(_, value)| !value.is_null());
+    Ok(fields
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect())
+}
+
+/// Adds stored settings to a description, in place of its defaults.
+fn with_settings(mut description: Value, settings: Settings) -> Value {
+    for (name, value) in settings {
+        description[name] = value;
+    }
+    description
+}

@@ -1,0 +1,45 @@
+//! CodeDeploy for ECS. Each deployment becomes a blue/green, canary or linear deployment of the group's service.
+
+pub(in crate::api) mod app_spec;
+mod application;
+pub(in crate::api) mod deployment;
+mod group;
+pub(in crate::api) mod settings;
+
+use crate::api::operations;
+use crate::error::{Refusal, fault};
+
+operations! {
+    [aws(CodeDeploy)] {
+        CreateApplication: application::create, write(Global(Operator)).on(&[on::code_deploy]);
+        GetApplication: application::get, read(Global(Viewer)).on(&[on::code_deploy]);
+        DeleteApplication: application::delete, write(Global(Operator)).on(&[on::code_deploy]);
+        CreateDeploymentGroup: group::create, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_control_services);
+        GetDeploymentGroup: group::get, read(Global(Viewer)).on(&[on::code_deploy]);
+        UpdateDeploymentGroup: group::update, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_control_services);
+        DeleteDeploymentGroup: group::delete, write(Global(Operator)).on(&[on::code_deploy]);
+        CreateDeployment: deployment::create, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_deploy_app_spec);
+        GetDeployment: deployment::get, read(Global(Viewer)).on(&[on::code_deploy]);
+        ContinueDeployment: deployment::approve, write(Global(Operator)).on(&[on::code_deploy]);
+        StopDeployment: deployment::stop, write(Global(Operator)).on(&[on::code_deploy]);
+        ListTagsForResource: application::list_tags, read(Global(Viewer)).on(&[on::code_deploy]);
+        TagResource: application::add_tags, write(Global(Operator)).on(&[on::code_deploy]);
+        UntagResource: application::remove_tags, write(Global(Operator)).on(&[on::code_deploy]);
+    }
+}
+
+fn require(condition: bool, message: &str) -> Result<(), Refusal> {
+    condition.then_some(()).ok_or_else(|| invalid(message))
+}
+
+fn invalid(message: impl Into<String>) -> Refusal {
+    fault("InvalidInputException", message)
+}
+
+fn check_name(name: &str) -> Result<(), Refusal> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    require(
+        (1..=100).contains(&name.len()) && name.bytes().all(is_allowed),
+        "A name must have 1 to 100 letters, digits or _+=,.@- characters.",
+    )
+}

@@ -1,0 +1,240 @@
+//! Internet, egress-only and NAT gateways. They are stored, and tasks reach the internet through their host.
+
+use roadstead_core::document::vpc::{
+    EgressOnlyGateway, ElasticIp, InternetGateway, NatGateway, Subnet, Vpc,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::filter::FilterPaths;
+use super::resource::{self, Context, CreateInVpcRequest, Resource, describe_handler, invalid};
+use super::tag::{self, TagSpecification};
+use crate::api::Api;
+use crate::error::{Refusal, fault};
+use crate::id;
+
+impl Resource for InternetGateway {
+    const NOT_FOUND: (&str, &str) = ("InvalidInternetGatewayID.NotFound", "internetGateway ID");
+    const FILTERS: FilterPaths = &[
+        ("internet-gateway-id", "internetGatewayId"),
+        ("attachment.vpc-id", "attachmentSet.vpcId"),
+        ("attachment.state", "attachmentSet.state"),
+    ];
+
+    fn fields(&self, context: &Context<'_>) -> Value {
+        let attachments = self
+            .vpc
+            .iter()
+            .map(|vpc| json!({"vpcId": vpc, "state": "available"}));
+        json!({
+            "internetGatewayId": self.id,
+            "ownerId": context.state.identity.account,
+            "attachmentSet": Vec::from_iter(attachments),
+        })
+    }
+}
+
+describe_handler!(
+    describe_internet,
+    DescribeInternetGatewaysRequest,
+    InternetGateway,
+    internet_gateway_id,
+    "internetGatewaySet"
+);
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreateInternetGatewayRequest {
+    tag_specification: Vec<TagSpecification>,
+}
+
+pub(super) async fn create_internet(
+    api: &Api,
+    request: CreateInternetGatewayRequest,
+) -> Result<Value, Refusal> {
+    let gateway = InternetGateway {
+        id: id::ec2("igw", None),
+        tags: tag::initial(request.tag_specification),
+        vpc: None,
+    };
+    Ok(json!({"internetGateway": resource::create(api, gateway).await?}))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct InternetGatewayRequest {
+    internet_gateway_id: String,
+    vpc_id: String,
+}
+
+pub(super) async fn attach(api: &Api, request: InternetGatewayRequest) -> Result<Value, Refusal> {
+    resource::change::<InternetGateway>(api, &request.internet_gateway_id, &|state, gateway| {
+        match gateway
+            .vpc
+            .replace(resource::find::<Vpc>(state, &request.vpc_id)?.id)
+        {
+            Some(vpc) => Err(fault(
+                "Resource.AlreadyAssociated",
+                format!("{} is already attached to {vpc}", gateway.id),
+            )),
+            None => Ok(()),
+        }
+    })
+    .await
+}
+
+pub(super) async fn detach(api: &Api, request: InternetGatewayRequest) -> Result<Value, Refusal> {
+    resource::change::<InternetGateway>(api, &request.internet_gateway_id, &|_, gateway| {
+        let detached = gateway.vpc.take_if(|vpc| *vpc == request.vpc_id);
+        detached.map(drop).ok_or_else(|| {
+            fault(
+                "Gateway.NotAttached",
+                format!("{} is not attached to {}", gateway.id, request.vpc_id),
+            )
+        })
+    })
+    .await
+}
+
+pub(super) async fn delete_internet(
+    api: &Api,
+    request: InternetGatewayRequest,
+) -> Result<Value, Refusal> {
+    resource::delete::<InternetGateway>(api, &request.internet_gateway_id, |_, gateway| {
+        Ok(gateway.vpc.clone())
+    })
+    .await
+}
+
+impl Resource for EgressOnlyGateway {
+    const NOT_FOUND: (&str, &str) = ("InvalidGatewayID.NotFound", "gateway ID");
+    const FILTERS: FilterPaths = &[];
+
+    fn fields(&self, _: &Context<'_>) -> Value {
+        json!({"egressOnlyInternetGatewayId": self.id, "attachmentSet": [{"vpcId": self.vpc, "state": "attached"}]})
+    }
+}
+
+describe_handler!(
+    describe_egress_only,
+    DescribeEgressOnlyGatewaysRequest,
+    EgressOnlyGateway,
+    egress_only_internet_gateway_id,
+    "egressOnlyInternetGatewaySet"
+);
+
+pub(super) async fn create_egress_only(
+    api: &Api,
+    request: CreateInVpcRequest,
+) -> Result<Value, Refusal> {
+    let gateway = EgressOnlyGateway {
+        id: id::ec2("eigw", request.client_token.as_deref()),
+        vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
+        tags: tag::initial(request.tag_specification),
+    };
+    Ok(json!({"egressOnlyInternetGateway": resource::create(api, gateway).await?}))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DeleteEgressOnlyGatewayRequest {
+    egress_only_internet_gateway_id: String,
+}
+
+pub(super) async fn delete_egress_only(
+    api: &Api,
+    request: DeleteEgressOnlyGatewayRequest,
+) -> Result<Value, Refusal> {
+    resource::delete::<EgressOnlyGateway>(api, &request.egress_only_internet_gateway_id, |_, _| {
+        Ok(None)
+    })
+    .await?;
+    Ok(json!({"returnCode": true}))
+}
+
+impl Resource for NatGateway {
+    const NOT_FOUND: (&str, &str) = ("NatGatewayNotFound", "NAT gateway");
+    const FILTERS: FilterPaths = &[
+        ("nat-gateway-id", "natGatewayId"),
+        ("vpc-id", "vpcId"),
+        ("subnet-id", "subnetId"),
+        ("state", "state"),
+    ];
+
+    fn fields(&self, context: &Context<'_>) -> Value {
+        let address = self
+            .elastic_ip
+            .as_ref()
+            .and_then(|id| resource::find::<ElasticIp>(context.state, id).ok());
+        json!({
+            "natGatewayId": self.id,
+            "vpcId": self.vpc,
+            "subnetId": self.subnet,
+            "state": "available",
+            "connectivityType": if self.elastic_ip.is_some() { "public" } else { "private" },
+            "natGatewayAddressSet": [{
+                "allocationId": self.elastic_ip,
+                "publicIp": address.map(|elastic| elastic.address),
+                "isPrimary": true,
+                "status": "succeeded",
+            }],
+        })
+    }
+}
+
+describe_handler!(
+    describe_nat,
+    DescribeNatGatewaysRequest,
+    NatGateway,
+    nat_gateway_id,
+    "natGatewaySet"
+);
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct CreateNatGatewayRequest {
+    subnet_id: String,
+    allocation_id: Option<String>,
+    connectivity_type: Option<String>,
+    client_token: Option<String>,
+    tag_specification: Vec<TagSpecification>,
+}
+
+pub(super) async fn create_nat(
+    api: &Api,
+    request: CreateNatGatewayRequest,
+) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    let subnet: Subnet = resource::find(&state, &request.subnet_id)?;
+    let elastic_ip = match (request.connectivity_type.as_deref(), &request.allocation_id) {
+        (None | Some("public"), Some(id)) => Some(resource::find::<ElasticIp>(&state, id)?.id),
+        (Some("private"), None) => None,
+        _ => {
+            return Err(invalid(
+                "A NAT gateway is either public with an AllocationId, or private without one",
+            ));
+        }
+    };
+    let gateway = NatGateway {
+        id: id::ec2("nat", request.client_token.as_deref()),
+        tags: tag::initial(request.tag_specification),
+        vpc: subnet.vpc,
+        subnet: subnet.id,
+        elastic_ip,
+    };
+    Ok(json!({"natGateway": resource::create(api, gateway).await?}))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DeleteNatGatewayRequest {
+    nat_gateway_id: String,
+}
+
+pub(super) async fn delete_nat(
+    api: &Api,
+    request: DeleteNatGatewayRequest,
+) -> Result<Value, Refusal> {
+    resource::delete::<NatGateway>(api, &request.nat_gateway_id, |_, _| Ok(None)).await?;
+    Ok(json!({"natGatewayId": request.nat_gateway_id}))
+}

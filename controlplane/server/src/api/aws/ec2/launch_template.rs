@@ -1,0 +1,283 @@
+//! Launch templates. Their data is stored and returned without being interpreted.
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::compute::{LaunchTemplate, Settings, TemplateVersion};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::filter::{Filter, FilterPaths};
+use super::resource::{self, Context, Resource, invalid};
+use super::tag::{self, TagSpecification};
+use super::{not_found, required};
+use crate::api::Api;
+use crate::convert::date;
+use crate::error::{Refusal, fault};
+use crate::store::document;
+use crate::{clock, id};
+
+impl Resource for LaunchTemplate {
+    const NOT_FOUND: (&str, &str) = ("InvalidLaunchTemplateId.NotFound", "launch template");
+    const FILTERS: FilterPaths = &[("launch-template-name", "launchTemplateName")];
+
+    fn fields(&self, _: &Context<'_>) -> Value {
+        json!({
+            "launchTemplateId": self.id,
+            "launchTemplateName": self.name,
+            "defaultVersionNumber": self.default_version,
+            "latestVersionNumber": self.latest_version(),
+            "createTime": date(self.created_at),
+        })
+    }
+}
+
+pub(in crate::api) fn id_for(name: &str) -> String {
+    id::ec2("lt", Some(name))
+}
+
+pub(in crate::api) fn find(
+    state: &ClusterState,
+    id: Option<&str>,
+    name: Option<&str>,
+) -> Result<LaunchTemplate, Refusal> {
+    match (id, name) {
+        (Some(id), _) => resource::find(state, id),
+        (None, Some(name)) => document::find(state, &id_for(name))?.ok_or_else(|| {
+            not_found(
+                "InvalidLaunchTemplateName.NotFoundException",
+                "launch template",
+                name,
+            )
+        }),
+        (None, None) => Err(invalid("Specify LaunchTemplateId or LaunchTemplateName")),
+    }
+}
+
+/// The names of uninterpreted fields become XML elements in responses.
+pub(in crate::api) fn check_field_names(value: &Value) -> Result<(), Refusal> {
+    match value {
+        Value::Array(items) => items.iter().try_for_each(check_field_names),
+        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
+            if !name.starts_with(char::is_alphabetic)
+                || !name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            {
+                return Err(invalid(format!("'{name:.100}' is not a valid field name")));
+            }
+            check_field_names(value)
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// EC2's responses start field names in lower case, and end those of lists with `Set`.
+fn response_form(parent: &str, value: &Value) -> Value {
+    let field = |(name, value): (&String, &Value)| {
+        let (first, rest) = name.split_at(1);
+        let renamed = match (parent, name.as_str()) {
+            ("NetworkInterface", "SecurityGroupId") => "groupSet".to_owned(),
+            (_, "LicenseSpecification") => "licenseSet".to_owned(),
+            _ if value.is_array() && !name.ends_with("Set") => {
+                format!("{}{rest}Set", first.to_ascii_lowercase())
+            }
+            _ => first.to_ascii_lowercase() + rest,
+        };
+        (renamed, response_form(name, value))
+    };
+    match value {
+        Value::Array(items) => items
+            .iter()
+            .map(|item| response_form(parent, item))
+            .collect(),
+        Value::Object(fields) => fields.iter().map(field).collect(),
+        other => other.clone(),
+    }
+}
+
+fn version<'a>(template: &'a LaunchTemplate, name: &str) -> Result<&'a TemplateVersion, Refusal> {
+    let number = match name {
+        "$Latest" => Some(template.latest_version()),
+        "$Default" => Some(template.default_version),
+        number => number.parse().ok(),
+    };
+    let version = template
+        .versions
+        .iter()
+        .find(|version| Some(version.number) == number);
+    version.ok_or_else(|| {
+        not_found(
+            "InvalidLaunchTemplateId.VersionNotFound",
+            "launch template version",
+            name,
+        )
+    })
+}
+
+fn describe_version(template: &LaunchTemplate, version: &TemplateVersion) -> Value {
+    json!({
+        "launchTemplateId": template.id,
+        "launchTemplateName": template.name,
+        "versionNumber": version.number,
+        "versionDescription": version.description,
+        "defaultVersion": version.number == template.default_version,
+        "launchTemplateData": response_form("", &version.data.clone().into()),
+    })
+}
+
+/// Each operation reads the fields that it has in AWS.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct TemplateRequest {
+    launch_template_id: Option<String>,
+    launch_template_name: Option<String>,
+    launch_template_data: Settings,
+    launch_template_version: Vec<String>,
+    version_description: Option<String>,
+    source_version: Option<String>,
+    set_default_version: String,
+    tag_specification: Vec<TagSpecification>,
+    #[serde(rename = "ClientToken")]
+    _client_token: Option<String>,
+}
+
+impl TemplateRequest {
+    async fn template(&self, api: &Api) -> Result<LaunchTemplate, Refusal> {
+        find(
+            &*api.read().await?,
+            self.launch_template_id.as_deref(),
+            self.launch_template_name.as_deref(),
+        )
+    }
+
+    fn add_version(&self, template: &mut LaunchTemplate) -> Result<(), Refusal> {
+        check_field_names(&self.launch_template_data.clone().into())?;
+        let mut data = match &self.source_version {
+            Some(source) => version(template, source)?.data.clone(),
+            None => Settings::new(),
+        };
+        data.extend(self.launch_template_data.clone());
+        template.versions.push(TemplateVersion {
+            number: template.latest_version() + 1,
+            description: self.version_description.clone(),
+            data,
+        });
+        Ok(())
+    }
+}
+
+pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Value, Refusal> {
+    let name = request.launch_template_name.take().unwrap_or_default();
+    required(&name, "LaunchTemplateName")?;
+    let mut template = LaunchTemplate {
+        id: id_for(&name),
+        name,
+        default_version: 1,
+        created_at: clock::now(),
+        ..LaunchTemplate::default()
+    };
+    request.add_version(&mut template)?;
+    template.tags = tag::initial(request.tag_specification);
+    let state = document::change(api, &template.id, |_, stored| match stored {
+        Some(_) => Err(fault(
+            "InvalidLaunchTemplateName.AlreadyExistsException",
+            format!("The launch template '{}' already exists", template.name),
+        )),
+        None => Ok(Some(template.clone())),
+    })
+    .await?;
+    summary(&state, &template.id)
+}
+
+fn summary(state: &ClusterState, id: &str) -> Result<Value, Refusal> {
+    Ok(json!({"launchTemplate": resource::describe_one::<LaunchTemplate>(state, id)?}))
+}
+
+pub(super) async fn create_version(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+    resource::change(api, &request.template(api).await?.id, &|_, template| {
+        request.add_version(template)
+    })
+    .await?;
+    let template = request.template(api).await?;
+    Ok(
+        json!({"launchTemplateVersion": describe_version(&template, version(&template, "$Latest")?)}),
+    )
+}
+
+pub(super) async fn describe_versions(
+    api: &Api,
+    request: TemplateRequest,
+) -> Result<Value, Refusal> {
+    let template = request.template(api).await?;
+    let numbers = request
+        .launch_template_version
+        .iter()
+        .map(|name| version(&template, name).map(|version| version.number));
+    let numbers: Vec<_> = numbers.collect::<Result<_, _>>()?;
+    let versions = template
+        .versions
+        .iter()
+        .rev()
+        .filter(|version| numbers.is_empty() || numbers.contains(&version.number));
+    Ok(
+        json!({"launchTemplateVersionSet": Vec::from_iter(versions.map(|version| describe_version(&template, version)))}),
+    )
+}
+
+pub(super) async fn delete_versions(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+    resource::change::<LaunchTemplate>(api, &request.template(api).await?.id, &|_, template| {
+        for name in &request.launch_template_version {
+            let number = version(template, name)?.number;
+            if [template.default_version, template.latest_version()].contains(&number) {
+                return Err(invalid(
+                    "The default version and the latest version cannot be deleted",
+                ));
+            }
+            template.versions.retain(|version| version.number != number);
+        }
+        Ok(())
+    })
+    .await?;
+    let deleted = request
+        .launch_template_version
+        .iter()
+        .map(|number| json!({"versionNumber": number}));
+    Ok(json!({"successfullyDeletedLaunchTemplateVersionSet": Vec::from_iter(deleted)}))
+}
+
+pub(super) async fn modify(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+    let id = request.template(api).await?.id;
+    resource::change::<LaunchTemplate>(api, &id, &|_, template| {
+        template.default_version = version(template, &request.set_default_version)?.number;
+        Ok(())
+    })
+    .await?;
+    summary(&api.newest(), &id)
+}
+
+pub(super) async fn delete(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+    let id = request.template(api).await?.id;
+    let response = summary(&api.newest(), &id)?;
+    resource::delete::<LaunchTemplate>(api, &id, |_, _| Ok(None)).await?;
+    Ok(response)
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeLaunchTemplatesRequest {
+    launch_template_id: Vec<String>,
+    launch_template_name: Vec<String>,
+    filter: Vec<Filter>,
+}
+
+pub(super) async fn describe(
+    api: &Api,
+    mut request: DescribeLaunchTemplatesRequest,
+) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    for name in &request.launch_template_name {
+        request
+            .launch_template_id
+            .push(find(&state, None, Some(name))?.id);
+    }
+    Ok(
+        json!({"launchTemplates": resource::describe::<LaunchTemplate>(&state, &request.launch_template_id, &request.filter)?}),
+    )
+}

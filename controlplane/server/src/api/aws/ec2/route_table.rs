@@ -1,0 +1,283 @@
+//! Route tables. They are stored, and tasks use the routes of their host.
+
+use ipnet::IpNet;
+use roadstead_core::ClusterState;
+use roadstead_core::document::vpc::{
+    EgressOnlyGateway, InternetGateway, NatGateway, RouteTable, Subnet, Vpc, derived_id,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::filter::FilterPaths;
+use super::resource::{
+    self, Context, CreateInVpcRequest, Resource, association_id, describe_handler, first, invalid,
+    parse_range,
+};
+use super::{not_found, tag};
+use crate::api::Api;
+use crate::error::{Refusal, fault};
+use crate::id;
+
+/// The prefix of a target's ID, and its field in a description.
+const TARGETS: [(&str, &str); 4] = [
+    ("igw-", "gatewayId"),
+    ("nat-", "natGatewayId"),
+    ("eigw-", "egressOnlyInternetGatewayId"),
+    ("eni-", "networkInterfaceId"),
+];
+
+impl Resource for RouteTable {
+    const NOT_FOUND: (&str, &str) = ("InvalidRouteTableID.NotFound", "routeTable ID");
+    const FILTERS: FilterPaths = &[
+        ("vpc-id", "vpcId"),
+        ("route-table-id", "routeTableId"),
+        ("association.main", "associationSet.main"),
+        ("association.subnet-id", "associationSet.subnetId"),
+        (
+            "association.route-table-association-id",
+            "associationSet.routeTableAssociationId",
+        ),
+        (
+            "route.destination-cidr-block",
+            "routeSet.destinationCidrBlock",
+        ),
+        ("route.gateway-id", "routeSet.gatewayId"),
+        ("route.nat-gateway-id", "routeSet.natGatewayId"),
+    ];
+
+    fn implicit(state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+        let main = |vpc: Vpc| Self {
+            id: derived_id("rtb", &vpc.id),
+            vpc: vpc.id,
+            ..Self::default()
+        };
+        Ok(resource::all(state)?.into_iter().map(main).collect())
+    }
+
+    fn fields(&self, Context { state, subnets, .. }: &Context<'_>) -> Value {
+        let vpc = resource::find::<Vpc>(state, &self.vpc);
+        let local = vpc
+            .iter()
+            .flat_map(Vpc::ranges)
+            .map(|range| describe_route((*range).into(), "local", "CreateRouteTable"));
+        let routes = self
+            .routes
+            .iter()
+            .map(|(range, target)| describe_route(*range, target, "CreateRoute"));
+        let subnets = subnets
+            .iter()
+            .filter(|subnet| subnet.route_table.as_ref() == Some(&self.id));
+        let main = (self.id == derived_id("rtb", &self.vpc)).then_some(None);
+        let associations = subnets.map(|subnet| Some(&subnet.id)).chain(main).map(|subnet| {
+            json!({
+                "routeTableAssociationId": association_id("rtb", subnet.unwrap_or(&self.vpc), &self.id),
+                "routeTableId": self.id,
+                "subnetId": subnet,
+                "main": subnet.is_none(),
+                "associationState": {"state": "associated"},
+            })
+        });
+        json!({
+            "routeTableId": self.id,
+            "vpcId": self.vpc,
+            "ownerId": state.identity.account,
+            "routeSet": Vec::from_iter(local.chain(routes)),
+            "associationSet": Vec::from_iter(associations),
+        })
+    }
+}
+
+fn describe_route(range: IpNet, target: &str, origin: &str) -> Value {
+    let destination = match range {
+        IpNet::V4(_) => "destinationCidrBlock",
+        IpNet::V6(_) => "destinationIpv6CidrBlock",
+    };
+    let field = TARGETS
+        .iter()
+        .find(|(prefix, _)| target.starts_with(prefix))
+        .map_or("gatewayId", |(_, field)| field);
+    json!({destination: range, field: target, "origin": origin, "state": "active"})
+}
+
+describe_handler!(
+    describe,
+    DescribeRouteTablesRequest,
+    RouteTable,
+    route_table_id,
+    "routeTableSet"
+);
+
+pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, Refusal> {
+    let table = RouteTable {
+        id: id::ec2("rtb", request.client_token.as_deref()),
+        vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
+        tags: tag::initial(request.tag_specification),
+        ..RouteTable::default()
+    };
+    Ok(json!({"routeTable": resource::create(api, table).await?}))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DeleteRouteTableRequest {
+    route_table_id: String,
+}
+
+pub(super) async fn delete(api: &Api, request: DeleteRouteTableRequest) -> Result<Value, Refusal> {
+    resource::delete::<RouteTable>(api, &request.route_table_id, |state, table| {
+        first(state, |subnet: &Subnet| {
+            subnet.route_table.as_ref() == Some(&table.id)
+        })
+    })
+    .await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct RouteRequest {
+    route_table_id: String,
+    destination_cidr_block: Option<String>,
+    destination_ipv6_cidr_block: Option<String>,
+    gateway_id: Option<String>,
+    nat_gateway_id: Option<String>,
+    egress_only_internet_gateway_id: Option<String>,
+    network_interface_id: Option<String>,
+}
+
+impl RouteRequest {
+    fn destination(&self) -> Result<IpNet, Refusal> {
+        let range = self
+            .destination_cidr_block
+            .as_ref()
+            .xor(self.destination_ipv6_cidr_block.as_ref());
+        parse_range(range.ok_or_else(|| invalid("A route needs exactly one destination"))?)
+    }
+
+    fn target(&self, state: &ClusterState) -> Result<String, Refusal> {
+        match [
+            &self.gateway_id,
+            &self.nat_gateway_id,
+            &self.egress_only_internet_gateway_id,
+            &self.network_interface_id,
+        ] {
+            // As in AWS, `GatewayId` also takes a NAT gateway.
+            [Some(id), None, None, None] if !id.starts_with("nat-") => {
+                Ok(resource::find::<InternetGateway>(state, id)?.id)
+            }
+            [Some(id), None, None, None] | [None, Some(id), None, None] => {
+                Ok(resource::find::<NatGateway>(state, id)?.id)
+            }
+            [None, None, Some(id), None] => Ok(resource::find::<EgressOnlyGateway>(state, id)?.id),
+            // The interface of a NAT instance, which Roadstead does not manage.
+            [None, None, None, Some(id)] if id.starts_with("eni-") => Ok(id.clone()),
+            _ => Err(invalid(
+                "A route needs exactly one gateway or network interface as its target",
+            )),
+        }
+    }
+}
+
+pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+    let destination = request.destination()?;
+    resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
+        let target = request.target(state)?;
+        match table.routes.insert(destination, target.clone()) {
+            Some(old) if old != target => Err(fault(
+                "RouteAlreadyExists",
+                format!("The route to {destination} already exists"),
+            )),
+            _ => Ok(()),
+        }
+    })
+    .await
+}
+
+pub(super) async fn replace_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+    let destination = request.destination()?;
+    resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
+        let old = table.routes.insert(destination, request.target(state)?);
+        old.map(drop).ok_or_else(|| no_route(destination))
+    })
+    .await
+}
+
+pub(super) async fn delete_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+    let destination = request.destination()?;
+    resource::change::<RouteTable>(api, &request.route_table_id, &|_, table| {
+        table
+            .routes
+            .remove(&destination)
+            .map(drop)
+            .ok_or_else(|| no_route(destination))
+    })
+    .await
+}
+
+fn no_route(destination: IpNet) -> Refusal {
+    not_found("InvalidRoute.NotFound", "route", &destination.to_string())
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AssociationRequest {
+    route_table_id: String,
+    subnet_id: String,
+    association_id: String,
+}
+
+pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+    let subnet: Subnet = resource::find(&*api.read().await?, &request.subnet_id)?;
+    if let Some(other) = subnet
+        .route_table
+        .filter(|table| *table != request.route_table_id)
+    {
+        return Err(fault(
+            "Resource.AlreadyAssociated",
+            format!("{} is already associated with {other}", subnet.id),
+        ));
+    }
+    Ok(json!({"associationId": set_table(api, &subnet.id, &request.route_table_id).await?}))
+}
+
+pub(super) async fn replace_association(
+    api: &Api,
+    request: AssociationRequest,
+) -> Result<Value, Refusal> {
+    let subnet = associated_subnet(&*api.read().await?, &request.association_id)?;
+    Ok(json!({"newAssociationId": set_table(api, &subnet, &request.route_table_id).await?}))
+}
+
+pub(super) async fn disassociate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+    let subnet = associated_subnet(&*api.read().await?, &request.association_id)?;
+    resource::change::<Subnet>(api, &subnet, &|_, subnet| {
+        subnet.route_table = None;
+        Ok(())
+    })
+    .await
+}
+
+/// Returns the ID of the new association.
+async fn set_table(api: &Api, subnet: &str, table: &str) -> Result<String, Refusal> {
+    resource::change::<Subnet>(api, subnet, &|state, subnet| {
+        if resource::find::<RouteTable>(state, table)?.vpc != subnet.vpc {
+            return Err(invalid(format!(
+                "{table} and {} are in different VPCs",
+                subnet.id
+            )));
+        }
+        subnet.route_table = Some(table.to_owned());
+        Ok(())
+    })
+    .await?;
+    Ok(association_id("rtb", subnet, table))
+}
+
+fn associated_subnet(state: &ClusterState, id: &str) -> Result<String, Refusal> {
+    let subnet = first(state, |subnet: &Subnet| {
+        subnet
+            .route_table
+            .as_ref()
+            .is_some_and(|table| association_id("rtb", &subnet.id, table) == id)
+    })?;
+    subnet.ok_or_else(|| not_found("InvalidAssociationID.NotFound", "subnet association", id))
+}

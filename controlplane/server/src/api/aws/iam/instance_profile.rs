@@ -1,0 +1,179 @@
+//! Instance profiles. They are stored and grant nothing, because hosts authenticate with certificates.
+
+use roadstead_core::ClusterState;
+use roadstead_core::arn::name_id;
+use roadstead_core::document::compute::InstanceProfile;
+use roadstead_core::id::RoleName;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::{Api, operations};
+use crate::clock;
+use crate::convert::date;
+use crate::convert::dns::require;
+use crate::convert::tag::{self, Tag};
+use crate::error::{Refusal, fault};
+use crate::store::document;
+
+operations! {
+    [aws(Iam)] {
+        CreateInstanceProfile: create, write(Global(Admin)).on(&[on::iam::instance_profile]);
+        GetInstanceProfile: get, read(Global(Admin)).on(&[on::iam::instance_profile]);
+        AddRoleToInstanceProfile: add_role, write(Global(Admin)).on(&[on::iam::instance_profile]);
+        RemoveRoleFromInstanceProfile: remove_role, write(Global(Admin)).on(&[on::iam::instance_profile]);
+        TagInstanceProfile: add_tags, write(Global(Admin)).on(&[on::iam::instance_profile]);
+        UntagInstanceProfile: remove_tags, write(Global(Admin)).on(&[on::iam::instance_profile]);
+        DeleteInstanceProfile: delete, write(Global(Admin)).on(&[on::iam::instance_profile]);
+    }
+}
+
+/// Each operation reads the fields that it has in AWS.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ProfileRequest {
+    instance_profile_name: String,
+    path: Option<String>,
+    role_name: String,
+    tags: Vec<Tag>,
+    tag_keys: Vec<String>,
+}
+
+async fn create(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    let profile = InstanceProfile {
+        name: request.instance_profile_name,
+        path: request.path.unwrap_or_else(|| "/".to_owned()),
+        role: None,
+        tags: tag::pairs(request.tags),
+        created_at: clock::now(),
+    };
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    require(
+        (1..=128).contains(&profile.name.len()) && profile.name.bytes().all(is_allowed),
+        "InstanceProfileName must have 1 to 128 letters, digits or _+=,.@- characters.",
+    )?;
+    require(
+        profile.path.starts_with('/') && profile.path.ends_with('/'),
+        "Path must begin and end with a slash.",
+    )?;
+    let state = document::change(api, &profile.name, |_, stored| match stored {
+        Some(_) => Err(fault(
+            "EntityAlreadyExists",
+            format!("Instance profile {} already exists.", profile.name),
+        )),
+        None => Ok(Some(profile.clone())),
+    })
+    .await?;
+    Ok(json!({"InstanceProfile": describe(&state, &profile)}))
+}
+
+async fn get(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    Ok(json!({"InstanceProfile": describe(&state, &find(&state, &request.instance_profile_name)?)}))
+}
+
+pub(super) async fn list_for_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    let role = state.role(&RoleName::new(request.role_name))?;
+    let mut profiles = document::all::<InstanceProfile>(&state)?;
+    profiles.retain(|profile| profile.role.as_ref() == Some(&role.name));
+    Ok(
+        json!({"InstanceProfiles": Vec::from_iter(profiles.iter().map(|profile| describe(&state, profile))), "IsTruncated": false}),
+    )
+}
+
+async fn add_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    let role = api
+        .read()
+        .await?
+        .role(&RoleName::new(&request.role_name))?
+        .name
+        .clone();
+    change(
+        api,
+        &request,
+        &|profile| match profile.role.replace(role.clone()) {
+            Some(other) if other != role => Err(fault(
+                "LimitExceeded",
+                format!("The instance profile already has the role {other}."),
+            )),
+            _ => Ok(()),
+        },
+    )
+    .await
+}
+
+async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    change(api, &request, &|profile| {
+        let removed = profile
+            .role
+            .take_if(|role| role.as_str() == request.role_name);
+        removed.map(drop).ok_or_else(|| {
+            fault(
+                "NoSuchEntity",
+                "The instance profile does not have this role.",
+            )
+        })
+    })
+    .await
+}
+
+async fn add_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    change(api, &request, &|profile| {
+        tag::change(&mut profile.tags, tag::pairs(request.tags.clone()), &[]);
+        Ok(())
+    })
+    .await
+}
+
+async fn remove_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    change(api, &request, &|profile| {
+        tag::change(&mut profile.tags, Vec::new(), &request.tag_keys);
+        Ok(())
+    })
+    .await
+}
+
+async fn delete(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+    let name = &request.instance_profile_name;
+    document::change::<InstanceProfile>(api, name, |state, _| find(state, name).map(|_| None))
+        .await?;
+    Ok(json!({}))
+}
+
+async fn change(
+    api: &Api,
+    request: &ProfileRequest,
+    change: &(dyn Fn(&mut InstanceProfile) -> Result<(), Refusal> + Sync),
+) -> Result<Value, Refusal> {
+    let name = &request.instance_profile_name;
+    document::change(api, name, |state, _| {
+        let mut profile = find(state, name)?;
+        change(&mut profile)?;
+        Ok(Some(profile))
+    })
+    .await?;
+    Ok(json!({}))
+}
+
+fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, Refusal> {
+    document::find(state, name)?.ok_or_else(|| {
+        fault(
+            "NoSuchEntity",
+            format!("Instance profile {name} cannot be found."),
+        )
+    })
+}
+
+fn describe(state: &ClusterState, profile: &InstanceProfile) -> Value {
+    let InstanceProfile { name, path, .. } = profile;
+    let roles = profile.role.iter().filter_map(|role| state.role(role).ok());
+    json!({
+        "InstanceProfileName": name,
+        "InstanceProfileId": format!("AIPA{}", name_id(name).to_ascii_uppercase()),
+        "Arn": format!("arn:aws:iam::{}:instance-profile{path}{name}", state.identity.account),
+        "Path": path,
+        "CreateDate": date(profile.created_at),
+        "Roles": Vec::from_iter(roles.map(|role| super::role::told(state, role))),
+        "Tags": tag::told(&profile.tags),
+    })
+}

@@ -1,0 +1,409 @@
+//! Record sets. A zone stores single records, and a set is the records with one name, type and set identifier.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::document::zone::{
+    Alias, MAX_RECORDS, Record, Zone, is_in, load_balancer_zone_id,
+};
+use roadstead_core::network::zones::{balancer_names, is_local_alias};
+use roadstead_core::{ClusterState, Rejection};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{find, page_size, short_id, sort_key, text, update};
+use crate::api::Api;
+use crate::convert::dns::{encode, host_name, require, wildcard_name};
+use crate::error::{Refusal, fault};
+
+const TYPES: [&str; 8] = ["A", "AAAA", "CAA", "CNAME", "MX", "NS", "SRV", "TXT"];
+const MAX_VALUE_BYTES: usize = 4000;
+const MAX_BATCH: usize = 1000;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct RecordSet {
+    name: String,
+    r#type: String,
+    #[serde(rename = "TTL")]
+    ttl: Option<u32>,
+    set_identifier: Option<String>,
+    weight: Option<u32>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    resource_records: Vec<ResourceRecord>,
+    alias_target: Option<AliasTarget>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ResourceRecord {
+    value: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct AliasTarget {
+    hosted_zone_id: String,
+    #[serde(rename = "DNSName")]
+    dns_name: String,
+    evaluate_target_health: bool,
+}
+
+/// A set's name, type and identifier, in the order of a listing.
+type SetKey = (Vec<String>, String, Option<String>);
+
+/// Returns a zone's sets, including the NS and SOA records of its apex.
+pub(super) fn all(zone: &Zone) -> BTreeMap<SetKey, RecordSet> {
+    let apex = |kind: &str, ttl, value| Record {
+        name: zone.name.clone(),
+        r#type: kind.to_owned(),
+        ttl: Some(ttl),
+        value,
+        ..Record::default()
+    };
+    let servers = zone
+        .name_servers
+        .iter()
+        .map(|server| apex("NS", 3600, format!("{server}.")));
+    let soa = zone.name_servers.first().map(|primary| {
+        apex(
+            "SOA",
+            30,
+            format!("{primary}. hostmaster.{}. 1 7200 900 1209600 30", zone.name),
+        )
+    });
+    let mut sets = BTreeMap::new();
+    for record in servers.chain(soa).chain(zone.records.iter().cloned()) {
+        let value = record
+            .original
+            .clone()
+            .unwrap_or_else(|| usual_form(&record));
+        let key = (
+            sort_key(&record.name),
+            record.r#type.clone(),
+            record.set_identifier.clone(),
+        );
+        let set = sets.entry(key).or_insert_with(|| RecordSet {
+            name: format!("{}.", record.name.replace('*', r"\052")),
+            r#type: record.r#type,
+            ttl: record.ttl,
+            weight: record.weight.filter(|_| record.set_identifier.is_some()),
+            set_identifier: record.set_identifier,
+            ..RecordSet::default()
+        });
+        match record.alias {
+            Some(alias) => {
+                set.alias_target = Some(AliasTarget {
+                    hosted_zone_id: alias.zone_id,
+                    dns_name: format!("{}.", record.value),
+                    evaluate_target_health: alias.evaluate_target_health,
+                });
+            }
+            None => set.resource_records.push(ResourceRecord { value }),
+        }
+    }
+    sets
+}
+
+fn usual_form(record: &Record) -> String {
+    if record.r#type == "TXT" {
+        text::quote(&record.value)
+    } else {
+        record.value.clone()
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ListResourceRecordSetsRequest {
+    id: String,
+    name: String,
+    r#type: String,
+    identifier: Option<String>,
+    max_items: Option<u32>,
+}
+
+pub(super) async fn list(
+    api: &Api,
+    request: ListResourceRecordSetsRequest,
+) -> Result<Value, Refusal> {
+    let sets = all(&find(&*api.read().await?, &request.id)?);
+    let size = page_size(request.max_items, 300);
+    let mut sets = sets
+        .range((sort_key(&request.name), request.r#type, request.identifier)..)
+        .map(|(_, set)| set);
+    let page = Vec::from_iter(sets.by_ref().take(size));
+    let next = sets.next();
+    Ok(json!({
+        "ResourceRecordSets": page,
+        "MaxItems": size,
+        "IsTruncated": next.is_some(),
+        "NextRecordName": next.map(|set| &set.name),
+        "NextRecordType": next.map(|set| &set.r#type),
+        "NextRecordIdentifier": next.map(|set| &set.set_identifier),
+    }))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct ChangeResourceRecordSetsRequest {
+    id: String,
+    change_batch: ChangeBatch,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ChangeBatch {
+    comment: Option<String>,
+    changes: Vec<Change>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Change {
+    action: String,
+    resource_record_set: RecordSet,
+}
+
+/// Applies all changes of a batch, or none.
+pub(super) async fn change(
+    api: &Api,
+    request: ChangeResourceRecordSetsRequest,
+) -> Result<Value, Refusal> {
+    let ChangeBatch { comment, changes } = request.change_batch;
+    let size: usize = changes
+        .iter()
+        .map(|change| change.resource_record_set.resource_records.len().max(1))
+        .sum();
+    require(
+        (1..=MAX_BATCH).contains(&size),
+        &format!("A batch must have 1 to {MAX_BATCH} records."),
+    )?;
+    let mut response = update(api, &request.id, |state, zone| {
+        for Change {
+            action,
+            resource_record_set: set,
+        } in &changes
+        {
+            apply(state, zone, action, set).map_err(|error| {
+                fault(
+                    "InvalidChangeBatch",
+                    format!(
+                        "Cannot {action} the {} record {}: {}",
+                        set.r#type, set.name, error.message
+                    ),
+                )
+            })?;
+        }
+        zone.records
+            .sort_by(|first, second| first.name.cmp(&second.name));
+        check(zone).map_err(|error| fault("InvalidChangeBatch", error.message))
+    })
+    .await?;
+    response["ChangeInfo"]["Comment"] = comment.into();
+    Ok(response)
+}
+
+fn apply(
+    state: &ClusterState,
+    zone: &mut Zone,
+    action: &str,
+    set: &RecordSet,
+) -> Result<(), Rejection> {
+    let mut new = set.records(zone)?;
+    let is_in_set = |old: &mut Record| {
+        new.first().is_some_and(|new| {
+            (&old.name, &old.r#type, &old.set_identifier)
+                == (&new.name, &new.r#type, &new.set_identifier)
+        })
+    };
+    let old = Vec::from_iter(zone.records.extract_if(.., is_in_set));
+    match action {
+        "CREATE" => require(old.is_empty(), "it already exists")?,
+        "UPSERT" => {}
+        "DELETE" => {
+            require(!old.is_empty(), "it was not found")?;
+            let is_same = old.len() == new.len()
+                && old
+                    .iter()
+                    .all(|old| new.iter().any(|new| new.value == old.value));
+            return require(is_same, "the values do not match the current ones");
+        }
+        _ => {
+            return Err(Rejection::validation(
+                "the action must be CREATE, UPSERT or DELETE",
+            ));
+        }
+    }
+    for record in &mut new {
+        resolve_alias(state, zone, record)?;
+    }
+    zone.records.extend(new);
+    Ok(())
+}
+
+impl RecordSet {
+    fn records(&self, zone: &Zone) -> Result<Vec<Record>, Rejection> {
+        let (name, kind) = (
+            wildcard_name(&self.name.replace(r"\052", "*"))?,
+            self.r#type.as_str(),
+        );
+        require(
+            is_in(&name, &zone.name),
+            &format!("the name is not in the zone {}", zone.name),
+        )?;
+        require(
+            TYPES.contains(&kind),
+            &format!("the supported types are {}", TYPES.join(", ")),
+        )?;
+        require(
+            kind != "NS" || name != zone.name,
+            "use `ctl dns` to change the name servers of a zone",
+        )?;
+        require(
+            kind != "NS" || !zone.is_private(),
+            "a private zone cannot delegate names",
+        )?;
+        require(
+            self.set_identifier.is_some() == self.weight.is_some(),
+            "SetIdentifier and Weight go together",
+        )?;
+        let can_weigh =
+            ["A", "AAAA"].contains(&kind) && self.resource_records.len() == 1 && !zone.is_private();
+        require(
+            self.weight.is_none_or(|weight| can_weigh && weight <= 255),
+            "a weighted set needs a public zone, one IP address and a weight up to 255",
+        )?;
+        let record = Record {
+            name,
+            r#type: kind.to_owned(),
+            ttl: self.ttl,
+            weight: self.weight,
+            set_identifier: self.set_identifier.clone(),
+            ..Record::default()
+        };
+        match (
+            &self.alias_target,
+            self.ttl,
+            self.resource_records.as_slice(),
+        ) {
+            (Some(target), None, []) => Ok(vec![Record {
+                value: target.dns_name.trim_end_matches('.').to_ascii_lowercase(),
+                alias: Some(Alias {
+                    zone_id: short_id(&target.hosted_zone_id).to_owned(),
+                    load_balancer: None,
+                    evaluate_target_health: target.evaluate_target_health,
+                }),
+                ..record
+            }]),
+            (None, Some(_), values @ [_, ..]) => values
+                .iter()
+                .map(|entry| with_value(record.clone(), &entry.value))
+                .collect(),
+            _ => Err(Rejection::validation(
+                "it needs either an AliasTarget, or a TTL and ResourceRecords",
+            )),
+        }
+    }
+}
+
+/// A value that load balancers could not parse would make them reject their whole routing table.
+fn with_value(mut record: Record, value: &str) -> Result<Record, Rejection> {
+    require(
+        value.len() <= MAX_VALUE_BYTES && !value.contains(char::is_control),
+        &format!("a value can have {MAX_VALUE_BYTES} bytes, and no control characters"),
+    )?;
+    let invalid =
+        |expected: &str| Rejection::validation(format!("'{value:.100}' is not {expected}"));
+    let address = value.parse::<std::net::IpAddr>();
+    record.value = match (record.r#type.as_str(), value.split_whitespace().count()) {
+        ("A" | "AAAA", _) => address.map_err(|_| invalid("an IP address"))?.to_string(),
+        ("CNAME", _) if address.is_ok() => {
+            return Err(invalid(
+                "a name. To give load balancers names, run `ctl setting set load-balancer-domain DOMAIN`",
+            ));
+        }
+        ("CNAME" | "NS", _) => host_name(value)?,
+        ("TXT", _) => {
+            text::unquote(value).ok_or_else(|| invalid("printable text in double quotes"))?
+        }
+        ("MX", 2) | ("SRV", 4) | ("CAA", 3..) => value.to_owned(),
+        _ => return Err(invalid("valid: it has the wrong number of fields")),
+    };
+    encode(&record).map_err(|error| invalid(&format!("valid: {error}")))?;
+    record.original = (usual_form(&record) != value).then(|| value.to_owned());
+    Ok(record)
+}
+
+fn resolve_alias(state: &ClusterState, zone: &Zone, record: &mut Record) -> Result<(), Rejection> {
+    let Some(alias) = &mut record.alias else {
+        return Ok(());
+    };
+    if alias.zone_id == zone.id() {
+        let is_target =
+            |other: &Record| other.name == record.value && other.r#type == record.r#type;
+        return require(
+            zone.records.iter().any(is_target),
+            "the zone has no record of this type for the alias target",
+        );
+    }
+    let by_name = balancer_names(state)
+        .get(record.value.trim_start_matches("dualstack."))
+        .copied();
+    alias.load_balancer = by_name
+        .or_else(|| {
+            state
+                .load_balancers
+                .keys()
+                .find(|name| load_balancer_zone_id(name) == alias.zone_id)
+        })
+        .cloned();
+    require(
+        alias.load_balancer.is_some(),
+        "an alias must point to a Roadstead load balancer or a record of this zone. Use a CNAME for other targets",
+    )?;
+    require(
+        ["A", "AAAA"].contains(&record.r#type.as_str()),
+        "an alias to a load balancer must have the type A or AAAA",
+    )
+}
+
+/// Checks the rules that concern several records.
+fn check(zone: &Zone) -> Result<(), Rejection> {
+    require(
+        zone.records.len() <= MAX_RECORDS,
+        &format!("A zone can have at most {MAX_RECORDS} records."),
+    )?;
+    for Record { name, .. } in zone
+        .records
+        .iter()
+        .filter(|record| record.r#type == "CNAME")
+    {
+        let is_alone = *name != zone.name
+            && zone
+                .records
+                .iter()
+                .filter(|other| other.name == *name)
+                .count()
+                == 1;
+        require(
+            is_alone,
+            &format!(
+                "The CNAME {name} must be the only record of its name, and cannot be at the zone's apex."
+            ),
+        )?;
+    }
+    let aliases = Vec::from_iter(zone.records.iter().filter(|record| is_local_alias(record)));
+    for alias in &aliases {
+        let is_chained = aliases
+            .iter()
+            .any(|other| other.name == alias.value && other.r#type == alias.r#type);
+        require(
+            !is_chained,
+            &format!(
+                "The alias {} points to another alias within the zone. Point it to the final target.",
+                alias.name
+            ),
+        )?;
+    }
+    Ok(())
+}
