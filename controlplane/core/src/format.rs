@@ -96,7 +96,16 @@ fn new_in_format_12(command: &Command) -> Option<String> {
         )
         .or((!update.images.is_empty()).then_some("the images of a rollback"))
     } else if let Command::RegisterTaskDefinition { definition, .. } = command {
-        definition.ephemeral_storage_gib.map(|_| "ephemeralStorage")
+        first([
+            (
+                definition.ephemeral_storage_gib.is_some(),
+                "ephemeralStorage",
+            ),
+            (
+                definition.overcommits_memory(),
+                "container memory above the task's",
+            ),
+        ])
     } else if let Command::ModifyLoadBalancer { settings, .. } = command {
         first([
             (

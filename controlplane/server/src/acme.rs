@@ -309,14 +309,17 @@ impl Orders {
 
 fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
     let unhosted = order.unhosted_domain(state);
-    if order.dns.is_some() && unhosted.is_none() {
-        return Ok(Method::Dns);
-    }
     let listeners = state.listeners.values();
     let listeners: Vec<_> = listeners
         .map(|one| (one.protocol.name(), one.port))
         .collect();
     let method = order.method(&listeners).filter(|_| !order.has_wildcard());
+    if order.dns.is_some() && unhosted.is_none() {
+        // The zone may not be delegated to these name servers, so retries alternate between DNS and a listener.
+        return Ok(method
+            .filter(|_| order.failures % 2 == 1)
+            .unwrap_or(Method::Dns));
+    }
     method.ok_or_else(|| match unhosted.filter(|_| order.dns.is_some()) {
         Some(domain) => format!("DNS validation needs a public zone for {domain}; create one with Route 53 or `ctl dns`"),
         None => "no listener can answer the authority; create one for HTTP on port 80, or for HTTPS on port 443".to_owned(),

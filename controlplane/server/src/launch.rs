@@ -128,6 +128,11 @@ impl Wanted {
             &self.settings.subnets,
             &self.settings.security_groups,
         )?;
+        roadstead_core::network::vpc::check_network_mode(
+            state,
+            &self.settings.subnets,
+            definition.content.network_mode,
+        )?;
         let unknown = self
             .overrides
             .iter()

@@ -1,5 +1,8 @@
 """Tasks in two VPCs: isolation, rules for ranges, network ACLs, private zones, and services that stay with AWS."""
 
+import json
+import subprocess
+
 from answers import watch
 from live import client, eventually, rejected, run
 
@@ -89,6 +92,23 @@ ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=empt
 eventually(web.via("api:8080"), "HTTP/1.1 502")
 eventually("ctl doctor", f"Network ACL {empty_acl} blocks all traffic of service api")
 eventually("ctl doctor", "note: availability zones of subnets")
+
+network = {"awsvpcConfiguration": {"subnets": [web.subnet]}}
+ecs.register_task_definition(family="bridged", containerDefinitions=[{"name": "app", "image": "sample:v1", "memory": 32}])
+rejected(ecs.run_task, "networkMode awsvpc", taskDefinition="bridged", networkConfiguration=network)
+rejected(ecs.create_service, "networkMode awsvpc", serviceName="b", taskDefinition="bridged", desiredCount=1, networkConfiguration=network)
+rejected(ecs.update_service, "networkMode awsvpc", service="web", taskDefinition="bridged")
+
+jobs = ec2.create_subnet(VpcId=production, CidrBlock="10.0.9.0/24")["Subnet"]["SubnetId"]
+job = json.dumps({"networkConfiguration": {"awsvpcConfiguration": {"subnets": [jobs]}}})
+subprocess.run(["ctl", "schedule", "set", "nightly", "web", "--when=rate(2 days)", "--file=-"], input=job, text=True, check=True)
+rejected(ec2.delete_subnet, "schedule nightly", SubnetId=jobs)
+
+public = route53.create_hosted_zone(Name="shop.test", CallerReference="2")["HostedZone"]["Id"]
+run("ctl dns set shop.test 192.0.2.1 --standby")
+record = {"Name": "shop.test", "Type": "A", "TTL": 5, "ResourceRecords": [{"Value": "192.0.2.1"}]}
+upsert = {"Changes": [{"Action": "UPSERT", "ResourceRecordSet": record}]}
+rejected(route53.change_resource_record_sets, "would be lost", HostedZoneId=public, ChangeBatch=upsert)
 
 rejected(client("s3").create_bucket, "Roadstead does not serve s3", Bucket="assets")
 rejected(client("efs").describe_file_systems, "AWS_ENDPOINT_URL_EFS")

@@ -156,7 +156,13 @@ impl Order {
         ];
         methods.retain(|(_, (protocol, _))| listeners.iter().any(|(own, _)| own == protocol));
         methods.sort_by_key(|(_, usual)| !listeners.contains(usual));
-        let turn = (self.failures as usize).checked_rem(methods.len())?;
+        // An order with DNS validation can spend every second attempt on DNS.
+        let attempts = if self.dns.is_some() {
+            self.failures / 2
+        } else {
+            self.failures
+        };
+        let turn = (attempts as usize).checked_rem(methods.len())?;
         Some(methods[turn].0)
     }
 

@@ -13,6 +13,7 @@ use crate::id::ClusterName;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document::DocumentKind;
 use crate::state::task::Task;
+use crate::state::task_definition::NetworkMode;
 use crate::{ClusterState, Rejection};
 
 const ZONE: &str = "ecs.availability-zone";
@@ -147,6 +148,25 @@ impl SubnetPlacement {
     #[must_use]
     pub fn allows(&self, host: &ContainerInstance) -> bool {
         self.zones.is_empty() || zone(host).is_some_and(|zone| self.zones.contains(zone))
+    }
+}
+
+/// Returns the first ID that names a subnet from `CreateSubnet`.
+pub(crate) fn first_created<'a>(state: &ClusterState, subnets: &'a [String]) -> Option<&'a String> {
+    subnets.iter().find(|id| created(state, id).is_some())
+}
+
+/// Rejects a created subnet for a task without its own address, because neither isolation nor the subnet's ACL would apply.
+pub fn check_network_mode(
+    state: &ClusterState,
+    subnets: &[String],
+    mode: NetworkMode,
+) -> Result<(), Rejection> {
+    match first_created(state, subnets) {
+        Some(id) if mode != NetworkMode::Awsvpc => Err(Rejection::invalid(format!(
+            "Only a task definition with the networkMode awsvpc can run in {id}."
+        ))),
+        _ => Ok(()),
     }
 }
 

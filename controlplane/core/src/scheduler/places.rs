@@ -28,7 +28,7 @@ const SHARED_HOST: Requirement = Requirement {
 };
 
 /// The agent blocks traffic between tasks of different VPCs.
-const VPC_ISOLATION: Requirement = Requirement {
+pub(super) const VPC_ISOLATION: Requirement = Requirement {
     attribute: "roadstead.capability.vpc",
     value: None,
 };

@@ -75,6 +75,23 @@ impl Connectivity {
 }
 
 impl Service {
+    /// Returns whether the service or a deployment that it can roll back to names the subnet.
+    #[must_use]
+    pub fn uses_subnet(&self, id: &str) -> bool {
+        self.deployments
+            .iter()
+            .filter_map(|deployment| {
+                deployment
+                    .connectivity
+                    .as_ref()?
+                    .network_configuration
+                    .as_ref()
+            })
+            .flat_map(|network| &network.subnets)
+            .chain(self.spec.settings.subnets())
+            .any(|subnet| subnet == id)
+    }
+
     /// Returns what the deployment of a task has said of Service Connect, so that a change of it rolls out with the tasks.
     #[must_use]
     pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {

@@ -202,18 +202,15 @@ impl NewTaskDefinition {
             if memory < LEAST_MEMORY_MIB {
                 return refuse("Invalid 'memory' setting for task. It must be at least 4 MiB.");
             }
-            let of = |one: &ContainerDefinition| {
-                one.memory_reservation_mib.or(one.memory_mib).unwrap_or(0)
-            };
             // On Fargate, hard limits may add up to more than the task's limit, which still applies to all containers together.
             let fits_fargate = self.requires_compatibilities == ["FARGATE"]
                 && self
                     .containers
                     .iter()
-                    .all(|container| of(container) <= memory)
+                    .all(|container| reserved_memory(container) <= memory)
                 && sum(|container| container.memory_reservation_mib.unwrap_or(0))
                     <= u64::from(memory);
-            if sum(of) > u64::from(memory) && !fits_fargate {
+            if self.overcommits_memory() && !fits_fargate {
                 return refuse(
                     "When you are using EC2 launch type, sum of container memory must not exceed task memory.",
                 );
@@ -221,6 +218,25 @@ impl NewTaskDefinition {
         }
         Ok(())
     }
+
+    /// Returns whether the containers' memory adds up to more than the task's.
+    pub(crate) fn overcommits_memory(&self) -> bool {
+        let total: u64 = self
+            .containers
+            .iter()
+            .map(reserved_memory)
+            .map(u64::from)
+            .sum();
+        self.memory_mib
+            .is_some_and(|memory| total > u64::from(memory))
+    }
+}
+
+fn reserved_memory(container: &ContainerDefinition) -> u32 {
+    container
+        .memory_reservation_mib
+        .or(container.memory_mib)
+        .unwrap_or(0)
 }
 
 fn check_health_check(name: &str, check: &ContainerHealthCheck) -> Result<(), Rejection> {

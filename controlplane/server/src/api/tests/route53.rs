@@ -151,3 +151,46 @@ async fn certificates_are_separate_unless_a_token_repeats_and_cannot_impersonate
             .await;
     }
 }
+
+#[tokio::test]
+async fn a_new_zone_cannot_hide_a_record_of_its_parent() {
+    let server = Server::start().await;
+    let zone = create_zone(&server).await;
+    server
+        .field(
+            CHANGE,
+            batch(&zone, &[record("v1.api.shop.test", "A", "192.0.2.1")]),
+            "/ChangeInfo/Id",
+        )
+        .await;
+    let child = |name| json!({"Name": name, "CallerReference": name});
+    server
+        .rejects(
+            "route53:CreateHostedZone",
+            child("api.shop.test"),
+            "hide the record v1.api.shop.test",
+        )
+        .await;
+    server
+        .field(
+            "route53:CreateHostedZone",
+            child("dev.shop.test"),
+            "/HostedZone/Id",
+        )
+        .await;
+}
+
+#[tokio::test]
+async fn the_values_behind_aliases_count_towards_the_record_limit() {
+    let server = Server::start().await;
+    let zone = create_zone(&server).await;
+    let mut target = record("shop.test", "A", "");
+    target["ResourceRecords"] = (1..50)
+        .map(|host| json!({"Value": format!("192.0.2.{host}")}))
+        .collect();
+    let mut sets = vec![target];
+    sets.extend((1..50).map(|name| alias(&format!("a{name}.shop.test"), &zone, "shop.test")));
+    server
+        .rejects(CHANGE, batch(&zone, &sets), "each value that an alias")
+        .await;
+}

@@ -238,14 +238,20 @@ fn dependent(state: &ClusterState, Subnet { id, .. }: &Subnet) -> Result<Option<
         .load_balancers
         .values()
         .find(|balancer| balancer.settings.subnets.contains(id));
-    let service = state.services.values().find(|service| {
-        service.status == ServiceStatus::Active && service.spec.settings.subnets().contains(id)
-    });
+    let service = state
+        .services
+        .values()
+        .find(|service| service.status == ServiceStatus::Active && service.uses_subnet(id));
     let task = state
         .tasks
         .values()
         .find(|task| !task.stopped() && task.settings.subnets.contains(id));
+    let schedule = state
+        .schedules
+        .iter()
+        .find(|(_, schedule)| schedule.request.contains(id.as_str()));
     let dependents = [
+        schedule.map(|(id, _)| format!("schedule {}", id.name)),
         balancer.map(|balancer| format!("load balancer {}", balancer.name)),
         service.map(|service| format!("service {}", service.id)),
         task.map(|task| format!("task {}", task.id)),

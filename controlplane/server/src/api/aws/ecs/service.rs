@@ -1,7 +1,7 @@
 //! Operations on services.
 
 use roadstead_core::id::ServiceId;
-use roadstead_core::network::vpc::check_one_vpc;
+use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
 use roadstead_core::{ClusterState, Command, Rejection, arn};
@@ -42,6 +42,11 @@ pub(super) async fn create(
         &state,
         spec.settings.subnets(),
         spec.settings.security_groups(),
+    )?;
+    check_network_mode(
+        &state,
+        spec.settings.subnets(),
+        definition.content.network_mode,
     )?;
     spec.settings.role = request
         .role
@@ -88,6 +93,18 @@ pub(in crate::api) async fn update(
     check_alarms(api, &state, &update.rollout)?;
     if let Some(network) = &update.network_configuration {
         check_one_vpc(&state, &network.subnets, &network.security_groups)?;
+    }
+
+    let revision = update
+        .task_definition
+        .as_ref()
+        .unwrap_or(&service.spec.task_definition);
+    if let Some(definition) = state.task_definitions.get(revision) {
+        let subnets = update
+            .network_configuration
+            .as_ref()
+            .map_or(service.spec.settings.subnets(), |network| &network.subnets);
+        check_network_mode(&state, subnets, definition.content.network_mode)?;
     }
     let command = Command::UpdateService {
         id: id.clone(),

@@ -219,7 +219,10 @@ fn apply(
     let old = Vec::from_iter(zone.records.extract_if(.., is_in_set));
     match action {
         "CREATE" => require(old.is_empty(), "it already exists")?,
-        "UPSERT" => {}
+        "UPSERT" => require(
+            !old.iter().any(has_ctl_settings),
+            "it has health checks or routing settings that would be lost; change it with `ctl dns`",
+        )?,
         "DELETE" => {
             require(!old.is_empty(), "it was not found")?;
             let is_same = old.len() == new.len()
@@ -239,6 +242,15 @@ fn apply(
     }
     zone.records.extend(new);
     Ok(())
+}
+
+/// Returns whether the record has settings that a Route 53 request cannot express here.
+fn has_ctl_settings(record: &Record) -> bool {
+    record.health_check.is_some()
+        || record.standby == Some(true)
+        || record.region.is_some()
+        || !record.near.is_empty()
+        || (record.weight.is_some() && record.set_identifier.is_none())
 }
 
 impl RecordSet {
@@ -372,6 +384,12 @@ fn check(zone: &Zone) -> Result<(), Rejection> {
     require(
         zone.records.len() <= MAX_RECORDS,
         &format!("A zone can have at most {MAX_RECORDS} records."),
+    )?;
+    require(
+        roadstead_core::network::zones::without_local_aliases(zone).len() <= MAX_RECORDS,
+        &format!(
+            "A zone can have at most {MAX_RECORDS} records, counting each value that an alias points to."
+        ),
     )?;
     for Record { name, .. } in zone
         .records

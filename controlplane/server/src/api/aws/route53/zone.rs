@@ -2,7 +2,7 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::document::vpc::Vpc;
-use roadstead_core::document::zone::{MAX_ZONES, Route53Settings, Zone};
+use roadstead_core::document::zone::{MAX_ZONES, Route53Settings, Zone, is_in};
 use roadstead_core::network::zones::default_name_server;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -36,6 +36,32 @@ struct HostedZoneConfig {
 struct VpcReference {
     vpc_id: String,
     vpc_region: Option<String>,
+}
+
+/// The zone with the longest name answers a query, whether or not its parent delegates to it.
+fn check_hides_no_record(state: &ClusterState, zone: &Zone) -> Result<(), Refusal> {
+    if zone.is_private() {
+        return Ok(());
+    }
+    for parent in Zone::public(state)?
+        .iter()
+        .filter(|parent| is_in(&zone.name, &parent.name))
+    {
+        if let Some(record) = parent
+            .records
+            .iter()
+            .find(|record| record.r#type != "NS" && is_in(&record.name, &zone.name))
+        {
+            return Err(fault(
+                "ConflictingDomainExists",
+                format!(
+                    "The zone would hide the record {} of the zone {}. Delete that record first.",
+                    record.name, parent.name
+                ),
+            ));
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Result<Value, Refusal> {
@@ -88,6 +114,7 @@ pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Resul
                 format!("There can be at most {MAX_ZONES} zones."),
             ));
         }
+        check_hides_no_record(state, &zone)?;
         Ok(Some(zone.clone()))
     });
     let mut response = change_info(state.await?.routing_version, "PENDING");
