@@ -133,18 +133,14 @@ impl Cgroups {
     pub(super) fn remove(&self, task: &TaskId) {
         for parent in self.parents() {
             // Most hierarchies have none; an empty group that stays costs nothing and goes with its parent.
-            let _ = fs::remove_dir(parent.join(task.as_str()));
+            remove_tree(&parent.join(task.as_str()));
         }
     }
 
     /// Removes the agent's group, with those of all tasks. What is in use stays.
     pub(super) fn remove_all(&self) {
         for parent in self.parents() {
-            for entry in fs::read_dir(&parent).into_iter().flatten().flatten() {
-                // The kernel's own files are not directories, and go with theirs.
-                let _ = fs::remove_dir(entry.path());
-            }
-            let _ = fs::remove_dir(parent);
+            remove_tree(&parent);
         }
     }
 
@@ -214,6 +210,19 @@ impl Cgroups {
     }
 }
 
+/// Removes a group and its descendants, which a killed OCI runtime leaves behind. The kernel refuses to remove one that has processes.
+fn remove_tree(group: &Path) {
+    if fs::remove_dir(group).is_ok() {
+        return;
+    }
+    for entry in fs::read_dir(group).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_tree(&entry.path());
+        }
+    }
+    let _ = fs::remove_dir(group);
+}
+
 /// Version 2 has weights of 1 to 10000 for shares of 2 to 262144; the OCI runtime converts those of containers alike.
 fn weight(shares: u64) -> u64 {
     1 + (shares.clamp(2, 262_144) - 2) * 9999 / 262_142
@@ -252,6 +261,17 @@ fn write(path: &Path, text: &str) -> Result<(), CgroupError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn groups_of_killed_containers_are_removed_and_those_of_others_stay() {
+        let root = tempfile::tempdir().unwrap();
+        for group in ["cpu/dev/a1/a1-0", "cpu/other/b1"] {
+            fs::create_dir_all(root.path().join(group)).unwrap();
+        }
+        Cgroups::below(root.path(), "dev").remove_all();
+        assert!(!root.path().join("cpu/dev").exists());
+        assert!(root.path().join("cpu/other/b1").exists());
+    }
 
     fn task() -> Definition {
         Definition {
