@@ -30,12 +30,14 @@ SERVICES = {
     "route53": "route53",
     "autoscaling": "autoscaling",
     "codedeploy": "codedeploy",
+    "wafv2": "wafv2",
+    "kms": "kms",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")
 OF_EC2 = re.compile(
     "SecurityGroup|^[A-Z][a-z]+(Vpc|Subnet|Route|RouteTable|NetworkAcl|(EgressOnly)?InternetGateway|NatGateway|Address|VpcEndpoint|KeyPair"
-    "|LaunchTemplate|Tag)(e?s)?(Attribute|CidrBlock|Association|Entry|Versions?)?$"
+    "|LaunchTemplate|FlowLog|Tag)(e?s)?(Attribute|CidrBlock|Association|Entry|Versions?)?$"
     "|^Describe(Regions|AvailabilityZones|Images|PrefixLists|NetworkInterfaces)$"
 )
 
@@ -45,6 +47,9 @@ def members(model, name, inside=()):
     shape = model["shapes"][name]
     if name in inside:
         return []
+    # WAF's statements nest, and have thousands of paths.
+    if name == "Statement":
+        return [""]
     if shape["type"] == "list":
         return [f"[]{path}" for path in members(model, shape["member"]["shape"], inside) or [""]]
     if shape["type"] != "structure":

@@ -12,8 +12,10 @@ packages=()
 tools=()
 modules=()
 programs=()
+libraries=()
 javascript=$(dirname "$(realpath "$0")")/../target/javascript
 conda=$(dirname "$(realpath "$0")")/../target/conda
+python=$(dirname "$(realpath "$0")")/../target/python
 
 # need_command COMMAND PACKAGE WHY: COMMAND must be on the path.
 need_command() { command -v "$1" >/dev/null || add "$2" "$3"; }
@@ -50,6 +52,14 @@ need_program() {
     PATH=$PATH:$conda/bin command -v "$1" >/dev/null && return
     echo "missing: $1 ($3)"
     programs+=("$2")
+}
+
+# need_library MODULE REQUIREMENT WHY: a Python package from PyPI, in the virtual environment target/python.
+need_library() {
+    "$python/bin/python" -c "import $1" 2>/dev/null && return
+    python3 -c 'import ensurepip' 2>/dev/null || need_package python3-venv "creates virtual environments for Python"
+    echo "missing: $2 ($3)"
+    libraries+=("$2")
 }
 
 add() {
@@ -119,6 +129,7 @@ for_mode() {
             need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
             need_program minio minio-server "a bucket for images"
             need_program cosign 'cosign>=3' "signs them"
+            need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
             ;;
         vagrant)
             need_command vagrant vagrant "starts the virtual machines"
@@ -234,6 +245,12 @@ install_programs() {
     micromamba "$([ -d "$conda" ] && echo install || echo create)" --quiet --yes --prefix "$conda" --channel conda-forge "${programs[@]}"
 }
 
+install_libraries() {
+    echo "installing ${libraries[*]}"
+    python3 -m venv "$python"
+    "$python/bin/python" -m pip install --quiet "${libraries[@]}"
+}
+
 [ $# -gt 0 ] || for_mode none
 for mode in "$@"; do
     for_mode "$mode"
@@ -242,3 +259,4 @@ done
 [ ${#tools[@]} -eq 0 ] || install_tools
 [ ${#modules[@]} -eq 0 ] || install_modules
 [ ${#programs[@]} -eq 0 ] || install_programs
+[ ${#libraries[@]} -eq 0 ] || install_libraries

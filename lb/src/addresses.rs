@@ -97,6 +97,8 @@ pub(crate) struct RateLimit {
 #[derive(Debug)]
 pub(crate) struct Meter {
     limit: RateLimit,
+    /// The time between two requests at an even pace.
+    interval: Duration,
     due: Mutex<HashMap<Source, Instant>>,
 }
 
@@ -105,7 +107,19 @@ impl Meter {
     pub(crate) fn new(limit: RateLimit) -> Self {
         Self {
             limit,
+            interval: Duration::from_secs(1) / limit.requests_per_second.get(),
             due: Mutex::default(),
+        }
+    }
+
+    /// Returns a meter that admits `requests` at once, and renews that allowance evenly over `window`.
+    pub(crate) fn with_window(requests: NonZeroU32, window: Duration) -> Self {
+        Self {
+            interval: window / requests.get(),
+            ..Self::new(RateLimit {
+                requests_per_second: requests,
+                burst: requests,
+            })
         }
     }
 
@@ -125,7 +139,7 @@ impl Meter {
             return Ok(());
         }
         let moment = due.entry(source).or_insert(now);
-        *moment = self.limit.next(*moment, now)?;
+        *moment = self.next(*moment, now)?;
         Ok(())
     }
 
@@ -133,16 +147,13 @@ impl Meter {
     pub(crate) fn forget_idle(&self, now: Instant) {
         self.due.lock().retain(|_, due| *due > now);
     }
-}
 
-impl RateLimit {
     /// Returns when the request after this one is due at an even pace, if the one before was due at `due`.
-    fn next(self, due: Instant, now: Instant) -> Result<Instant, Duration> {
-        let pause = Duration::from_secs(1) / self.requests_per_second.get();
-        let ahead = pause * (self.burst.get() - 1);
+    fn next(&self, due: Instant, now: Instant) -> Result<Instant, Duration> {
+        let ahead = self.interval * (self.limit.burst.get() - 1);
         match due.checked_duration_since(now + ahead) {
             Some(wait) if !wait.is_zero() => Err(wait),
-            Some(_) | None => Ok(due.max(now) + pause),
+            Some(_) | None => Ok(due.max(now) + self.interval),
         }
     }
 }

@@ -30,6 +30,7 @@ use crate::table::disk::{Disk, InForce};
 use crate::table::{Draft, Listener, TableError};
 use crate::tls::Keyring;
 use crate::traffic::BOUNDS;
+use crate::udp::UdpPorts;
 use crate::worker::{Worker, WorkerError};
 use sockets::{Open, bind, bind_error, by_port, host_addresses};
 
@@ -56,6 +57,7 @@ pub(crate) struct Control {
     keyring: Keyring,
     changed: Arc<Notify>,
     open: BTreeMap<u16, Open>,
+    udp_ports: UdpPorts,
     /// Sockets of earlier processes, by their ports, until the first table is in force.
     inherited: BTreeMap<u16, Vec<Arc<TcpListener>>>,
     /// The newest table; `revision` says whether it is in force.
@@ -94,6 +96,7 @@ impl Control {
             workers,
             changed,
             open: BTreeMap::new(),
+            udp_ports: UdpPorts::default(),
             inherited: by_port(supervised.inherited, &shared),
             table: None,
             revision: 0,
@@ -136,6 +139,7 @@ impl Control {
                 }
                 () = sleep_until_some(deadline) => {}
             }
+            self.udp_ports.reconcile(&self.shared);
             self.cut_overdue();
             self.report();
         }

@@ -1,4 +1,4 @@
-//! The load balancer: a reverse proxy for HTTP and TCP that changes its targets without losing a request.
+//! The load balancer: a reverse proxy for HTTP, TCP and UDP that changes its targets without losing a request.
 //!
 //! Read `proxy` first. It has the steps of a request, each with its reason:
 //!
@@ -11,7 +11,7 @@
 //! ```text
 //! run                                    starts and stops all of it
 //! control  metrics  dns                  puts routing tables in force and reports; serves metrics and health; serves names
-//! worker                                 a thread for each core, which accepts connections
+//! worker  udp                            a thread for each core, which accepts connections; UDP listeners
 //! proxy                                  the steps of a request
 //! client  registry                       a client's connection; what outlives a table: targets and counts
 //! shared                                 what all workers have in common
@@ -19,9 +19,10 @@
 //! probe  table                           health checks; the routing table, and how it is read
 //! target                                 what all workers share about a target
 //! upstream  access_log                   connections to targets; a line for each request
-//! tls  trace                             handshakes with clients and targets; trace ids and spans
+//! tls  trace  web_acl                    handshakes with clients and targets; trace ids and spans; WAF rules
 //! routing  health  request_body          which target group; whether a target is healthy; what clients send
 //! counts  traffic                        what is counted of a deployment, and of a listener, group or target
+//! login                                  OpenID Connect logins and their cookies
 //! balance  waiting  addresses            which target; requests without a target; limits of one client address
 //! http2  proxy_protocol  socket          what clients and targets speak, and below it the connection
 //! handover  session  config              the other process during an upgrade; the control plane; settings
@@ -44,6 +45,7 @@ mod dns;
 mod handover;
 mod health;
 mod http2;
+mod login;
 mod metrics;
 #[cfg(test)]
 #[allow(dead_code, reason = "of the tests of HTTP/1.1, which need more of it")]
@@ -67,8 +69,10 @@ mod tls;
 mod trace;
 mod traffic;
 mod trouble;
+mod udp;
 mod upstream;
 mod waiting;
+mod web_acl;
 mod worker;
 mod zones;
 

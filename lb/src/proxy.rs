@@ -9,6 +9,8 @@
 //!                                    └─ another target ┘
 //! ```
 //!
+//! Routing begins with the listener's web ACL. A rule with a login or a rewrite runs them in `filter`, before its action.
+//!
 //! A request waits in "route and pick" while there is no target for it, if its target group lets it. `Forward::choose` in `routing.rs` shares
 //! requests between target groups by weight.
 //!
@@ -24,6 +26,7 @@ mod admission;
 mod attempt;
 mod body;
 mod elsewhere;
+mod filter;
 mod headers;
 mod kind;
 mod pick;
@@ -38,7 +41,7 @@ mod tunnel;
 mod turn;
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -69,7 +72,7 @@ use crate::upstream::TargetBody;
 use attempt::Attempts;
 use body::ResponseBody;
 use kind::Kind;
-use pick::{Picked, Search};
+use pick::{Picked, Search, Step};
 use record::Record;
 use refusal::Refusal;
 use tunnel::Tunnel;
@@ -328,6 +331,7 @@ async fn forward(
     );
     let mut search = Search::new(&responder, asked, kind, begun);
     let body = (!body.is_end_stream()).then_some(body);
+    let filtered_head = OnceLock::new();
     let mut attempts = Attempts::new(&responder, &head, body, kind);
     loop {
         // Route and pick: find the rule, by the newest table each time, and the target whose turn it is. The
@@ -336,7 +340,15 @@ async fn forward(
         if let Some(priority) = search.tried.rule {
             record.followed(priority, "forward");
         }
-        let Picked { ticket, sticky } = picked?;
+        let Picked { ticket, sticky } = match picked? {
+            Step::Send(picked) => picked,
+            Step::Filter(priority, filters) => {
+                let filtered = Box::pin(filter::run(&filters, priority, &head)).await?;
+                attempts.replace_head(filtered_head.get_or_init(|| filtered));
+                search.passed_filters = Some(filters);
+                continue;
+            }
+        };
         record.enter(ticket.target());
         // Exchange: send it, and read the head of the answer.
         let answered = attempts

@@ -23,11 +23,14 @@ pub(crate) enum Reason {
     AnswerBrokenOff,
     Stalled,
     ClientClosed,
+    WebAcl,
+    Unauthorized,
+    IdentityProvider,
 }
 
 impl Reason {
     /// All of them, in the order of their numbers.
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::BadRequest,
         Self::TooManyHeaders,
         Self::TooManyProxies,
@@ -47,6 +50,9 @@ impl Reason {
         Self::AnswerBrokenOff,
         Self::Stalled,
         Self::ClientClosed,
+        Self::WebAcl,
+        Self::Unauthorized,
+        Self::IdentityProvider,
     ];
 
     /// Returns the reason for refusing a head that cannot be read.
@@ -80,6 +86,9 @@ impl Reason {
             Self::AnswerBrokenOff => "answer_broken_off",
             Self::Stalled => "stalled",
             Self::ClientClosed => "client_closed",
+            Self::WebAcl => "web_acl",
+            Self::Unauthorized => "unauthorized",
+            Self::IdentityProvider => "identity_provider",
         }
     }
 }

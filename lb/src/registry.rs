@@ -29,6 +29,7 @@ use crate::table::{
 use crate::target::{GroupContext, Start, Target};
 use crate::traffic::Traffic;
 use crate::waiting::Room;
+use crate::web_acl::RateCounts;
 use deployments::Deployments;
 use entry::{CUT_GRACE, Entry, is_spoken_to_as};
 
@@ -44,6 +45,7 @@ pub(crate) struct Registry {
     groups: BTreeMap<String, KeptGroup>,
     /// By port and ARN.
     listeners: BTreeMap<(u16, String), KeptListener>,
+    rate_counts: RateCounts,
     ledger: Ledger,
     deployments: Deployments,
 }
@@ -86,6 +88,7 @@ impl Registry {
             targets: BTreeMap::new(),
             groups: BTreeMap::new(),
             listeners: BTreeMap::new(),
+            rate_counts: RateCounts::default(),
             ledger: Ledger::new(workers),
             deployments: Deployments::default(),
         }
@@ -122,6 +125,7 @@ impl Registry {
         }
         let table = RoutingTable {
             revision: draft.revision,
+            udp_listeners: draft.udp_listeners,
             listeners,
             groups: groups.values().cloned().collect(),
         };
@@ -136,6 +140,11 @@ impl Registry {
         leaving: &mut Vec<Arc<Target>>,
     ) -> Arc<TargetGroup> {
         let mut targets = Vec::with_capacity(group.targets.len());
+        let udp_ports = group
+            .targets
+            .iter()
+            .map(|target| target.udp_port.unwrap_or(target.address.port()))
+            .collect();
         let workers = self.workers;
         let kept = self.groups.entry(group.arn.clone());
         let kept = kept.or_insert_with(|| KeptGroup {
@@ -193,6 +202,7 @@ impl Registry {
             arn: group.arn,
             mark,
             protocol_version: group.protocol_version,
+            udp_ports,
             targets,
             counts: (!group.deployment.is_empty()).then(|| self.ledger.of(&group.deployment)),
             rounds,
@@ -237,6 +247,7 @@ impl Registry {
             access: draft.access,
             idle_timeout_seconds: draft.idle_timeout_seconds,
             meter: kept.meter.clone(),
+            web_acl: draft.web_acl.map(|acl| self.rate_counts.carry_over(acl)),
             identity: Arc::clone(&kept.identity),
             verifies_clients: draft.verifies_clients,
             shared_port,
@@ -423,6 +434,7 @@ fn bind(rule: Rule<String>, groups: &BTreeMap<String, Arc<TargetGroup>>) -> Rule
     Rule {
         priority: rule.priority,
         conditions: rule.conditions,
+        filters: rule.filters,
         action,
     }
 }

@@ -4,6 +4,7 @@
 //! one value of each is enough.
 
 mod condition;
+mod filters;
 #[cfg(test)]
 mod fuzz;
 mod path;
@@ -11,6 +12,7 @@ mod pattern;
 mod redirect;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,8 +21,9 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 use crate::balance::drawn;
 
 pub(crate) use condition::{Condition, QueryParameter};
+pub(crate) use filters::{Case, Filters, Rewrite, regex};
 use path::Reading;
-pub(crate) use path::{PathPattern, Readings};
+pub(crate) use path::{PathPattern, Readings, percent_decoded, without_dots};
 pub(crate) use pattern::Pattern;
 pub(crate) use redirect::Redirect;
 
@@ -46,6 +49,7 @@ pub(crate) struct Rule<G> {
     /// As the access log has it; 0 is the default rule.
     pub(crate) priority: u32,
     pub(crate) conditions: Vec<Condition>,
+    pub(crate) filters: Option<Arc<Filters>>,
     pub(crate) action: Action<G>,
 }
 
@@ -137,10 +141,9 @@ impl<G> Forward<G> {
 
 /// Returns the host of a `Host` header's value, without its port.
 pub(crate) fn host_of(authority: &str) -> &str {
-    without_root(match authority.rsplit_once(':') {
-        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
-        Some(_) | None => authority,
-    })
+    let last_non_digit = authority.bytes().rposition(|byte| !byte.is_ascii_digit());
+    let colon = last_non_digit.filter(|index| authority.as_bytes()[*index] == b':');
+    without_root(colon.map_or(authority, |colon| &authority[..colon]))
 }
 
 /// Returns a name without its final dot, which does not change its meaning (RFC 3986 3.2.2).

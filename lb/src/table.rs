@@ -10,6 +10,7 @@ mod group;
 mod listener;
 mod rule;
 mod shared_port;
+mod udp_listener;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,10 +28,12 @@ use crate::target::Target;
 use crate::tls::Keyring;
 use crate::traffic::Traffic;
 use crate::waiting::Room;
+use crate::web_acl::{IpSets, WebAcl};
 pub use error::TableError;
 pub(crate) use group::{GroupDraft, ProtocolVersion, TargetDraft};
 pub(crate) use listener::{Access, ListenerDraft, Speaks, Told};
 pub(crate) use shared_port::SharedPort;
+pub(crate) use udp_listener::UdpListener;
 
 /// One immutable version of everything that decides where a request goes.
 #[derive(Debug, Default)]
@@ -38,6 +41,7 @@ pub(crate) struct RoutingTable {
     pub(crate) revision: u64,
     /// By port. Listeners that share a port are in the order of the control plane.
     pub(crate) listeners: Vec<Listener>,
+    pub(crate) udp_listeners: Vec<UdpListener>,
     pub(crate) groups: Vec<Arc<TargetGroup>>,
 }
 
@@ -52,6 +56,7 @@ pub(crate) struct Listener {
     pub(crate) idle_timeout_seconds: u32,
     /// `None` without a limit.
     pub(crate) meter: Option<Arc<Meter>>,
+    pub(crate) web_acl: Option<WebAcl>,
     pub(crate) identity: Arc<ListenerIdentity>,
     pub(crate) rules: Vec<Rule<Arc<TargetGroup>>>,
     /// Whether clients need a certificate.
@@ -74,6 +79,8 @@ pub(crate) struct TargetGroup {
     pub(crate) mark: String,
     pub(crate) protocol_version: ProtocolVersion,
     pub(crate) targets: Vec<Arc<Target>>,
+    /// The UDP port of each of `targets`.
+    pub(crate) udp_ports: Vec<u16>,
     pub(crate) counts: Option<Arc<Counts>>,
     pub(crate) rounds: Arc<Rounds>,
     pub(crate) algorithm: Algorithm,
@@ -139,7 +146,13 @@ impl RoutingTable {
     /// Forgets clients that have not made a request for a while.
     pub(crate) fn forget_idle(&self, now: Instant) {
         let meters = self.listeners.iter().filter_map(|one| one.meter.as_ref());
-        meters.for_each(|meter| meter.forget_idle(now));
+        let web_acls = self
+            .listeners
+            .iter()
+            .filter_map(|listener| listener.web_acl.as_ref());
+        meters
+            .chain(web_acls.flat_map(WebAcl::meters))
+            .for_each(|meter| meter.forget_idle(now));
     }
 }
 
@@ -212,6 +225,7 @@ pub(crate) struct Draft {
     pub(crate) revision: u64,
     /// By port.
     pub(crate) listeners: BTreeMap<u16, Vec<ListenerDraft>>,
+    pub(crate) udp_listeners: Vec<UdpListener>,
     pub(crate) groups: Vec<GroupDraft>,
 }
 
@@ -233,8 +247,13 @@ impl Draft {
         }
         keyring.take(table)?;
         let mut listeners = BTreeMap::<u16, Vec<ListenerDraft>>::new();
+        let (mut udp_listeners, ip_sets) = (Vec::new(), IpSets::new(&table.ip_sets));
         for listener in &table.listeners {
-            let (port, draft) = listener::read(listener, &transports, keyring)?;
+            if listener.protocol == "UDP" {
+                udp_listeners.push(UdpListener::read(listener, &transports)?);
+                continue;
+            }
+            let (port, draft) = listener::read(listener, &transports, &ip_sets, keyring)?;
             let earlier = listeners.entry(port).or_default();
             if !earlier.iter().all(|other| draft.can_join(other)) {
                 return Err(TableError::PortTwice { port });
@@ -244,6 +263,7 @@ impl Draft {
         keyring.forget_all_but(table);
         Ok(Self {
             revision: table.revision,
+            udp_listeners,
             listeners,
             groups,
         })

@@ -9,13 +9,14 @@ pub(crate) struct Trouble {
     pub(crate) refused: Option<String>,
     /// Listeners that are not open, by their ports, and why.
     pub(crate) closed: BTreeMap<u16, String>,
+    pub(crate) closed_udp: BTreeMap<u16, String>,
     /// Why names are not served.
     pub(crate) dns: Option<String>,
 }
 
 impl fmt::Display for Trouble {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let closed = self.closed.iter();
+        let closed = self.closed.iter().chain(&self.closed_udp);
         let closed = closed.map(|(port, why)| format!("port {port} is not open: {why}"));
         let all: Vec<_> = self
             .refused

@@ -94,7 +94,9 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 19] = [
+const SECRET: [&str; 21] = [
+    "roadstead.elb.v1.AuthenticateOidcActionConfig",
+    "roadstead.lb.v1.Login",
     "roadstead.console.v1.PutOperatorResponse",
     "roadstead.console.v1.PutLoginProviderRequest",
     "roadstead.console.v1.PutBackupScheduleRequest",

@@ -1,4 +1,6 @@
 //! A line of a container's log, as agents keep it and send it to the servers: `MILLISECONDS STREAM TEXT`.
+//!
+//! An event from `PutLogEvents` can contain line breaks, and is stored as `MILLISECONDS event JSON-STRING`.
 
 /// Where a container wrote to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +44,11 @@ pub struct Line {
 }
 
 impl Line {
+    #[must_use]
+    pub fn encode_event(timestamp: i64, message: String) -> String {
+        format!("{timestamp} event {}\n", serde_json::Value::String(message))
+    }
+
     /// Reads a line as it was written; `None` for what is damaged.
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Self> {
@@ -51,6 +58,13 @@ impl Line {
         let stream = match parts.next()? {
             "stdout" => Stream::Stdout,
             "stderr" => Stream::Stderr,
+            "event" => {
+                return Some(Self {
+                    timestamp,
+                    stream: Stream::Stdout,
+                    text: serde_json::from_str(parts.next()?).ok()?,
+                });
+            }
             _ => return None,
         };
         Some(Self {

@@ -34,6 +34,8 @@ shows_only! {
     crate::agent::ContainerSecrets { container }
     crate::agent::RegistryCredentials {}
     crate::lb::Certificate { certificate_arn }
+    crate::lb::Login { issuer, client_id }
+    crate::elb::AuthenticateOidcActionConfig { issuer, client_id }
     crate::raft::KeepSealingKeyRequest {}
     crate::raft::GetSealingKeyResponse {}
 }

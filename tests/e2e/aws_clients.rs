@@ -57,6 +57,11 @@ async fn tasks_reach_only_their_own_vpc() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn listeners_relay_udp_rewrite_urls_and_apply_web_acls() -> anyhow::Result<()> {
+    on_a_host(binaries::python_with_boto3()?, "listeners.py").await
+}
+
+#[tokio::test]
 async fn code_deploy_shifts_traffic_and_reports_failures() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "code_deploy.py").await
 }

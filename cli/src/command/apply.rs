@@ -12,6 +12,7 @@ mod plan;
 mod project;
 pub(super) mod regions;
 mod rollouts;
+pub(super) mod scaling;
 mod short;
 mod source;
 mod view;
@@ -153,7 +154,8 @@ async fn apply_in(
     let watch = apply.follow.watch()?;
     let (connection, found) = survey(connection, &mut project, apply.prune).await?;
     let connection = &connection;
-    let changes = plan::plan(&project, &found, apply.prune);
+    let mut changes = plan::plan(&project, &found, apply.prune);
+    changes.extend(Box::pin(scaling::plan(connection, &project.scaling)).await?);
     let json = connection.format == Format::Json;
     if !json {
         output::write_line(&view::text(&changes))?;

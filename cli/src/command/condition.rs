@@ -66,6 +66,7 @@ impl Args {
         for (name, values) in by_name(&self.headers)? {
             add("http-header", &|one| {
                 one.http_header_config = Some(HttpHeaderConditionConfig {
+                    regex_values: Vec::new(),
                     http_header_name: Some(name.to_owned()),
                     values: values.clone(),
                 });

@@ -27,12 +27,16 @@ pub(crate) struct Args {
     /// Rules on a TCP listener can match the source address (--source-ip) and the TLS server name (--host).
     #[arg(long, conflicts_with_all = ["certificate", "client_authority", "no_client_authority", "plain"])]
     tcp: bool,
+    /// Forward UDP datagrams.
+    #[arg(long, conflicts_with_all = ["certificate", "client_authority", "no_client_authority", "plain", "tcp"])]
+    udp: bool,
 }
 
 impl Args {
     pub(super) fn is_empty(&self) -> bool {
         !self.plain
             && !self.tcp
+            && !self.udp
             && self.certificate.is_none()
             && self.client_authority.is_none()
             && !self.no_client_authority
@@ -41,6 +45,7 @@ impl Args {
     /// Returns the protocol, if one was chosen.
     pub(super) fn name(&self) -> Option<&'static str> {
         match (self.plain, self.tcp, self.is_empty()) {
+            _ if self.udp => Some("UDP"),
             (true, ..) => Some("HTTP"),
             (_, true, _) => Some("TCP"),
             (false, false, true) => None,

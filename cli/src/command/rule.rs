@@ -99,6 +99,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             action,
         } => {
             let request = ModifyRuleRequest {
+                reset_transforms: None,
+                transforms: Vec::new(),
                 rule_arn: Some(name::rule(connection, &rule).await?),
                 conditions: conditions.build()?,
                 actions: action.build(connection).await?.into_iter().collect(),

@@ -216,6 +216,7 @@ async fn set(
         known => return known,
     }
     let create = CreateSecretRequest {
+        kms_key_id: None,
         name: Some(name),
         secret_string: text,
         secret_binary: binary,

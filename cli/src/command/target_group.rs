@@ -35,6 +35,9 @@ Examples:
         /// Create a group for TCP listeners, which forward connections unchanged.
         #[arg(long, conflicts_with = "protocol_version")]
         tcp: bool,
+        /// Create a group for UDP listeners. Its health checks use TCP or HTTP.
+        #[arg(long, conflicts_with_all = ["protocol_version", "tcp", "https"])]
+        udp: bool,
         /// Use TLS for requests and health checks to targets.
         ///
         /// The targets' certificates are not verified.
@@ -85,10 +88,12 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             name,
             protocol_version,
             tcp,
+            udp,
             https,
             settings,
         } => {
             let protocol = match (tcp, https) {
+                _ if udp => "UDP",
                 (true, _) => "TCP",
                 (false, true) => "HTTPS",
                 (false, false) => "HTTP",

@@ -96,7 +96,12 @@ pub(crate) fn rules(rules: &[Rule]) -> String {
         [
             text(rule.priority.as_ref()),
             joined(&rule.conditions.iter().map(condition).collect::<Vec<_>>()),
-            actions(&rule.actions),
+            joined(&Vec::from_iter(
+                rule.transforms
+                    .iter()
+                    .map(|transform| transform.r#type().to_owned())
+                    .chain(rule.actions.iter().map(action)),
+            )),
             text(rule.rule_arn.as_ref()),
         ]
     });
@@ -214,7 +219,21 @@ fn condition(condition: &RuleCondition) -> String {
     let field = condition.field.as_deref().unwrap_or("-");
     if let Some(header) = &condition.http_header_config {
         let name = header.http_header_name.as_deref().unwrap_or("-");
+        if !header.regex_values.is_empty() {
+            return format!("{field} {name}~{}", header.regex_values.join("|"));
+        }
         return format!("{field} {name}={}", header.values.join("|"));
+    }
+    let hosts = condition
+        .host_header_config
+        .as_ref()
+        .map(|config| &config.regex_values);
+    let paths = condition
+        .path_pattern_config
+        .as_ref()
+        .map(|config| &config.regex_values);
+    if let Some(regexes) = hosts.or(paths).filter(|regexes| !regexes.is_empty()) {
+        return format!("{field}~{}", regexes.join("|"));
     }
     let methods = condition.http_request_method_config.as_ref();
     let sources = condition.source_ip_config.as_ref();
@@ -241,6 +260,9 @@ fn actions(actions: &[Action]) -> String {
 
 fn action(action: &Action) -> String {
     let kind = action.r#type.as_deref().unwrap_or("-");
+    if let Some(login) = &action.authenticate_oidc_config {
+        return format!("{kind} {}", login.issuer());
+    }
     if let Some(redirect) = &action.redirect_config {
         return format!("{kind} {}", redirect_target(redirect));
     }

@@ -21,7 +21,8 @@ use crate::state::container_instance::{InstanceCondition, InstanceRegistration, 
 use crate::state::document::DocumentId;
 use crate::state::join::{JoinToken, Server};
 use crate::state::load_balancer::{
-    Action, Condition, ListenerAttribute, ListenerProtocol, LoadBalancerSettings, Rule, action,
+    Action, Condition, ListenerAttribute, ListenerProtocol, LoadBalancerSettings, Rule, Transform,
+    action,
 };
 use crate::state::network::NetworkChange;
 use crate::state::parameter::NewParameter;
@@ -29,7 +30,7 @@ use crate::state::registry::RegistryChange;
 use crate::state::role::{Role, RoleChange};
 use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
-use crate::state::secret::SecretVersion;
+use crate::state::secret::{SecretProtection, SecretVersion};
 use crate::state::service::scaling::ScalingChange;
 use crate::state::service::{
     CapacityProvider, Counts, DeploymentChange, ServiceSpec, ServiceUpdate,
@@ -436,6 +437,8 @@ pub enum Command {
         id: RuleId,
         conditions: Option<Vec<Condition>>,
         action: Option<Action>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        transforms: Option<Vec<Transform>>,
         #[serde(default)]
         force: bool,
     },
@@ -472,6 +475,10 @@ pub enum Command {
         name: SecretName,
         description: Option<String>,
         at: Timestamp,
+    },
+    ProtectSecret {
+        name: SecretName,
+        protection: SecretProtection,
     },
     PutSecretValue {
         name: SecretName,

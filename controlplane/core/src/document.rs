@@ -14,6 +14,7 @@ pub mod compute;
 pub mod console_session;
 pub mod drill;
 pub mod identity_provider;
+pub mod kms;
 pub mod login_provider;
 pub mod managed_policy;
 pub mod monitoring;
@@ -24,6 +25,7 @@ pub mod scheduled_action;
 pub mod security_group;
 pub mod user;
 pub mod vpc;
+pub mod waf;
 pub mod zone;
 
 use serde::de::DeserializeOwned;

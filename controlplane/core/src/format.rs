@@ -6,11 +6,13 @@
 use crate::Command;
 use crate::action::name_of;
 use crate::document::acme::Order;
+use crate::document::user::User;
 use crate::document::zone::Zone;
 use crate::scheduler::Constraint;
 use crate::state::document::DocumentKind;
 use crate::state::join::Role;
-use crate::state::load_balancer::{ListenerAttribute, ListenerProtocol};
+use crate::state::load_balancer::{Action, Condition, ListenerAttribute, ListenerProtocol};
+use crate::state::role::RoleChange;
 use crate::state::service::{
     CircuitBreaker, RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate,
 };
@@ -106,6 +108,16 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 "container memory above the task's",
             ),
         ])
+    } else if let Command::CreateRole { role } = command {
+        role.permissions_boundary
+            .as_ref()
+            .map(|_| "PermissionsBoundary")
+    } else if let Command::ChangeRole { change, .. } = command {
+        matches!(change, RoleChange::SetPermissionsBoundary(_)).then_some("PermissionsBoundary")
+    } else if let Command::PutParameter { parameter, .. } = command {
+        parameter.keeps_history.then_some("earlier versions")
+    } else if let Some(part) = new_routing(command) {
+        Some(part)
     } else if let Command::ModifyLoadBalancer { settings, .. } = command {
         first([
             (
@@ -114,6 +126,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             ),
             (settings.domain.is_some(), "a DNS name"),
             (settings.is_network, "the type network"),
+            (settings.web_acl.is_some(), "a web ACL"),
             (!settings.addresses.is_empty(), "addresses"),
         ])
     } else if let Command::CreateTargetGroup { spec, .. }
@@ -121,21 +134,12 @@ fn new_in_format_12(command: &Command) -> Option<String> {
     {
         first([
             (!spec.elsewhere.registered.is_empty(), "registered targets"),
+            (spec.protocol.has_udp(), "UDP"),
             (
                 spec.declared.separate_health_check_port().is_some(),
                 "a health check port",
             ),
         ])
-    } else if let Command::CreateListener {
-        protocol: ListenerProtocol::Tls(_),
-        ..
-    }
-    | Command::ModifyListener {
-        protocol: Some((ListenerProtocol::Tls(_), _)),
-        ..
-    } = command
-    {
-        Some("the protocol TLS")
     } else if let Command::CreateListener { attributes, .. }
     | Command::ModifyListener { attributes, .. } = command
     {
@@ -148,6 +152,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             Command::ReportInstanceCondition { .. }
                 | Command::UseVolumeCopy { .. }
                 | Command::ChangeSetting(_)
+                | Command::ProtectSecret { .. }
                 | Command::SetBorrowsHosts { .. }
                 | Command::MoveContainerInstance { .. }
         );
@@ -156,10 +161,65 @@ fn new_in_format_12(command: &Command) -> Option<String> {
     part.map(|part| format!("{} with {part}", name_of(command)))
 }
 
+/// Names what is new in format 12 in a listener or a rule.
+fn new_routing(command: &Command) -> Option<&'static str> {
+    let login =
+        |action: Option<&Action>| action.and_then(Action::login).map(|_| "authenticate-oidc");
+    let protocol_name = |protocol: &ListenerProtocol| {
+        first([
+            (
+                matches!(protocol, ListenerProtocol::Tls(_)),
+                "the protocol TLS",
+            ),
+            (protocol.has_udp(), "UDP"),
+        ])
+    };
+    let regex = |conditions: &[Condition]| {
+        conditions
+            .iter()
+            .any(|condition| matches!(condition, Condition::Regex { .. }))
+            .then_some("RegexValues")
+    };
+    if let Command::CreateListener {
+        protocol, default, ..
+    } = command
+    {
+        protocol_name(protocol).or(login(Some(default)))
+    } else if let Command::ModifyListener {
+        protocol, default, ..
+    } = command
+    {
+        protocol
+            .as_ref()
+            .and_then(|(protocol, _)| protocol_name(protocol))
+            .or(login(default.as_ref()))
+    } else if let Command::CreateRule { rule, .. } = command {
+        regex(&rule.conditions)
+            .or(login(Some(&rule.action)))
+            .or(rule.transforms.first().map(|_| "Transforms"))
+    } else if let Command::ModifyRule {
+        conditions,
+        action,
+        transforms,
+        ..
+    } = command
+    {
+        conditions
+            .as_deref()
+            .and_then(regex)
+            .or(login(action.as_ref()))
+            .or(transforms.iter().flatten().next().map(|_| "Transforms"))
+    } else {
+        None
+    }
+}
+
 fn is_new_document(kind: DocumentKind, text: Option<&str>) -> bool {
     let text = text.unwrap_or_default();
     if kind == DocumentKind::HostedZone {
         serde_json::from_str(text).is_ok_and(|zone: Zone| zone.route53.is_some())
+    } else if kind == DocumentKind::User {
+        serde_json::from_str(text).is_ok_and(|user: User| user.permissions_boundary.is_some())
     } else if kind == DocumentKind::CertificateOrder {
         serde_json::from_str(text).is_ok_and(|order: Order| order.dns.is_some())
     } else {

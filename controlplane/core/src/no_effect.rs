@@ -4,9 +4,12 @@ use crate::ClusterState;
 use crate::document::acme::{KEY_ALGORITHM, Order};
 use crate::document::code_deploy::DeploymentGroup;
 use crate::document::monitoring::ExecLogging;
-use crate::document::readable;
+use crate::document::repository::Repository;
+use crate::document::security_group::{Peer, SecurityGroup};
 use crate::document::vpc::{Subnet, Vpc};
+use crate::document::waf::WebAcl;
 use crate::document::zone::Zone;
+use crate::document::{kms, readable};
 use crate::network::vpc::SubnetPlacement;
 use crate::state::document::DocumentKind;
 use crate::state::service::{Service, ServiceStatus};
@@ -36,6 +39,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
     let all = whole_resources(state)
         .into_iter()
         .chain(document_settings(state))
+        .chain(unused_keys(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }
@@ -75,6 +79,11 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
                 Kind::InstanceProfile,
                 Kind::KeyPair,
             ]),
+        ),
+        note(
+            "VPC flow logs",
+            "No traffic is recorded.",
+            names(&[Kind::FlowLog]),
         ),
         note(
             "CloudWatch dashboards",
@@ -122,6 +131,27 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
             groups.map(|group| group.key()),
         ),
         note(
+            "metrics, sampled requests and Count rules of web ACLs",
+            "Only blocked requests are counted and logged, with the reason web_acl.",
+            readable::<WebAcl>(state)
+                .into_iter()
+                .filter(|acl| acl.content.observes_requests())
+                .map(|acl| acl.name),
+        ),
+        note(
+            "security group rules for prefix lists",
+            "They allow no traffic. Add rules for the address ranges.",
+            readable::<SecurityGroup>(state)
+                .into_iter()
+                .filter(|group| {
+                    group
+                        .rules
+                        .iter()
+                        .any(|rule| matches!(rule.peer, Peer::PrefixList(_)))
+                })
+                .map(|group| group.id),
+        ),
+        note(
             "ECS Exec logging",
             "The audit log records the start of each session, but not its output.",
             clusters.map(|exec| exec.cluster),
@@ -135,6 +165,33 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
             "KeyAlgorithm of certificates",
             "Requested certificates have ECDSA P-256 keys. Import a certificate to use another key type.",
             certificates,
+        ),
+    ]
+}
+
+/// Version 0.2.0 accepted these, so they cannot be rejected.
+fn unused_keys(state: &ClusterState) -> [Note; 2] {
+    let parameters = state.parameters.values().filter(|parameter| {
+        parameter.value.kms_key.is_none()
+            && parameter
+                .declared
+                .key_id
+                .as_deref()
+                .is_some_and(|key| !kms::is_aws_managed(key))
+    });
+    let repositories = readable::<Repository>(state)
+        .into_iter()
+        .filter(|repository| repository.encryption.encryption_type.starts_with("KMS"));
+    [
+        note(
+            "KeyId of parameters",
+            "They are encrypted with the control plane's key. Create the KMS key here, and store them again as SecureString.",
+            parameters.map(|parameter| parameter.written.clone()),
+        ),
+        note(
+            "KMS encryption of repositories",
+            "Images are not encrypted. Encrypt the servers' disks or the bucket.",
+            repositories.map(|repository| repository.name),
         ),
     ]
 }

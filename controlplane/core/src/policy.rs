@@ -117,9 +117,34 @@ impl Policy {
             resource: "*",
             context,
         };
-        let statements = self.statements.iter();
-        let decisions = statements.map(|statement| statement.decision(&request, Some(taker)));
+        self.decide_for(taker, &request)
+    }
+
+    /// Returns what a resource policy says about a principal's request.
+    #[must_use]
+    pub fn decide_for(&self, principal: Taker<'_>, request: &Request<'_>) -> Decision {
+        let decisions = self
+            .statements
+            .iter()
+            .map(|statement| statement.decision(request, Some(principal)));
         decisions.max().unwrap_or(Decision::Nothing)
+    }
+
+    /// Returns whether a resource policy allows something to every principal, without a condition.
+    #[must_use]
+    pub fn is_public(&self) -> bool {
+        let anyone = Taker {
+            kind: "AWS",
+            names: &[],
+        };
+        self.statements.iter().any(|statement| {
+            statement.effect == Effect::Allow
+                && statement.condition == Conditions::default()
+                && statement
+                    .principal
+                    .as_ref()
+                    .is_some_and(|principals| principals.contain(anyone))
+        })
     }
 
     /// Says why a document cannot be a policy of a role or a user, if it cannot.
@@ -133,7 +158,7 @@ impl Policy {
             }
             if is_trust != statement.principal.is_some() {
                 return Err(if is_trust {
-                    "each Statement of a trust policy has a Principal".to_owned()
+                    "each Statement of a trust policy or resource policy has a Principal".to_owned()
                 } else {
                     "a Statement of such a policy has no Principal".to_owned()
                 });

@@ -24,6 +24,25 @@ pub struct Session {
     pub role_id: String,
     pub name: String,
     pub tags: Vec<(String, String)>,
+    /// If there are any session policies, inline or managed, one of them must also allow each action.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub policy_arns: Vec<String>,
+}
+
+impl Session {
+    #[must_use]
+    pub fn new(role: &Role, name: String) -> Self {
+        Self {
+            role: role.name.clone(),
+            role_id: role.id.clone(),
+            name,
+            tags: Vec::new(),
+            policy: None,
+            policy_arns: Vec::new(),
+        }
+    }
 }
 
 impl Principal {

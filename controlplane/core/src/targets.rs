@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::Timestamp;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
+use crate::resources::Protocol;
 use crate::state::ClusterState;
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::target_group::TargetGroup;
@@ -19,6 +20,8 @@ pub struct Target {
     pub task: TaskId,
     pub address: String,
     pub port: u16,
+    /// Set in a UDP or TCP_UDP group. A dynamic host port differs between the two protocols.
+    pub udp_port: Option<u16>,
     /// Set when it takes no new request; requests under way may end until then.
     pub draining_until: Option<Timestamp>,
     /// The agent of its host is silent: the host may be gone, or only the agent.
@@ -90,13 +93,21 @@ pub fn targets_of(
     let tasks = state
         .live_tasks_of(&service.id)
         .filter(|task| is_target(task));
+    let has_udp = state
+        .target_groups
+        .get(group)
+        .is_some_and(|group| group.spec.protocol.has_udp());
     tasks.filter_map(move |task| {
         let balancer = balancer.filter(|one| one.group(task.is_alternate()) == group)?;
         let instance = state.container_instances.get(&task.container_instance)?;
+        let host_port =
+            |protocol| task.host_port(&balancer.container_name, protocol, balancer.container_port);
+        let udp_port = has_udp.then(|| host_port(Protocol::Udp)).flatten();
         Some(Target {
             task: task.id.clone(),
             address: instance.address.clone(),
-            port: task.host_port(&balancer.container_name, balancer.container_port)?,
+            port: host_port(Protocol::Tcp).or(udp_port)?,
+            udp_port,
             draining_until: task.draining_until,
             suspect: !instance.agent_connected,
             deployment: task.service.as_ref().map(|service| service.deployment),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::ClusterState;
 use crate::id::{ListenerRef, RuleId, TargetGroupName};
-use crate::state::load_balancer::{Action, Forward, Listener};
+use crate::state::load_balancer::{Forward, Listener};
 use crate::state::service::{
     ALL_TRAFFIC, Activity, RolloutState, Service, ServiceLoadBalancer, ServiceStatus,
 };
@@ -121,7 +121,7 @@ impl<'a> Weights<'a> {
             .iter_mut()
             .map(|(id, rule)| (&*id, &mut rule.action));
         for (rule, action) in rules.chain([(&default, &mut changed.default)]) {
-            if let Action::Forward { groups, .. } = action
+            if let Some(groups) = action.forwards_mut()
                 && groups
                     .iter()
                     .any(|one| self.0.contains_key(&one.target_group))

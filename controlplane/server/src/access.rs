@@ -9,4 +9,5 @@ pub(crate) mod caller;
 pub(crate) mod grant;
 pub(crate) mod permission;
 pub(crate) mod policies;
+mod resource_policy;
 pub(crate) mod task_role;

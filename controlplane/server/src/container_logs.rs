@@ -131,10 +131,34 @@ impl ContainerLogs {
         if copies.is_empty() {
             return Ok(());
         }
+        self.keep_twice(copies, &instance).await
+    }
+
+    /// Stores a batch of events. Returns false if a later batch has overtaken it, so that its offset is no longer free.
+    pub(crate) async fn put(
+        &self,
+        stream: &LogStream,
+        begin: u64,
+        lines: Vec<u8>,
+    ) -> Result<bool, Status> {
+        self.keep_twice(
+            vec![raft::LogCopy {
+                stream: Some(to_proto(stream.clone())),
+                begin,
+                lines,
+            }],
+            &stream.task,
+        )
+        .await?;
+        let stored = self.read(&stream.task, &stream.container, begin).await?;
+        Ok(stored.is_some_and(|part| part.begin == begin))
+    }
+
+    async fn keep_twice(&self, copies: Vec<raft::LogCopy>, source: &str) -> Result<(), Status> {
         let mut kept = self.keep(copies.clone()).await;
         let mut others = self.others();
         // The same one again and again, so that its copy has no gaps; each host has another first choice.
-        let first = instance.bytes().map(usize::from).sum::<usize>() % others.len().max(1);
+        let first = source.bytes().map(usize::from).sum::<usize>() % others.len().max(1);
         others.rotate_left(first);
         others.retain(|member| !self.is_silent(member));
         for member in others {

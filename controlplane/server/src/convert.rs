@@ -8,6 +8,7 @@ pub(crate) mod container_instance;
 pub(crate) mod dns;
 pub(crate) mod listener;
 pub(crate) mod listener_attribute;
+pub(crate) mod login;
 pub(crate) mod name;
 pub(crate) mod number;
 pub(crate) mod parameter;
@@ -20,6 +21,8 @@ pub(crate) mod tag;
 pub(crate) mod target_group;
 pub(crate) mod task;
 pub(crate) mod task_definition;
+pub(crate) mod transform;
+pub(crate) mod web_acl;
 
 pub(crate) use roadstead_core::rejection::named;
 use std::time::{Duration, UNIX_EPOCH};

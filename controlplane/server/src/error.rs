@@ -70,6 +70,9 @@ impl From<RaftError> for Refusal {
 
 impl From<SealingError> for Refusal {
     fn from(error: SealingError) -> Self {
+        if matches!(error, SealingError::KmsKey { .. }) {
+            return Rejection::new(Exception::InvalidRequestException, error.to_string()).into();
+        }
         Self::Sealing(error)
     }
 }

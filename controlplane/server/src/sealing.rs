@@ -4,11 +4,13 @@
 //! lacks it fetches it from another one: level-triggered, as everything here.
 
 mod cipher;
+mod kms;
 mod store;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use ring::hmac;
 use roadstead_client::{Backoff, Endpoint};
 use roadstead_core::Command;
 use roadstead_core::id::{AccessKeyId, CertificateId, ParameterName, SecretName};
@@ -49,6 +51,8 @@ pub(crate) enum SealingError {
         "no server has the sealing key {0} any more: restore a backup, or bring certificates and secrets anew"
     )]
     Lost(String),
+    #[error("KMS key {id} {problem}")]
+    KmsKey { id: String, problem: &'static str },
     #[error(transparent)]
     Cipher(#[from] CipherError),
 }
@@ -57,7 +61,7 @@ impl SealingError {
     /// Returns whether trying again changes nothing.
     pub(crate) fn is_final(&self) -> bool {
         match self {
-            Self::Lost(_) | Self::Cipher(_) => true,
+            Self::Lost(_) | Self::Cipher(_) | Self::KmsKey { .. } => true,
             Self::Raft(_) | Self::Disk(_) | Self::NoMajority { .. } | Self::Unreachable(_) => false,
         }
     }
@@ -87,12 +91,16 @@ impl Sealing {
         Ok(Sealed {
             bytes: key.seal(name, secret)?,
             with: key.fingerprint().to_owned(),
+            kms_key: None,
         })
     }
 
     /// Opens what was sealed for the thing with this name.
     pub(crate) async fn open(&self, name: &str, sealed: &Sealed) -> Result<Vec<u8>, SealingError> {
-        self.open_with(name, &sealed.bytes, &sealed.with).await
+        match &sealed.kms_key {
+            Some(id) => Box::pin(self.open_with_kms(id, name, sealed)).await,
+            None => self.open_with(name, &sealed.bytes, &sealed.with).await,
+        }
     }
 
     /// Opens what was sealed for the thing with this name, with the key that has this fingerprint.
@@ -104,6 +112,16 @@ impl Sealing {
     ) -> Result<Vec<u8>, SealingError> {
         let key = self.named(with).await?;
         Ok(key.open(name, sealed)?)
+    }
+
+    /// Derives a key for `purpose`. Every server derives the same one.
+    pub(crate) async fn derive(
+        &self,
+        fingerprint: &str,
+        purpose: &[u8],
+    ) -> Result<Vec<u8>, SealingError> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.named(fingerprint).await?.bytes());
+        Ok(hmac::sign(&key, purpose).as_ref().to_vec())
     }
 
     /// Returns a key itself, for a backup.
@@ -250,6 +268,9 @@ pub(crate) fn fingerprint(key: &[u8]) -> Result<String, CipherError> {
     Ok(Key::from_bytes(key)?.fingerprint().to_owned())
 }
 
+/// The name under which the client secret of an `authenticate-oidc` action is sealed.
+pub(crate) const LOGIN_SECRET: &str = "listener-login";
+
 /// Returns the name under which the private key of a certificate is sealed.
 pub(crate) fn certificate(id: &CertificateId) -> String {
     format!("certificate/{id}")
@@ -293,7 +314,7 @@ impl From<SealingError> for Status {
             SealingError::NoMajority { .. } | SealingError::Unreachable(_) => {
                 Self::unavailable(text)
             }
-            SealingError::Lost(_) => Self::failed_precondition(text),
+            SealingError::Lost(_) | SealingError::KmsKey { .. } => Self::failed_precondition(text),
             SealingError::Disk(cause) => Self::internal(format!("{text}: {cause}")),
             SealingError::Cipher(_) => Self::internal(text),
         }

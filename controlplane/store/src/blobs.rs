@@ -3,7 +3,7 @@
 //!     uploads/ ──► drafts/ ──► blobs/
 //!
 //! An upload grows by a client's chunks and outlives the process. A draft belongs to one request. A blob is whole and on the disk,
-//! and its name is the hex digits of its SHA-256, a dot, and anything. `bucket` has blobs in S3.
+//! and its name is the hex digits of its SHA-256 or SHA-512, a dot, and anything. `bucket` has blobs in S3.
 
 mod bucket;
 mod draft;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use ring::digest::{Context, SHA256};
+use ring::digest::{Context, SHA256, SHA512};
 
 pub use bucket::{AccessKey, Bucket};
 pub use draft::Draft;
@@ -97,6 +97,12 @@ pub fn sha256(bytes: &[u8]) -> String {
     hex(ring::digest::digest(&SHA256, bytes))
 }
 
+/// Returns the SHA-512 of some bytes, in hex digits.
+#[must_use]
+pub fn sha512(bytes: &[u8]) -> String {
+    hex(ring::digest::digest(&SHA512, bytes))
+}
+
 fn hex(digest: ring::digest::Digest) -> String {
     digest
         .as_ref()
@@ -122,7 +128,13 @@ async fn read(path: PathBuf, offset: u64, expected: Option<String>) -> io::Resul
             path,
             file,
             left,
-            check: expected.map(|expected| (Context::new(&SHA256), expected)),
+            check: expected.map(|expected| {
+                let is_sha512 = expected.len() == 2 * SHA512.output_len();
+                (
+                    Context::new(if is_sha512 { &SHA512 } else { &SHA256 }),
+                    expected,
+                )
+            }),
         })
     });
     Ok(stream::try_unfold(open.await?, |reader| blocking(move || reader.next_chunk())).boxed())

@@ -51,6 +51,17 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
 }
 
 impl Node {
+    /// Reads a map, which is written as `entry.1.key=...&entry.1.value=...`.
+    fn map_entries(&self) -> Option<Vec<(String, Value)>> {
+        let entries = self.below.get("entry").filter(|_| self.below.len() == 1)?;
+        let text = |entry: &Self, part: &str| entry.below.get(part)?.text.clone();
+        entries
+            .below
+            .values()
+            .map(|entry| Some((text(entry, "key")?, Value::Text(text(entry, "value")?))))
+            .collect()
+    }
+
     fn value(mut self) -> Value {
         if let Some(text) = self.text {
             return Value::Text(text);
@@ -60,6 +71,9 @@ impl Node {
             && let Some(elements) = self.below.remove("member")
         {
             return elements.value();
+        }
+        if let Some(entries) = self.map_entries() {
+            return Value::Members(entries);
         }
         let place = |name: &String| name.parse::<u32>().ok();
         let places: Option<Vec<u32>> = self.below.keys().map(place).collect();

@@ -39,11 +39,16 @@ pub enum Service {
     Route53,
     AutoScaling,
     CodeDeploy,
+    Waf,
+    Kms,
 }
 
 /// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
 /// the version of the API in a form.
-const SERVICES: [(Service, Protocol, &str); 20] = [
+const SERVICES: [(Service, Protocol, &str); 23] = [
+    (Service::Kms, Protocol::Json, "TrentService"),
+    (Service::Waf, Protocol::Json, "AWSWAF_20190729"),
+    (Service::Waf, Protocol::Cbor, "AWSWAF_20190729"),
     (Service::CodeDeploy, Protocol::Json, "CodeDeploy_20141006"),
     (Service::CodeDeploy, Protocol::Cbor, "CodeDeploy_20141006"),
     (Service::Route53, Protocol::RestXml, route53::VERSION),
@@ -123,6 +128,8 @@ impl Service {
             Self::CloudMap => "servicediscovery",
             Self::Route53 => "route53",
             Self::CodeDeploy => "codedeploy",
+            Self::Waf => "wafv2",
+            Self::Kms => "kms",
             Self::AutoScaling => "autoscaling",
         }
     }
@@ -139,6 +146,8 @@ impl Service {
             | Self::CloudMap
             | Self::Route53
             | Self::CodeDeploy
+            | Self::Waf
+            | Self::Kms
             | Self::ApplicationAutoScaling => "",
             Self::Ec2 => "http://ec2.amazonaws.com/doc/2016-11-15/",
             Self::CloudWatch => "http://monitoring.amazonaws.com/doc/2010-08-01/",

@@ -19,8 +19,8 @@ use crate::description::{self, Member};
 use crate::json::Value;
 use crate::unsupported;
 
-/// Members in which an empty text is an argument or a label like any other.
-const VERBATIM: [&str; 3] = ["command", "entryPoint", "dockerLabels"];
+/// Members in which an empty text is an argument or a label like any other, or, as in WAF's `{"Allow": {}}`, a choice.
+const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
 /// The same, where it is a map and no list.
 const TAGS: &str = "tags";
 /// Members of updates in which nothing is something: it takes away what was there.
@@ -31,6 +31,7 @@ const CLEARED: &[(&str, &str)] = &[
     ("UpdateServiceRequest", "serviceRegistries"),
     ("UpdateServiceRequest", "placementStrategy"),
     ("UpdateSecretRequest", "Description"),
+    ("UpdateSecretRequest", "KmsKeyId"),
     ("PutParameterRequest", "Description"),
     ("DeploymentGroupRequest", "triggerConfigurations"),
 ];

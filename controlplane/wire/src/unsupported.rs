@@ -7,7 +7,14 @@ type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
 
-const MESSAGES: [Message; 12] = [
+const MESSAGES: [Message; 13] = [
+    (
+        "CreateLogGroupRequest",
+        &[(
+            "kmsKeyId",
+            "not supported; logs are not encrypted, so encrypt the hosts' disks instead",
+        )],
+    ),
     (
         "ServiceConnectService",
         &[(

@@ -50,7 +50,7 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
                 element(name, time.as_ref().unwrap_or(value), lists, out);
             }
         }
-        Value::Object(entries) if name == MAP => {
+        Value::Object(entries) if [MAP, "AuthenticationRequestExtraParams"].contains(&name) => {
             for (key, value) in entries {
                 element("entry", &json!({"key": key, "value": value}), lists, out);
             }

@@ -15,6 +15,7 @@ impl Control {
     pub(crate) fn stop(&mut self) -> Vec<std::thread::JoinHandle<()>> {
         // Nobody would accept from a socket that is kept here.
         self.open.clear();
+        drop(std::mem::take(&mut self.udp_ports));
         self.progress.send_replace(Readiness::default());
         let workers = std::mem::take(&mut self.workers);
         workers.into_iter().map(Worker::stop).collect()

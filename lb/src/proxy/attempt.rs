@@ -58,6 +58,11 @@ impl<'a> Attempts<'a> {
         }
     }
 
+    /// Must be called before the first attempt.
+    pub(super) fn replace_head(&mut self, head: &'a request::Parts) {
+        self.head = head;
+    }
+
     /// Sends the request to the target of its ticket; `None` when it may go to another target.
     pub(super) async fn send(
         &mut self,

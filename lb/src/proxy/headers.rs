@@ -65,7 +65,12 @@ pub(super) fn join_cookies(head: &mut request::Parts) {
 
 /// Returns the host name of a request in origin form, without its port.
 fn host(head: &request::Parts) -> &str {
-    let host = head.headers.get(HOST).and_then(|value| value.to_str().ok());
+    // HTTP/1.1 clients send it first, which saves a lookup by hash.
+    let host = match head.headers.iter().next() {
+        Some((name, value)) if name == HOST => Some(value),
+        _ => head.headers.get(HOST),
+    };
+    let host = host.and_then(|value| value.to_str().ok());
     routing::host_of(host.unwrap_or_default())
 }
 

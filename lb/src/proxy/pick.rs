@@ -8,10 +8,10 @@ use super::refusal::Refusal;
 use super::stickiness::{self, Sticky};
 use super::tried::Tried;
 use super::turn::Turn;
-use super::{OwnAnswer, elsewhere, rule, select};
+use super::{OwnAnswer, elsewhere, filter, rule, select};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
-use crate::routing::{self, Action, Asked};
+use crate::routing::{self, Action, Asked, Filters};
 use crate::table::TargetGroup;
 use crate::target::{Target, Ticket};
 
@@ -24,8 +24,15 @@ pub(super) struct Picked {
     pub(super) sticky: Option<Sticky>,
 }
 
+pub(super) enum Step {
+    Send(Picked),
+    /// The filters of the rule with this priority must run first. This happens at most once, before any attempt.
+    Filter(u32, Arc<Filters>),
+}
+
 /// The result of a look at the table.
 enum Decision {
+    Filter(u32, Arc<Filters>),
     Go(Picked),
     /// There is no target yet. The number is how many calls the waiting room had had at the time of the look.
     Wait(Arc<TargetGroup>, u64),
@@ -42,6 +49,7 @@ pub(super) struct Search<'a> {
     draw: u32,
     turn: Turn,
     pub(super) tried: Tried,
+    pub(super) passed_filters: Option<Arc<Filters>>,
 }
 
 impl<'a> Search<'a> {
@@ -59,6 +67,7 @@ impl<'a> Search<'a> {
             draw: rand::random(),
             turn: Turn::at(begun),
             tried: Tried::default(),
+            passed_filters: None,
         }
     }
 
@@ -68,13 +77,16 @@ impl<'a> Search<'a> {
     }
 
     /// Waits for the request's turn and takes a ticket to its target, unless its rule gives the answer itself.
-    pub(super) async fn next(&mut self) -> Result<Picked, OwnAnswer> {
+    pub(super) async fn next(&mut self) -> Result<Step, OwnAnswer> {
         loop {
             match self.look() {
                 Ok(Decision::Go(picked)) => {
                     self.tried.passed_on();
                     self.turn.end();
-                    return Ok(picked);
+                    return Ok(Step::Send(picked));
+                }
+                Ok(Decision::Filter(priority, filters)) => {
+                    return Ok(Step::Filter(priority, filters));
                 }
                 Ok(Decision::Wait(group, calls)) => {
                     // Gives back the last ticket, so that its target can drain meanwhile.
@@ -120,7 +132,8 @@ impl<'a> Search<'a> {
         let (asked, tried, turn) = (&self.asked, &mut self.tried, &self.turn);
         let now = turn.now();
         let shared = &client.shared;
-        let mut measured = turn.has_waited() || tried.attempts > 0;
+        let is_head_final = tried.attempts > 0 || self.passed_filters.is_some();
+        let mut measured = turn.has_waited() || is_head_final;
         loop {
             tried.rule = None;
             let table = shared.table.load();
@@ -133,10 +146,28 @@ impl<'a> Search<'a> {
                 let taken = meter.take(client.address, now);
                 taken.map_err(Refusal::TooManyRequests)?;
             }
+            if let Some(status) = listener
+                .web_acl
+                .as_ref()
+                .filter(|_| !measured)
+                .and_then(|acl| acl.blocks(asked, now))
+            {
+                return Err(Refusal::WebAcl(status).into());
+            }
             measured = true;
             let rule = routing::route(&listener.rules, asked);
             let rule = rule.map_err(|_ambiguous| AMBIGUOUS_PATH)?;
             let rule = rule.ok_or(Refusal::NoTarget)?;
+            if rule.filters != self.passed_filters {
+                let rule = filter::rule_of_callback(&listener.rules, asked).unwrap_or(rule);
+                // If the head is final, a new table has changed the rule, and the request has passed the wrong filters.
+                let filters = rule
+                    .filters
+                    .clone()
+                    .filter(|_| !is_head_final)
+                    .ok_or(Refusal::NoTarget)?;
+                return Ok(Decision::Filter(rule.priority, filters));
+            }
             let forward = match &rule.action {
                 Action::Forward(forward) => forward,
                 Action::Redirect(redirect) => {

@@ -33,6 +33,12 @@ pub(crate) enum Refusal {
     TooManyRequests(Duration),
     /// The listener that the host name selects does not admit the client's address.
     Forbidden,
+    /// The listener's web ACL blocks the request with this status.
+    WebAcl(StatusCode),
+    /// The rule needs a login, and the client has none.
+    Unauthorized(&'static str),
+    IdentityProvider,
+    InvalidRewrite,
     /// The connection was made for another listener, so the client must open a new one.
     Misdirected,
     /// Too many requests are under way, or wait.
@@ -146,6 +152,20 @@ impl Refusal {
             Self::RequestTimeout => terms(StatusCode::REQUEST_TIMEOUT, Reason::ClientTimeout),
             Self::TooManyRequests(_) => terms(StatusCode::TOO_MANY_REQUESTS, Reason::RateLimited),
             Self::Forbidden => terms(StatusCode::FORBIDDEN, Reason::BadRequest),
+            Self::WebAcl(status) => terms(status, Reason::WebAcl),
+            Self::Unauthorized(why) => {
+                explained(StatusCode::UNAUTHORIZED, Reason::Unauthorized, why)
+            }
+            Self::IdentityProvider => explained(
+                alb_code(561),
+                Reason::IdentityProvider,
+                "the login failed; the load balancer's log has the cause",
+            ),
+            Self::InvalidRewrite => explained(
+                StatusCode::BAD_REQUEST,
+                Reason::BadRequest,
+                "the rewritten host or URL is invalid, or contains a .. segment",
+            ),
             Self::Misdirected => terms(StatusCode::MISDIRECTED_REQUEST, Reason::BadRequest),
             Self::Overload => terms(StatusCode::SERVICE_UNAVAILABLE, Reason::Overload),
             Self::NoTarget => terms(StatusCode::SERVICE_UNAVAILABLE, Reason::NoTarget),

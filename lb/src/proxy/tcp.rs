@@ -15,7 +15,7 @@ use tracing::debug;
 
 use super::attempt::connected;
 use super::kind::Kind;
-use super::pick::Search;
+use super::pick::{Search, Step};
 use super::tunnel::{Side, Tunnel};
 use super::{OwnAnswer, in_time};
 use crate::alarm::unless;
@@ -141,13 +141,13 @@ async fn connect(
     let mut search = Search::new(responder, asked, Kind::Connection, begun);
     loop {
         let mut ticket = match search.next().await {
-            Ok(picked) => picked.ticket,
+            Ok(Step::Send(picked)) => picked.ticket,
             Err(OwnAnswer::Refusal(refusal)) => {
                 debug!(client = %client.address, ?refusal, "no target for a connection");
                 return None;
             }
             // The table has no such rules on a TCP listener.
-            Err(OwnAnswer::Rule(..)) => return None,
+            Ok(Step::Filter(..)) | Err(OwnAnswer::Rule(..)) => return None,
         };
         let target = ticket.target();
         let connecting = upstream::connect(target.address(), target.connector());

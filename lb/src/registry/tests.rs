@@ -16,6 +16,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
     let targets = targets
         .iter()
         .map(|(id, port, draining_until)| TargetDraft {
+            udp_port: None,
             health_check_port: None,
             id: (*id).to_owned(),
             address: ([127, 0, 0, 1], *port).into(),
@@ -25,6 +26,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             deployment: String::new(),
         });
     Draft {
+        udp_listeners: Vec::new(),
         revision: 1,
         listeners: BTreeMap::new(),
         groups: vec![GroupDraft {

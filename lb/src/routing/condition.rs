@@ -2,6 +2,7 @@
 
 use http::HeaderName;
 use ipnet::IpNet;
+use regex_lite::Regex;
 
 use super::Asked;
 use super::path::{PathPattern, Reading};
@@ -16,6 +17,9 @@ pub(crate) enum Condition {
     Method(Vec<String>),
     Query(Vec<QueryParameter>),
     Source(Vec<IpNet>),
+    HostRegex(Vec<Regex>),
+    PathRegex(Vec<Regex>),
+    HeaderRegex(HeaderName, Vec<Regex>),
 }
 
 /// A parameter of the query; without a key, any parameter may match.
@@ -54,12 +58,28 @@ impl Condition {
                 })
             }
             Self::Source(ranges) => ranges.iter().any(|range| range.contains(&asked.source)),
+            Self::HostRegex(regexes) => any_regex(regexes, asked.host.as_bytes()),
+            Self::PathRegex(regexes) => {
+                let (Reading::Strict(path) | Reading::Lenient(path)) = path;
+                any_regex(regexes, path)
+            }
+            Self::HeaderRegex(name, regexes) => asked
+                .headers
+                .get_all(name)
+                .iter()
+                .any(|value| any_regex(regexes, value.as_bytes())),
         }
     }
 }
 
 fn any(patterns: &[Pattern], text: &[u8]) -> bool {
     patterns.iter().any(|pattern| pattern.matches(text))
+}
+
+#[inline(never)]
+fn any_regex(regexes: &[Regex], text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    regexes.iter().any(|regex| regex.is_match(&text))
 }
 
 /// A parameter may have no value.

@@ -157,6 +157,7 @@ fn rule(wanted: &[Wanted], group: usize) -> Rule<usize> {
     let groups = vec![Weighted { weight: 1, group }];
     let stickiness = None;
     Rule {
+        filters: None,
         priority: 0,
         conditions: wanted.iter().map(Wanted::build).collect(),
         action: Action::Forward(Forward { groups, stickiness }),

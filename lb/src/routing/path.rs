@@ -88,11 +88,16 @@ fn is_plain(path: &[u8]) -> bool {
     })
 }
 
+/// Resolves every escape.
+pub(crate) fn percent_decoded(text: &[u8]) -> Vec<u8> {
+    decoded(text, |_| true)
+}
+
 /// Resolves the escapes of bytes for which `wanted` returns true. Other escapes get capital letters (RFC 3986 6.2.2.1).
 /// Everything else stays as it is.
-fn decoded(text: &str, wanted: impl Fn(u8) -> bool) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
+fn decoded(text: impl AsRef<[u8]>, wanted: impl Fn(u8) -> bool) -> Vec<u8> {
+    let mut rest = text.as_ref();
+    let mut bytes = Vec::with_capacity(rest.len());
     while let Some((first, behind)) = rest.split_first() {
         match escaped(rest) {
             Some(byte) if wanted(byte) => bytes.push(byte),
@@ -124,7 +129,7 @@ fn without_parameters(segment: &[u8]) -> &[u8] {
 }
 
 /// Removes dot segments (RFC 3986 5.2.4), parameters, and empty segments except the last.
-fn without_dots(path: &[u8]) -> Vec<u8> {
+pub(crate) fn without_dots(path: &[u8]) -> Vec<u8> {
     let mut kept: Vec<&[u8]> = Vec::new();
     let mut ends_open = false;
     for segment in path.split(|byte| is_separator(*byte)) {

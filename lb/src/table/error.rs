@@ -13,7 +13,7 @@ pub enum TableError {
     ListenerAddress { listener: String, address: String },
     #[error("zone {zone} cannot be read: {why}")]
     Zone { zone: String, why: String },
-    #[error("listener {listener} speaks {protocol}; HTTP, HTTPS and TCP are known")]
+    #[error("listener {listener} speaks {protocol}; HTTP, HTTPS, TCP, TLS and UDP are known")]
     Protocol { listener: String, protocol: String },
     #[error(
         "a rule of listener {listener} forwards to {group}, which is no target group of this table"

@@ -317,6 +317,7 @@ impl TargetGroup {
         let sticky_for = sticky_for.transpose()?;
         let health_check = self.health_check.into_proto(path, &self.name)?;
         let targets = self.targets.into_iter().map(|address| lb::Target {
+            udp_port: 0,
             health_check_port: 0,
             target_id: address.to_string(),
             address: address.ip().to_string(),

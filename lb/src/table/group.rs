@@ -61,6 +61,7 @@ pub(crate) struct TargetDraft {
     pub(crate) draining_until: Option<i64>,
     /// The agent on its host is silent.
     pub(crate) suspect: bool,
+    pub(crate) udp_port: Option<u16>,
     /// Empty when it is not known.
     pub(crate) zone: String,
     /// The deployment of its task; empty when that is not known.
@@ -91,6 +92,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
             health_check_port: port(target.health_check_port),
             draining_until: target.draining.then_some(target.drain_deadline),
             suspect: target.suspect,
+            udp_port: super::port(target.udp_port),
             zone: target.zone.clone(),
             deployment: target.deployment.clone(),
         });

@@ -13,6 +13,7 @@ use crate::addresses::RateLimit;
 use crate::protocol::Transport;
 use crate::routing::{Action, Condition, Rule};
 use crate::tls::{Keyring, Tls};
+use crate::web_acl::{IpSets, WebAcl};
 
 /// A listener as received, checked; its rules name their groups.
 #[derive(Debug)]
@@ -24,6 +25,7 @@ pub(crate) struct ListenerDraft {
     pub(crate) idle_timeout_seconds: u32,
     pub(crate) rate_limit: Option<RateLimit>,
     pub(crate) rules: Vec<Rule<String>>,
+    pub(crate) web_acl: Option<WebAcl>,
     pub(crate) verifies_clients: bool,
     pub(crate) claims: Claims,
 }
@@ -70,6 +72,13 @@ pub(crate) struct Access {
 }
 
 impl Access {
+    pub(super) fn read(listener: &lb::Listener) -> Result<Self, TableError> {
+        Ok(Self {
+            allowed: ranges(&listener.listener_arn, &listener.allowed_source_ips)?,
+            denied: ranges(&listener.listener_arn, &listener.denied_source_ips)?,
+        })
+    }
+
     /// Returns whether a client of that address may connect; a denied address may not, even if it is allowed as well.
     pub(crate) fn admits(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
@@ -82,16 +91,16 @@ impl Access {
 pub(super) fn read(
     listener: &lb::Listener,
     groups: &BTreeMap<&str, Transport>,
+    ip_sets: &IpSets,
     keyring: &mut Keyring,
 ) -> Result<(u16, ListenerDraft), TableError> {
     let name = &listener.listener_arn;
-    let port = port(listener.port).ok_or_else(|| TableError::Port {
-        listener: name.clone(),
-        port: listener.port,
-    })?;
-    let rules = listener.rules.iter();
-    let rules = rules.map(|one| rule::read(name, one, groups));
-    let rules: Vec<_> = rules.collect::<Result<_, _>>()?;
+    let port = read_port(listener)?;
+    let rules = rule::read_all(listener, groups)?;
+    let web_acl = listener
+        .web_acl
+        .as_ref()
+        .map(|acl| WebAcl::new(acl, ip_sets));
     let tls = keyring.tls(listener).map_err(|cause| TableError::Tls {
         listener: name.clone(),
         cause,
@@ -111,10 +120,10 @@ pub(super) fn read(
             }
         },
         proxy_protocol: listener.proxy_protocol,
-        access: Access {
-            allowed: ranges(name, &listener.allowed_source_ips)?,
-            denied: ranges(name, &listener.denied_source_ips)?,
-        },
+        access: Access::read(listener)?,
+        web_acl: web_acl
+            .transpose()
+            .map_err(|key| rule::unfit(name, "a valid web ACL rule", key))?,
         rate_limit: rate_limit(listener),
         idle_timeout_seconds: listener.idle_timeout_seconds,
         rules,
@@ -122,6 +131,13 @@ pub(super) fn read(
         claims: Claims::read(listener)?,
     };
     Ok((port, draft))
+}
+
+pub(super) fn read_port(listener: &lb::Listener) -> Result<u16, TableError> {
+    port(listener.port).ok_or_else(|| TableError::Port {
+        listener: listener.listener_arn.clone(),
+        port: listener.port,
+    })
 }
 
 /// Checks the rules of a TCP listener; returns what it speaks.
@@ -155,6 +171,7 @@ fn is_for_tcp(rule: &Rule<String>) -> bool {
         |condition: &Condition| matches!(condition, Condition::Host(_) | Condition::Source(_));
     matches!(&rule.action, Action::Forward(forward) if forward.stickiness.is_none())
         && rule.conditions.iter().all(asks)
+        && rule.filters.is_none()
 }
 
 fn asks_for_the_name(rule: &Rule<String>) -> bool {

@@ -1,6 +1,7 @@
 //! Reads the rules of a listener.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,22 +10,82 @@ use ipnet::IpNet;
 use roadstead_proto::lb;
 
 use super::TableError;
+use crate::login::Login;
 use crate::protocol::Transport;
 use crate::routing::{
-    Action, Condition, FixedResponse, Forward, PathPattern, Pattern, QueryParameter, Redirect,
-    Rule, Weighted, without_root,
+    Action, Case, Condition, Filters, FixedResponse, Forward, PathPattern, Pattern, QueryParameter,
+    Redirect, Rewrite, Rule, Weighted, regex, without_root,
 };
 
-/// Reads a rule of `listener`; it names its groups, which must be among `groups`.
-pub(super) fn read(
-    listener: &str,
-    rule: &lb::Rule,
+/// Reads the rules of a listener. The target groups that they name must be among `groups`.
+pub(super) fn read_all(
+    listener: &lb::Listener,
     groups: &BTreeMap<&str, Transport>,
-) -> Result<Rule<String>, TableError> {
-    Ok(Rule {
-        priority: rule.priority,
-        conditions: read_conditions(listener, rule)?,
-        action: read_action(listener, rule, groups)?,
+) -> Result<Vec<Rule<String>>, TableError> {
+    let name = &listener.listener_arn;
+    let rules = if listener.extended_rules.is_empty() {
+        &listener.rules
+    } else {
+        &listener.extended_rules
+    };
+    let has_login = rules.iter().any(|rule| rule.login.is_some());
+    let read = |rule: &lb::Rule| {
+        let filters = Filters {
+            removes_identity: has_login,
+            login: rule
+                .login
+                .as_ref()
+                .map(Login::new)
+                .transpose()
+                .map_err(|what| unfit(name, what, "its login"))?,
+            host_rewrite: read_rewrite(name, rule.host_rewrite.as_ref(), Case::Insensitive)?,
+            url_rewrite: read_rewrite(name, rule.url_rewrite.as_ref(), Case::Sensitive)?,
+        };
+        let has_filters = has_login || rule.host_rewrite.is_some() || rule.url_rewrite.is_some();
+        Ok(Rule {
+            priority: rule.priority,
+            conditions: read_conditions(name, rule)?,
+            filters: has_filters.then(|| Arc::new(filters)),
+            action: read_action(name, rule, groups)?,
+        })
+    };
+    rules.iter().map(read).collect()
+}
+
+fn read_rewrite(
+    listener: &str,
+    rewrite: Option<&lb::Rewrite>,
+    case: Case,
+) -> Result<Option<Rewrite>, TableError> {
+    rewrite
+        .map(|rewrite| {
+            Rewrite::new(rewrite, case)
+                .map_err(|_| unfit(listener, "a regular expression", &rewrite.regex))
+        })
+        .transpose()
+}
+
+fn read_regex_condition(
+    listener: &str,
+    condition: &lb::RegexCondition,
+) -> Result<Condition, TableError> {
+    let regexes = |case| -> Result<Vec<_>, TableError> {
+        condition
+            .patterns
+            .iter()
+            .map(|pattern| {
+                regex(pattern, case).map_err(|_| unfit(listener, "a regular expression", pattern))
+            })
+            .collect()
+    };
+    Ok(match condition.subject.as_str() {
+        ":host" => Condition::HostRegex(regexes(Case::Insensitive)?),
+        ":path" => Condition::PathRegex(regexes(Case::Sensitive)?),
+        name => Condition::HeaderRegex(
+            name.parse()
+                .map_err(|_| unfit(listener, "the name of a header", name))?,
+            regexes(Case::Insensitive)?,
+        ),
     })
 }
 
@@ -34,7 +95,11 @@ pub(super) fn source(listener: &str, text: &str) -> Result<IpNet, TableError> {
     range.map_err(|_| unfit(listener, "an address range like 10.0.0.0/8", text))
 }
 
-fn unfit(listener: &str, what: &'static str, value: &(impl ToString + ?Sized)) -> TableError {
+pub(super) fn unfit(
+    listener: &str,
+    what: &'static str,
+    value: &(impl ToString + ?Sized),
+) -> TableError {
     TableError::Rule {
         listener: listener.to_owned(),
         what,
@@ -75,6 +140,9 @@ fn read_conditions(listener: &str, rule: &lb::Rule) -> Result<Vec<Condition>, Ta
             value: Pattern::folding(&one.value),
         });
         conditions.push(Condition::Query(parameters.collect()));
+    }
+    for condition in &rule.regex_conditions {
+        conditions.push(read_regex_condition(listener, condition)?);
     }
     Ok(conditions)
 }

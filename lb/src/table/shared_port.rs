@@ -14,7 +14,7 @@ use crate::routing::Pattern;
 pub(crate) struct Claims {
     pub(super) host_names: Vec<String>,
     certificate_names: Vec<String>,
-    addresses: Vec<IpAddr>,
+    pub(super) addresses: Vec<IpAddr>,
 }
 
 impl Claims {

@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use backend::{Backend, body_of, request, text};
-pub(crate) use client::{Connection, get};
+pub(crate) use client::{Answer, Connection, get};
 pub(crate) use control_plane::FakeControlPlane;
 pub(crate) use http2::Http2;
 pub(crate) use load::Load;
@@ -137,6 +137,24 @@ impl Lb {
             "{expected:?} are expected, {:?} are there",
             counts(&reports.borrow())
         );
+    }
+
+    /// Changes the table, and waits until it is in force.
+    pub(crate) async fn apply(&mut self, change: impl FnOnce(&mut lb::Table)) {
+        let revision = self.change(change);
+        self.until(|report| report.table_revision == revision).await;
+    }
+
+    /// Sends a GET request on a new connection. `headers` must include the host.
+    pub(crate) async fn get_with(&self, target: &str, headers: &[&str]) -> Answer {
+        let mut connection = self.connect().await;
+        connection
+            .send(format!(
+                "GET {target} HTTP/1.1\r\n{}\r\n\r\n",
+                headers.join("\r\n")
+            ))
+            .await;
+        connection.answer().await
     }
 
     pub(crate) async fn connect(&self) -> Connection {

@@ -33,6 +33,8 @@ mod interim;
 #[cfg(test)]
 mod listener_settings;
 #[cfg(test)]
+mod login;
+#[cfg(test)]
 mod losses;
 #[cfg(test)]
 mod messages;
@@ -46,6 +48,8 @@ mod protection;
 mod refusals;
 #[cfg(test)]
 mod retries;
+#[cfg(test)]
+mod rewrites;
 #[cfg(test)]
 mod routing;
 #[cfg(test)]
@@ -64,5 +68,9 @@ mod tls;
 mod traces;
 #[cfg(test)]
 mod tunnels;
+#[cfg(test)]
+mod udp;
+#[cfg(test)]
+mod web_acl;
 #[cfg(test)]
 mod whole_words;

@@ -56,6 +56,7 @@ fn a_listener_and_a_rule() {
         ..elb::Action::default()
     };
     let rule = elb::Rule {
+        transforms: Vec::new(),
         rule_arn: some("arn:r"),
         priority: some("10"),
         conditions: vec![elb::RuleCondition {
@@ -92,6 +93,7 @@ fn a_condition_with_a_config_and_a_redirect() {
     let condition = elb::RuleCondition {
         field: some("http-header"),
         http_header_config: Some(elb::HttpHeaderConditionConfig {
+            regex_values: Vec::new(),
             http_header_name: some("x-version"),
             values: vec!["2.*".to_owned()],
         }),

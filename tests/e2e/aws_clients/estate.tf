@@ -1,7 +1,8 @@
 # A VPC, two services behind their own load balancers on ports 80 and 443, a validated certificate, and a network load balancer.
 
 provider "aws" {
-  region = "eu-west-1"
+  profile = "roadstead"
+  region  = "eu-west-1"
 }
 
 locals {
@@ -72,6 +73,19 @@ resource "aws_security_group" "tasks" {
     to_port     = 8080
     cidr_blocks = [aws_vpc.main.cidr_block]
   }
+  egress {
+    protocol        = "tcp"
+    from_port       = 443
+    to_port         = 443
+    prefix_list_ids = [aws_vpc_endpoint.s3.prefix_list_id]
+  }
+}
+
+resource "aws_flow_log" "main" {
+  vpc_id               = aws_vpc.main.id
+  traffic_type         = "ALL"
+  log_destination_type = "s3"
+  log_destination      = "arn:aws:s3:::flows"
 }
 
 resource "aws_route53_zone" "public" {

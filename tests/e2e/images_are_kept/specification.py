@@ -1,4 +1,5 @@
 """What the OCI distribution specification 1.1 says that a registry MUST do: a function for each of its sections."""
+import hashlib
 import json
 import os
 import re
@@ -55,6 +56,20 @@ def pulling_manifests(name):
         ask((404, "MANIFEST_UNKNOWN"), "GET", f"{name}/manifests/{reference}")
         ask(404, "HEAD", f"{name}/manifests/{reference}")
     ask((404, "NAME_UNKNOWN"), "GET", "nowhere/manifests/one")
+
+
+def sha512_digests(name):
+    def sha512(content):
+        return "sha512:" + hashlib.sha512(content).hexdigest()
+
+    ask((400, "DIGEST_INVALID"), "POST", f"{name}/blobs/uploads/?digest={sha512(b'other')}", b"layer")
+    pushed = ask(201, "POST", f"{name}/blobs/uploads/?digest={sha512(b'layer')}", b"layer")
+    assert ask(200, "GET", pushed.headers["Location"]).body == b"layer"
+    manifest = document(MANIFEST, **artifact(name, layers=[{"mediaType": LAYER, "size": 5, "digest": sha512(b"layer")}]))
+    ask(400, "PUT", f"{name}/manifests/{sha512(b'other')}", manifest)
+    ask(201, "PUT", f"{name}/manifests/{sha512(manifest)}", manifest)
+    pulled = ask(200, "GET", f"{name}/manifests/{sha512(manifest)}")
+    assert (pulled.body, pulled.headers["Docker-Content-Digest"]) == (manifest, sha512(manifest))
 
 
 def pulling_blobs(name):
@@ -200,6 +215,6 @@ def deleting(name):
 
 def run():
     for section in (determining_support, names_and_tags, pulling_manifests, pulling_blobs, post_then_put, single_post, pushing_in_chunks,
-                    mounting, pushing_manifests, pushing_with_subject, listing_tags, listing_referrers, deleting):
+                    mounting, pushing_manifests, pushing_with_subject, listing_tags, listing_referrers, sha512_digests, deleting):
         ctl(f"repository create {section.__name__}")
         section(section.__name__)

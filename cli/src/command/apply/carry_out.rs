@@ -45,11 +45,10 @@ pub(super) async fn carry_out(
                 .elb(async |mut elb| elb.modify_target_group((*request).clone()).await)
                 .await?;
         }
-        Action::CreateLoadBalancer => {
+        Action::CreateLoadBalancer(settings) => {
             let request = CreateLoadBalancerRequest {
                 name: Some(change.name),
-                r#type: None,
-                ..CreateLoadBalancerRequest::default()
+                ..*settings
             };
             connection
                 .elb(async |mut elb| elb.create_load_balancer(request.clone()).await)
@@ -119,6 +118,9 @@ pub(super) async fn carry_out(
                 .await?;
             safety::print_warnings(response.service.as_ref());
             return Ok(response.service.map(|service| (service, before)));
+        }
+        Action::CreateScaling(request) | Action::ModifyScaling(request) => {
+            Box::pin(super::scaling::put(connection, *request)).await?;
         }
         Action::DeleteService => {
             let request = DeleteServiceRequest {

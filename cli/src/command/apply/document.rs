@@ -5,11 +5,12 @@ use roadstead_client::proto::elb::{CreateListenerRequest, CreateRuleRequest};
 use serde::de::DeserializeOwned;
 
 use super::project::{Listener, LoadBalancer, Project, Secret};
+use super::scaling::Scaling;
 use super::short;
 use crate::input::{self, Problem, Value};
 
 const MEMBERS: &str =
-    "name, cluster, taskDefinitions, targetGroups, loadBalancers, services, secrets";
+    "name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets";
 
 /// Reads a project.
 ///
@@ -43,6 +44,7 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
                 });
                 project.services = services;
             }
+            "scaling" => project.scaling = reader.list(name, value, Reader::scaling),
             "secrets" => {
                 project.secrets = reader.list(name, value, |reader, path, value| {
                     let name = reader.text(path, value)?;
@@ -112,17 +114,29 @@ impl Reader {
         }
     }
 
+    fn scaling(&mut self, path: &str, value: &Value) -> Option<serde_json::Value> {
+        let scaling: Scaling = self.part(path, value)?;
+        if scaling.service.is_empty() {
+            self.note(path, "service is missing");
+        }
+        Some(serde_json::json!(scaling))
+    }
+
     fn load_balancer(&mut self, path: &str, value: &Value) -> Option<LoadBalancer> {
         let (listeners, own) = without(value, "listeners");
-        let request: roadstead_client::proto::elb::CreateLoadBalancerRequest =
+        let mut settings: roadstead_client::proto::elb::CreateLoadBalancerRequest =
             self.part(path, &own)?;
-        let Some(name) = request.name else {
+        let Some(name) = settings.name.take() else {
             self.note(path, "name is missing");
             return None;
         };
         let path = format!("{path}.listeners");
         let listeners = self.list(&path, &listeners, Self::listener);
-        Some(LoadBalancer { name, listeners })
+        Some(LoadBalancer {
+            name,
+            settings,
+            listeners,
+        })
     }
 
     fn listener(&mut self, path: &str, value: &Value) -> Option<Listener> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, Service, Tag, TaskDefinition};
-use roadstead_client::proto::elb::{Listener, Rule, TargetGroup};
+use roadstead_client::proto::elb::{Listener, LoadBalancer, Rule, TargetGroup};
 
 use super::project::Project;
 use crate::command::{cluster, load_balancer, name, service, target_group, task_definition};
@@ -36,6 +36,7 @@ pub(super) struct Found {
     pub(super) next: BTreeMap<String, Revision>,
     pub(super) target_groups: BTreeMap<String, TargetGroup>,
     pub(super) load_balancers: BTreeMap<String, Vec<(Listener, Vec<Rule>)>>,
+    pub(super) load_balancer_settings: Vec<LoadBalancer>,
     /// Those of the project's file, and all that bear its mark.
     pub(super) services: BTreeMap<String, Service>,
 }
@@ -72,7 +73,16 @@ pub(super) async fn find(
         found.target_groups = named.collect();
     }
     if prune || !project.load_balancers.is_empty() {
-        found.load_balancers = load_balancers(connection, project, prune).await?;
+        found.load_balancer_settings = load_balancer::list(connection, Vec::new())
+            .await?
+            .load_balancers;
+        found.load_balancers = load_balancers(
+            connection,
+            found.load_balancer_settings.clone(),
+            project,
+            prune,
+        )
+        .await?;
     }
     if found.has_cluster {
         let services = service::all(connection).await?.into_iter();
@@ -125,12 +135,12 @@ async fn newest(connection: &Connection, family: &str) -> Result<Option<Revision
 
 async fn load_balancers(
     connection: &Connection,
+    all: Vec<LoadBalancer>,
     project: &Project,
     all_of_them: bool,
 ) -> Result<BTreeMap<String, Vec<(Listener, Vec<Rule>)>>, Error> {
     let mut found = BTreeMap::new();
-    let all = load_balancer::list(connection, Vec::new()).await?;
-    for balancer in all.load_balancers {
+    for balancer in all {
         let name = balancer.load_balancer_name.unwrap_or_default();
         if !all_of_them && !project.load_balancers.iter().any(|one| one.name == name) {
             continue;

@@ -8,8 +8,8 @@ use roadstead_client::proto::ecs::{
     CreateServiceRequest, RegisterTaskDefinitionRequest, UpdateServiceRequest,
 };
 use roadstead_client::proto::elb::{
-    CreateListenerRequest, CreateRuleRequest, CreateTargetGroupRequest, ModifyListenerRequest,
-    ModifyRuleRequest, ModifyTargetGroupRequest,
+    CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
+    ModifyListenerRequest, ModifyRuleRequest, ModifyTargetGroupRequest,
 };
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -17,6 +17,7 @@ use serde_json::Value as Json;
 use super::difference::{self, Difference, Scope};
 use super::found::{Found, Revision};
 use super::project::Project;
+use super::scaling;
 use prune::Pruned;
 
 /// One resource, and what becomes of it.
@@ -37,7 +38,7 @@ pub(super) enum Action {
     Register(Box<RegisterTaskDefinitionRequest>),
     CreateTargetGroup(Box<CreateTargetGroupRequest>),
     ModifyTargetGroup(Box<ModifyTargetGroupRequest>),
-    CreateLoadBalancer,
+    CreateLoadBalancer(Box<CreateLoadBalancerRequest>),
     CreateListener(Box<CreateListenerRequest>),
     ModifyListener(Box<ModifyListenerRequest>),
     CreateRule(Box<CreateRuleRequest>),
@@ -49,6 +50,8 @@ pub(super) enum Action {
     CreateService(Box<CreateServiceRequest>),
     UpdateService(Box<UpdateServiceRequest>),
     DeleteService,
+    CreateScaling(Box<scaling::Put>),
+    ModifyScaling(Box<scaling::Put>),
     /// The control plane cannot change it so. With what to do instead.
     Impossible(String),
 }

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_client::proto::ecs::{CreateServiceRequest, RegisterTaskDefinitionRequest};
 use roadstead_client::proto::elb::{
-    CreateListenerRequest, CreateRuleRequest, CreateTargetGroupRequest, ListenerAttribute,
+    CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
+    ListenerAttribute,
 };
 
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -25,6 +26,8 @@ pub(super) struct Project {
     /// By the name of a service those whose deployments have to succeed before anything is done about it.
     pub(super) waits_for: BTreeMap<String, BTreeSet<String>>,
     pub(super) secrets: Vec<Secret>,
+    /// Each entry is a serialised `scaling::Scaling`.
+    pub(super) scaling: Vec<serde_json::Value>,
 }
 
 /// A secret that has to be there; no file says its value.
@@ -38,6 +41,8 @@ pub(super) struct Secret {
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct LoadBalancer {
     pub(super) name: String,
+    /// Without the name.
+    pub(super) settings: CreateLoadBalancerRequest,
     pub(super) listeners: Vec<Listener>,
 }
 

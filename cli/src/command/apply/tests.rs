@@ -120,6 +120,7 @@ fn found() -> Found {
         ..TargetGroup::default()
     };
     Found {
+        load_balancer_settings: Vec::new(),
         has_cluster: true,
         newest: [("web".to_owned(), revision(1, "web:1"))].into(),
         next: [("web".to_owned(), revision(2, "web:2"))].into(),
@@ -290,7 +291,7 @@ fn what_cannot_be_changed_says_what_to_do_instead() {
 #[test]
 fn one_refusal_tells_of_everything_in_the_file() {
     expect![[r#"
-        service: unknown field; expected one of: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, secrets
+        service: unknown field; expected one of: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets
         services[0].desiredCount: expected a whole number, found "many"
         services[1]: taskDefinition is missing: expected a family name or an inline definition
         loadBalancers[0].listeners[0]: no default action: set `targetGroup: NAME` or defaultActions

@@ -32,14 +32,16 @@ fn verb(action: &Action) -> &'static str {
         Action::Keep => "keep",
         Action::CreateCluster
         | Action::CreateTargetGroup(_)
-        | Action::CreateLoadBalancer
+        | Action::CreateLoadBalancer(_)
         | Action::CreateListener(_)
         | Action::CreateRule(_)
+        | Action::CreateScaling(_)
         | Action::CreateService(_) => "create",
         Action::Register(_) => "register",
         Action::ModifyTargetGroup(_)
         | Action::ModifyListener(_)
         | Action::ModifyRule(_)
+        | Action::ModifyScaling(_)
         | Action::UpdateService(_) => "change",
         Action::DeleteListener(_) | Action::DeleteRule(_) | Action::DeleteService => "delete",
         Action::Impossible(_) => "impossible",

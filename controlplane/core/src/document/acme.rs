@@ -66,8 +66,25 @@ pub struct DnsOrder {
     pub idempotency_token: Option<String>,
     /// The requested algorithm. Keys are always ECDSA P-256.
     pub key_algorithm: Option<String>,
-    /// The number of the cluster's authority, if it has issued the current certificate for lack of an ACME account.
+    /// The number of the [`PrivateAuthority`], if it has issued the current certificate for lack of an ACME account.
     pub cluster_authority: Option<u32>,
+}
+
+/// Issues certificates while there is no ACME account. It signs any name, so it must not be the authority that identifies servers.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct PrivateAuthority {
+    /// The number of the cluster's authority. The two are replaced together.
+    pub number: u32,
+    pub certificate: String,
+    pub key: Sealed,
+}
+
+impl PrivateAuthority {
+    pub const NAME: &str = "private-authority";
+}
+
+impl Document for PrivateAuthority {
+    const KIND: DocumentKind = DocumentKind::PrivateAuthority;
 }
 
 impl Document for Order {

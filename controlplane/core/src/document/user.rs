@@ -21,6 +21,9 @@ pub struct User {
     /// The roles that `ctl operator` has given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<Grant>,
+    /// The ARN of the managed policy that limits all its permissions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub permissions_boundary: Option<String>,
 }
 
 impl Document for User {

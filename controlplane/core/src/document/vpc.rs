@@ -207,3 +207,18 @@ pub struct VpcEndpoint {
 impl Document for VpcEndpoint {
     const KIND: DocumentKind = DocumentKind::VpcEndpoint;
 }
+
+/// Stored only: no traffic is recorded.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FlowLog {
+    pub id: String,
+    pub tags: Tags,
+    pub resource: String,
+    /// The fields of EC2's description.
+    pub settings: serde_json::Value,
+}
+
+impl Document for FlowLog {
+    const KIND: DocumentKind = DocumentKind::FlowLog;
+}

@@ -183,3 +183,36 @@ pub fn names_pointing_to_balancers(state: &ClusterState) -> BTreeMap<String, Loa
     }
     names
 }
+
+/// Reports names that point to different load balancers in different zones. On a shared port, a name can select only one.
+#[must_use]
+pub fn ambiguous_names(state: &ClusterState) -> BTreeSet<String> {
+    let (own, selected) = (balancer_names(state), names_pointing_to_balancers(state));
+    let zones = document::readable::<Zone>(state);
+    let problem = |record: Record| {
+        let by_cname = own
+            .get(&record.value)
+            .copied()
+            .or(selected.get(&record.value))
+            .filter(|_| record.r#type == "CNAME");
+        let (intended, actual) = (
+            target_balancer(&record).or(by_cname)?,
+            selected.get(&record.name)?,
+        );
+        let listener = state.listeners_of(intended).find(|listener| {
+            state
+                .sharing_port_with(listener)
+                .any(|other| other.id.load_balancer == *actual)
+        })?;
+        Some(format!(
+            "The name {} points to load balancers {intended} and {actual}, which share port {}, so all its requests reach {actual}. \
+             Use different names or ports.",
+            record.name, listener.port
+        ))
+    };
+    zones
+        .iter()
+        .flat_map(without_local_aliases)
+        .filter_map(problem)
+        .collect()
+}

@@ -162,7 +162,9 @@ fn read(operator: &str) -> Option<(Quantity, bool, Compare, bool)> {
 
 /// Returns whether requests say what a condition looks at, wherever it applies. Of other keys nobody can tell whether they are absent.
 fn is_told(key: &str) -> bool {
-    const OF_SERVICES: [&str; 5] = [
+    const OF_SERVICES: [&str; 7] = [
+        "iam:permissionsboundary",
+        "kms:viaservice",
         "ecs:cluster",
         "iam:policyarn",
         "iam:passedtoservice",

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::Rejection;
 use crate::state::registry::RegistrySettings;
 
-const ALGORITHM: &str = "sha256:";
+const SHA512_DIGITS: usize = 128;
 const DOCKER_HUB: &str = "docker.io";
 
-/// `sha256:` and 64 hex digits.
+/// `sha256:` and 64 hex digits, or `sha512:` and 128.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Digest(Arc<str>);
 
@@ -35,9 +35,9 @@ impl Digest {
     /// Returns the digest with these digits.
     ///
     /// # Errors
-    /// Fails unless they are 64 hex digits.
+    /// Fails unless they are 64 or 128 hex digits.
     pub fn of_hex(hex: &str) -> Result<Self, Rejection> {
-        format!("{ALGORITHM}{hex}").parse()
+        format!("sha{}:{hex}", hex.len() * 4).parse()
     }
 
     /// Returns the image that a tag of cosign is about, such as `sha256-DIGITS.sig`.
@@ -48,7 +48,12 @@ impl Digest {
     /// Returns the digits.
     #[must_use]
     pub fn hex(&self) -> &str {
-        self.0.trim_start_matches(ALGORITHM)
+        self.0.split_once(':').map_or(&self.0, |(_, hex)| hex)
+    }
+
+    #[must_use]
+    pub fn is_sha512(&self) -> bool {
+        self.hex().len() == SHA512_DIGITS
     }
 }
 
@@ -56,8 +61,11 @@ impl FromStr for Digest {
     type Err = Rejection;
 
     fn from_str(text: &str) -> Result<Self, Rejection> {
-        let hex = text.strip_prefix(ALGORITHM).unwrap_or_default();
-        if hex.len() == 64
+        if let Some((algorithm, hex)) = text.split_once(':')
+            && matches!(
+                (algorithm, hex.len()),
+                ("sha256", 64) | ("sha512", SHA512_DIGITS)
+            )
             && hex
                 .bytes()
                 .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
@@ -65,7 +73,7 @@ impl FromStr for Digest {
             return Ok(Self(text.into()));
         }
         Err(Rejection::invalid(format!(
-            "'{text:.140}' is no digest: it must be sha256: and 64 hex digits in lower case."
+            "'{text:.140}' is no digest: it must be sha256: and 64 hex digits in lower case, or sha512: and 128."
         )))
     }
 }

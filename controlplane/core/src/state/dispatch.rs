@@ -1,7 +1,7 @@
 //! Leads each command to the function that carries it out.
 
 use super::ClusterState;
-use super::load_balancer::ListenerChange;
+use super::load_balancer::{ListenerChange, RuleChange};
 use crate::{Command, Event, Rejection};
 
 impl ClusterState {
@@ -247,8 +247,18 @@ impl ClusterState {
                 id,
                 conditions,
                 action,
+                transforms,
                 force,
-            } => self.modify_rule(&listener, &id, (conditions, action), force),
+            } => self.modify_rule(
+                &listener,
+                &id,
+                RuleChange {
+                    conditions,
+                    action,
+                    transforms,
+                },
+                force,
+            ),
             Command::SetRulePriorities { priorities } => self.set_rule_priorities(&priorities),
             Command::DeleteRule {
                 listener,
@@ -273,6 +283,7 @@ impl ClusterState {
                 description,
                 at,
             } => self.describe_secret(&name, description, at),
+            Command::ProtectSecret { name, protection } => self.protect_secret(&name, protection),
             Command::PutSecretValue {
                 name,
                 version,

@@ -56,6 +56,12 @@ pub enum DocumentKind {
     ExecLogging,
     CodeDeployApplication,
     DeploymentGroup,
+    IpSet,
+    WebAcl,
+    KmsKey,
+    KmsAlias,
+    PrivateAuthority,
+    FlowLog,
 }
 
 /// A document, by its kind and its name.
@@ -122,8 +128,15 @@ impl ClusterState {
     }
 
     fn document_changed(&mut self, id: DocumentId) -> Vec<Event> {
-        // Routing tables hold the challenges of orders, and the zones.
-        if [DocumentKind::CertificateOrder, DocumentKind::HostedZone].contains(&id.kind) {
+        // Routing tables hold the challenges of orders, the zones and the web ACLs.
+        if [
+            DocumentKind::IpSet,
+            DocumentKind::WebAcl,
+            DocumentKind::CertificateOrder,
+            DocumentKind::HostedZone,
+        ]
+        .contains(&id.kind)
+        {
             self.routing_version = self.version;
         }
         if [

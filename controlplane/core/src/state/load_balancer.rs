@@ -3,11 +3,13 @@
 pub(crate) mod action;
 mod attribute;
 mod condition;
+mod login;
 mod port;
 mod protocol;
 mod rule;
 mod settings;
 mod sharing;
+mod transform;
 
 use std::sync::Arc;
 
@@ -20,12 +22,15 @@ use crate::id::{ListenerRef, LoadBalancerName, RuleId, TargetGroupName};
 use crate::{Event, Exception, Rejection, Timestamp};
 pub use action::{Action, FixedResponse, Forward, Redirect};
 pub use attribute::{ListenerAttribute, ListenerAttributes};
-pub use condition::{Condition, QueryParameter, check as check_conditions};
+pub use condition::{Condition, QueryParameter, RegexSubject, check as check_conditions};
+pub use login::{Login, MAX_SESSION_SECONDS, OnUnauthenticated};
 pub use protocol::{ListenerProtocol, Tls};
 pub use rule::Rule;
+pub(super) use rule::RuleChange;
 pub(super) use rule::rule_not_found;
 pub use settings::LoadBalancerSettings;
 pub use sharing::Claims;
+pub use transform::{Transform, TransformKind, check_regex};
 
 /// A named set of listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,6 +127,7 @@ impl ClusterState {
         let changes_routing = settings.enforces_security_groups
             || before.enforces_security_groups
             || settings.addresses != before.addresses
+            || settings.web_acl != before.web_acl
             || settings.idle_timeout_seconds() != before.idle_timeout_seconds()
             || (settings.subnets != before.subnets && crate::network::vpc::has_subnets(self));
         changed.settings = settings;
@@ -229,7 +235,11 @@ impl ClusterState {
             rank = rank.max(other.port_rank.saturating_add(1));
         }
         (listener.port, listener.port_rank) = (port, rank);
-        self.check_port_is_free(port)
+        listener
+            .protocol
+            .transports()
+            .iter()
+            .try_for_each(|transport| self.check_port_is_free(*transport, port))
     }
 
     fn store_listener(&mut self, listener: Listener) -> Result<Vec<Event>, Rejection> {
@@ -280,6 +290,13 @@ impl ClusterState {
                 )));
             }
             self.check_protocol(&protocol)?;
+            for transport in protocol
+                .transports()
+                .iter()
+                .filter(|transport| !before.transports().contains(transport))
+            {
+                self.check_port_is_free(*transport, change.port.unwrap_or(changed.port))?;
+            }
             changed.protocol = protocol;
         }
         changed.attributes = changed.attributes.changed(change.attributes)?;

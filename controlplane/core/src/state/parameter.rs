@@ -1,4 +1,4 @@
-//! Parameters in the words of Systems Manager's Parameter Store. Only the newest value is kept.
+//! Parameters in the words of Systems Manager's Parameter Store.
 
 use std::sync::Arc;
 
@@ -13,6 +13,10 @@ use crate::{Event, Exception, Rejection, Timestamp};
 const MOST_PARAMETERS: usize = 10_000;
 const LONGEST_NAME: usize = 1011;
 const LONGEST_DESCRIPTION: usize = 1024;
+/// With the current one, this makes AWS's 100 versions.
+const MAX_EARLIER_VERSIONS: usize = 99;
+/// Of all parameters together. Beyond it, a parameter that changes loses its oldest versions.
+const MAX_HISTORY_BYTES: usize = 8 << 20;
 
 /// What a parameter says of its value. All of them are sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +26,7 @@ pub enum ParameterKind {
     SecureString,
 }
 
-/// What AWS's clients say of a parameter, and nothing here needs: all are sealed with the control plane's key.
+/// Settings as the client wrote them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Declared {
     pub tier: Option<String>,
@@ -41,6 +45,9 @@ pub struct NewParameter {
     pub value: Sealed,
     #[serde(default)]
     pub declared: Declared,
+    /// False while a server of version 0.2.0 is a member, because it stores only the newest value.
+    #[serde(default)]
+    pub keeps_history: bool,
 }
 
 /// A parameter.
@@ -58,9 +65,72 @@ pub struct Parameter {
     pub tags: Vec<(String, String)>,
     #[serde(default)]
     pub declared: Declared,
+    /// Earlier versions, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<ParameterVersion>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ParameterVersion {
+    pub version: u32,
+    pub kind: ParameterKind,
+    pub value: Sealed,
+    pub changed_at: Timestamp,
+}
+
+impl Parameter {
+    #[must_use]
+    pub fn earlier(&self, selector: &str) -> Option<&ParameterVersion> {
+        self.history
+            .iter()
+            .find(|earlier| selector.parse() == Ok(earlier.version))
+    }
+
+    /// Returns the value of a version number, or without one the newest value.
+    #[must_use]
+    pub fn value_at(&self, selector: Option<&str>) -> Option<&Sealed> {
+        match selector.filter(|selector| selector.parse() != Ok(self.version)) {
+            Some(selector) => Some(&self.earlier(selector)?.value),
+            None => Some(&self.value),
+        }
+    }
+
+    /// Describes the stored versions, such as `3 to 7`.
+    #[must_use]
+    pub fn version_range(&self) -> String {
+        match self.history.first() {
+            Some(oldest) => format!("{} to {}", oldest.version, self.version),
+            None => format!("only {}", self.version),
+        }
+    }
 }
 
 impl ClusterState {
+    /// Returns the history of the version that follows `current`.
+    fn history_after(&self, current: &Parameter) -> Vec<ParameterVersion> {
+        let stored = self
+            .parameters
+            .values()
+            .flat_map(|parameter| &parameter.history);
+        let mut bytes = stored
+            .map(|earlier| earlier.value.bytes.len())
+            .sum::<usize>()
+            + current.value.bytes.len();
+        let mut history = current.history.clone();
+        history.push(ParameterVersion {
+            version: current.version,
+            kind: current.kind,
+            value: current.value.clone(),
+            changed_at: current.changed_at,
+        });
+        while history.len() > MAX_EARLIER_VERSIONS
+            || (bytes > MAX_HISTORY_BYTES && !history.is_empty())
+        {
+            bytes -= history.remove(0).value.bytes.len();
+        }
+        history
+    }
+
     /// Returns the parameter.
     ///
     /// # Errors
@@ -115,6 +185,9 @@ impl ClusterState {
             value: new.value,
             version: before.map_or(1, |before| before.version.saturating_add(1)),
             changed_at: at,
+            history: before
+                .filter(|_| new.keeps_history)
+                .map_or_else(Vec::new, |before| self.history_after(before)),
             tags: before.map_or_else(Vec::new, |before| before.tags.clone()),
             declared: Declared {
                 tier: new.declared.tier.or(known.tier),

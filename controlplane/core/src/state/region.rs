@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use regex_lite::Regex;
 use serde_json::Value;
 
 use super::ClusterState;
@@ -46,7 +47,14 @@ impl ClusterState {
             return text.into();
         }
         let region = &self.identity.region;
-        let text = arn::replace_regions(text, region);
+        let mut text = arn::replace_regions(text, region);
+        if text.to_ascii_lowercase().contains("kms:viaservice") {
+            let endpoint = Regex::new(r"\.[a-z]{2}(-[a-z]+)+-[0-9]\.amazonaws\.com")
+                .expect("the pattern is valid");
+            text = endpoint
+                .replace_all(&text, format!(".{region}.amazonaws.com"))
+                .into_owned();
+        }
         if text.to_ascii_lowercase().contains(REQUESTED_REGION)
             && let Ok(mut policy) = serde_json::from_str(&text)
         {

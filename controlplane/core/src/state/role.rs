@@ -35,6 +35,9 @@ pub struct Role {
     pub inline_policies: BTreeMap<String, String>,
     /// ARNs of policies that others may have too.
     pub attached_policies: BTreeSet<String>,
+    /// The ARN of the managed policy that limits all its permissions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub permissions_boundary: Option<String>,
 }
 
 /// One change of a role.
@@ -55,6 +58,7 @@ pub enum RoleChange {
     /// Values of tags that are there are replaced.
     Tag(Vec<(String, String)>),
     Untag(Vec<String>),
+    SetPermissionsBoundary(Option<String>),
 }
 
 impl Role {
@@ -118,6 +122,7 @@ impl Role {
                 self.max_session_seconds = max_session_seconds.unwrap_or(self.max_session_seconds);
             }
             RoleChange::SetTrustPolicy(document) => self.trust_policy = document,
+            RoleChange::SetPermissionsBoundary(arn) => self.permissions_boundary = arn,
             RoleChange::PutPolicy { name, document } => {
                 self.inline_policies.insert(name, document);
             }
@@ -221,6 +226,7 @@ mod tests {
     fn a_role_goes_without_policies_only() {
         let name = RoleName::new("web");
         let role = Role {
+            permissions_boundary: None,
             name: name.clone(),
             id: "AROA".into(),
             path: "/".into(),

@@ -20,6 +20,9 @@ pub struct Sealed {
     pub bytes: Vec<u8>,
     /// The fingerprint of the key that sealed it.
     pub with: String,
+    /// The ID of the KMS key that `with` belongs to. `None` means the control plane's key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_key: Option<String>,
 }
 
 impl fmt::Debug for Sealed {

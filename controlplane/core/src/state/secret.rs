@@ -55,6 +55,21 @@ pub struct Secret {
     /// When it goes for good, once somebody has deleted it. Nobody may read it until it is restored.
     #[serde(default)]
     pub delete_at: Option<Timestamp>,
+    /// The key for new versions, as the user named it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_key_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SecretProtection {
+    Policy(Option<String>),
+    Key {
+        kms_key_id: Option<String>,
+        /// Values that are encrypted with the new key, by version ID.
+        reencrypted: BTreeMap<String, Sealed>,
+    },
 }
 
 impl Secret {
@@ -68,6 +83,12 @@ impl Secret {
     #[must_use]
     pub fn staged(&self, stage: &str) -> Option<&SecretVersion> {
         self.version(self.stages.get(stage)?)
+    }
+
+    pub fn staged_versions(&self) -> impl Iterator<Item = &SecretVersion> {
+        self.versions
+            .iter()
+            .filter(|version| self.stages.values().any(|id| *id == version.id))
     }
 
     /// Returns the stages that point to a version.
@@ -212,6 +233,8 @@ impl ClusterState {
             stages: BTreeMap::new(),
             tags: Vec::new(),
             delete_at: None,
+            kms_key_id: None,
+            policy: None,
         };
         if let Some(version) = version {
             self.check_room_for(&version.value, None)?;
@@ -305,6 +328,30 @@ impl ClusterState {
         self.change_secret(name, |secret| {
             secret.description = description;
             secret.changed_at = at;
+            Ok(())
+        })
+    }
+
+    pub(super) fn protect_secret(
+        &mut self,
+        name: &SecretName,
+        protection: SecretProtection,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.change_secret(name, |secret| {
+            match protection {
+                SecretProtection::Policy(policy) => secret.policy = policy,
+                SecretProtection::Key {
+                    kms_key_id,
+                    mut reencrypted,
+                } => {
+                    secret.kms_key_id = kms_key_id;
+                    for version in &mut secret.versions {
+                        if let Some(value) = reencrypted.remove(&version.id) {
+                            version.value = value;
+                        }
+                    }
+                }
+            }
             Ok(())
         })
     }

@@ -236,7 +236,7 @@ impl TargetGroupSpec {
             3600,
         )?;
         self.check_slow_start()?;
-        if self.protocol == TargetProtocol::Tcp && self.stickiness.enabled {
+        if !self.protocol.is_http() && self.stickiness.enabled {
             return Err(Rejection::validation(
                 "stickiness.enabled goes with target groups of protocol HTTP or HTTPS: there are no cookies in TCP",
             ));

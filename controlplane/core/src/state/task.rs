@@ -255,14 +255,19 @@ impl Task {
         }
     }
 
-    /// Returns the host port behind which `container` serves TCP on `container_port`.
+    /// Returns the host port behind which `container` serves `container_port`.
     #[must_use]
-    pub fn host_port(&self, container: &str, container_port: u16) -> Option<u16> {
+    pub fn host_port(
+        &self,
+        container: &str,
+        protocol: Protocol,
+        container_port: u16,
+    ) -> Option<u16> {
         let container = self.containers.iter().find(|one| one.name == container)?;
         let bound = container
             .port_bindings
             .iter()
-            .filter(|one| one.protocol == Protocol::Tcp);
+            .filter(|one| one.protocol == protocol);
         bound
             .clone()
             .find(|one| one.container_port == container_port)

@@ -106,6 +106,12 @@ fn released_documents_keep_every_field() {
         ExecLogging: document::monitoring::ExecLogging,
         CodeDeployApplication: document::code_deploy::CodeDeployApplication,
         DeploymentGroup: document::code_deploy::DeploymentGroup,
+        IpSet: document::waf::IpSet,
+        WebAcl: document::waf::WebAcl,
+        FlowLog: document::vpc::FlowLog,
+        KmsKey: document::kms::KmsKey,
+        KmsAlias: document::kms::KmsAlias,
+        PrivateAuthority: document::acme::PrivateAuthority,
     }
 }
 

@@ -1,23 +1,28 @@
 //! Decides whether a principal may perform an action on a resource, by IAM's rules.
 //!
-//! An explicit deny wins. Otherwise an identity policy, a resource policy or a built-in role must allow the action.
+//! An explicit deny wins. Otherwise an identity policy, a resource policy or a built-in role must allow the action, and so must the
+//! caller's permissions boundary and session policies.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use http::StatusCode;
 use roadstead_core::ClusterState;
-use roadstead_core::document::repository::Repository;
 use roadstead_core::policy::{self, Context, Decision, Policy, Request, Taker};
-use roadstead_core::principal::Principal;
+use roadstead_core::principal::{Principal, Session};
 use roadstead_wire::Fault;
-use roadstead_wire::protocol::Protocol;
+use roadstead_wire::protocol::{Protocol, Service};
 
 use crate::access::grant::MinimumRole;
 use crate::access::policies::{self, Rights};
+use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
 
 const CLUSTER_KEY: &str = "ecs:cluster";
 const ASSUME_ROLE: &str = "sts:AssumeRole";
+const VIA_SERVICE_KEY: &str = "kms:ViaService";
+const IDENTITY_POLICY: &str = "identity-based policy";
+const RESOURCE_POLICY: &str = "resource-based policy";
 
 /// Where a request comes from.
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +47,10 @@ pub(crate) struct Permission {
     pub(crate) role: MinimumRole,
     /// The value of the condition key `ecs:cluster`.
     pub(crate) cluster: Option<String>,
+    /// The service in the condition key `kms:ViaService`.
+    pub(crate) via: Option<Service>,
+    /// A session of the task's execution role. If that has the permission, the caller does not need it.
+    pub(crate) execution_role: Option<Session>,
     /// Ends the error message when the permission is missing.
     pub(crate) hint: &'static str,
 }
@@ -71,68 +80,147 @@ pub(crate) fn check(
     state: &ClusterState,
     caller: &Principal,
     origin: Origin,
-    permissions: Vec<Permission>,
+    permissions: &[Permission],
     request_keys: Context,
 ) -> Result<(), Denial> {
     let Some(rights) = policies::rights(state, caller) else {
         return Ok(());
     };
-    let mut context = context(state, caller, origin);
+    let mut context = context(state, caller, Some(origin));
     context.extend(request_keys);
+    let mut allowed = BTreeSet::new();
     for permission in permissions {
-        match &permission.cluster {
-            Some(cluster) => context.insert(CLUSTER_KEY.to_owned(), vec![cluster.clone()]),
-            None => context.remove(CLUSTER_KEY),
-        };
-        let decision = decide(state, caller, &rights, &permission, &context);
-        if decision != Decision::Allowed {
-            return Err(denial(state, caller, &permission, decision));
+        // A request can repeat one name thousands of times, and each check parses a resource policy.
+        let role = permission
+            .execution_role
+            .as_ref()
+            .map(|session| &session.role);
+        let key = (
+            &permission.action,
+            &permission.resource,
+            &permission.cluster,
+            permission.via.map(Service::name),
+            role,
+        );
+        if !allowed.insert(key) || is_allowed_to_execution_role(state, permission)? {
+            continue;
         }
+        decide(state, caller, &rights, permission, &mut context)
+            .map_err(|cause| denial(state, caller, permission, cause))?;
     }
     Ok(())
 }
+
+/// The caller's own permission cannot override a resource policy or a boundary that denies the role.
+fn is_allowed_to_execution_role(
+    state: &ClusterState,
+    permission: &Permission,
+) -> Result<bool, Denial> {
+    let Some(role) = permission.execution_role.clone().map(Principal::Session) else {
+        return Ok(false);
+    };
+    let rights = policies::rights(state, &role).expect("only an operator has unlimited rights");
+    match decide(
+        state,
+        &role,
+        &rights,
+        permission,
+        &mut context(state, &role, None),
+    ) {
+        Err(cause @ (Decision::Denied, policy)) if policy != IDENTITY_POLICY => {
+            Err(denial(state, &role, permission, cause))
+        }
+        decision => Ok(decision.is_ok()),
+    }
+}
+
+/// The decision that was not `Allowed`, and the kind of policy that made it.
+type Cause = (Decision, &'static str);
 
 fn decide(
     state: &ClusterState,
     caller: &Principal,
     rights: &Rights,
     permission: &Permission,
-    context: &Context,
-) -> Decision {
+    context: &mut Context,
+) -> Result<(), Cause> {
     let Permission {
         action,
         resource,
         role,
         cluster,
+        via,
         ..
     } = permission;
     if *role == MinimumRole::Anyone {
-        return Decision::Allowed;
+        return Ok(());
     }
-    let by_policies = |resource: &str| {
-        let request = Request {
-            action,
-            resource,
-            context,
-        };
-        policy::evaluate(&rights.policies, &request)
+    let via =
+        via.map(|service| format!("{}.{}.amazonaws.com", service.name(), state.identity.region));
+    for (key, value) in [(CLUSTER_KEY, cluster.clone()), (VIA_SERVICE_KEY, via)] {
+        context.insert(key.to_owned(), Vec::from_iter(value));
+    }
+    let request = Request {
+        action,
+        resource,
+        context,
     };
-    let mut decision = by_policies(resource);
-    // Policies name a log group with or without its streams.
-    if resource.contains(":log-group:") {
-        decision = decision.max(by_policies(&format!("{resource}:*")));
-    }
-    let by_repository = of_repository(state, caller, (action, resource), context);
-    decision = decision.max(by_repository.unwrap_or(Decision::Nothing));
+    let verdict = resource_policy::verdict(state, caller, &request);
     let clusters = [resource.as_str(), cluster.as_deref().unwrap_or(resource)];
-    let is_granted = rights
-        .grants
-        .iter()
-        .any(|grant| role.is_met_by(grant, state, &clusters));
-    if is_granted || (action == ASSUME_ROLE && is_trusted_by_name(state, caller, resource)) {
-        decision = decision.max(Decision::Allowed);
+    let mut by_identity = evaluate(&rights.policies, &request);
+    if verdict == Verdict::Allows
+        || rights
+            .grants
+            .iter()
+            .any(|grant| role.is_met_by(grant, state, &clusters))
+        || (action == ASSUME_ROLE && is_trusted_by_name(state, caller, resource))
+    {
+        by_identity = by_identity.max(Decision::Allowed);
     }
-    decision
+    let by_resource = match verdict {
+        Verdict::Allows | Verdict::Defers => Decision::Allowed,
+        Verdict::Excludes => Decision::Nothing,
+        Verdict::Denies => Decision::Denied,
+    };
+    let by_limit = |limit: Option<&[Policy]>| {
+        limit.map_or(Decision::Allowed, |policies| evaluate(policies, &request))
+    };
+    let decisions = [
+        (by_identity, IDENTITY_POLICY),
+        (by_resource, RESOURCE_POLICY),
+        (by_limit(rights.boundary.as_deref()), "permissions boundary"),
+        (
+            by_limit(rights.session_policies.as_deref()),
+            "session policy",
+        ),
+    ];
+    let first = |wanted| {
+        decisions
+            .into_iter()
+            .find(|(decision, _)| *decision == wanted)
+    };
+    first(Decision::Denied)
+        .or(first(Decision::Nothing))
+        .map_or(Ok(()), Err)
+}
+
+fn evaluate(policies: &[Policy], request: &Request<'_>) -> Decision {
+    let decision = policy::evaluate(policies, request);
+    if !request.resource.contains(":log-group:") {
+        return decision;
+    }
+    // Policies name a log group with or without its streams.
+    let other = match request.resource.split_once(":log-stream:") {
+        Some((group, _)) => group.to_owned(),
+        None => format!("{}:*", request.resource),
+    };
+    decision.max(policy::evaluate(
+        policies,
+        &Request {
+            resource: &other,
+            ..request.clone()
+        },
+    ))
 }
 
 /// Returns whether a role's trust policy names the caller, and not only the account. No identity policy is needed then.
@@ -147,33 +235,21 @@ fn is_trusted_by_name(state: &ClusterState, caller: &Principal, role: &str) -> b
     })
 }
 
-/// Returns what the policy of a repository says. It allows only to whom it names, and denies also to the account as a whole.
-fn of_repository(
-    state: &ClusterState,
-    caller: &Principal,
-    (action, resource): (&str, &str),
-    context: &Context,
-) -> Option<Decision> {
-    let (_, name) = resource
-        .split_once(":repository/")
-        .filter(|_| action.starts_with("ecr:"))?;
-    let policy: Policy = serde_json::from_str(&Repository::find(state, name).ok()?.policy?).ok()?;
-    let of = |names: &[String]| policy.trusts(Taker { kind: "AWS", names }, action, context);
-    Some(of(&caller.names(state)))
-        .filter(|all| *all == Decision::Denied)
-        .or_else(|| Some(of(&caller.own_names(state))))
-}
-
-fn context(state: &ClusterState, caller: &Principal, origin: Origin) -> Context {
+/// A task's own reads have no origin, and are always encrypted.
+fn context(state: &ClusterState, caller: &Principal, origin: Option<Origin>) -> Context {
     let mut context = Context::new();
     let mut know = |key: &str, values: Vec<String>| {
         context.insert(key.to_owned(), values);
     };
     know(
         "aws:SourceIp",
-        vec![origin.address.ip().to_canonical().to_string()],
+        Vec::from_iter(origin.map(|origin| origin.address.ip().to_canonical().to_string())),
     );
-    know("aws:SecureTransport", vec![origin.secure.to_string()]);
+    know(
+        "aws:SecureTransport",
+        vec![origin.is_none_or(|origin| origin.secure).to_string()],
+    );
+    know("kms:CallerAccount", vec![state.identity.account.clone()]);
     know("aws:PrincipalArn", vec![caller.principal_arn(state)]);
     know("aws:RequestedRegion", vec![state.identity.region.clone()]);
     know("aws:ViaAWSService", vec![false.to_string()]);
@@ -202,7 +278,7 @@ fn denial(
     state: &ClusterState,
     caller: &Principal,
     permission: &Permission,
-    decision: Decision,
+    (decision, policy): Cause,
 ) -> Denial {
     let Permission {
         action,
@@ -212,9 +288,10 @@ fn denial(
     } = permission;
     let is_explicit = decision == Decision::Denied;
     let reason = if is_explicit {
-        "with an explicit deny in an identity-based policy".to_owned()
+        let article = if policy == IDENTITY_POLICY { "an" } else { "a" };
+        format!("with an explicit deny in {article} {policy}")
     } else {
-        format!("because no identity-based policy allows the {action} action")
+        format!("because no {policy} allows the {action} action")
     };
     let user = caller.arn(state);
     Denial {

@@ -15,10 +15,14 @@ use roadstead_core::{ClusterState, arn, document};
 pub(crate) struct Rights {
     pub(super) policies: Vec<Policy>,
     pub(super) grants: Vec<Grant>,
+    /// Where present, these must also allow each action.
+    pub(super) boundary: Option<Vec<Policy>>,
+    pub(super) session_policies: Option<Vec<Policy>>,
 }
 
 /// Returns `None` for an operator, who may do everything. A document that cannot be parsed allows nothing.
 pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Rights> {
+    let boundary = |arn: &String| parse(state, std::iter::empty(), std::iter::once(arn));
     let rights = match principal {
         Principal::Operator(_) => return None,
         Principal::User(name) => {
@@ -30,17 +34,22 @@ pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Righ
                     user.attached_policies.iter(),
                 ),
                 grants: user.grants,
+                boundary: user.permissions_boundary.as_ref().map(boundary),
+                session_policies: None,
             })
         }
-        Principal::Session(_) => principal.role(state).map(|role| Rights {
+        Principal::Session(session) => principal.role(state).map(|role| Rights {
             policies: of_role(state, role),
             grants: Vec::new(),
+            boundary: role.permissions_boundary.as_ref().map(boundary),
+            session_policies: (session.policy.is_some() || !session.policy_arns.is_empty())
+                .then(|| parse(state, session.policy.iter(), session.policy_arns.iter())),
         }),
     };
     Some(rights.unwrap_or_default())
 }
 
-pub(crate) fn of_role(state: &ClusterState, role: &Role) -> Vec<Policy> {
+fn of_role(state: &ClusterState, role: &Role) -> Vec<Policy> {
     parse(
         state,
         role.inline_policies.values(),

@@ -2,7 +2,7 @@
 
 pub(super) mod acm;
 pub(super) mod application_autoscaling;
-mod autoscaling;
+pub(super) mod autoscaling;
 pub(super) mod cloud_map;
 pub(super) mod cloudwatch;
 pub(super) mod code_deploy;
@@ -13,6 +13,7 @@ pub(crate) mod ecr;
 pub(crate) mod ecs;
 pub(super) mod elb;
 pub(super) mod iam;
+mod kms;
 pub(super) mod logs;
 pub(super) mod metric_data;
 pub(super) mod route53;
@@ -20,6 +21,7 @@ pub(super) mod secretsmanager;
 pub(super) mod ssm;
 pub(crate) mod sts;
 pub(super) mod tags;
+pub(super) mod waf;
 
 use crate::api::table::Sections;
 
@@ -49,6 +51,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     logs::OPERATIONS,
     secretsmanager::OPERATIONS,
     secretsmanager::settings::OPERATIONS,
+    secretsmanager::policy::OPERATIONS,
     secretsmanager::secret::several::OPERATIONS,
     ssm::OPERATIONS,
     ssm::parameter::tag::OPERATIONS,
@@ -66,4 +69,6 @@ pub(super) static OPERATIONS: &[Sections] = &[
     route53::OPERATIONS,
     code_deploy::OPERATIONS,
     autoscaling::OPERATIONS,
+    waf::OPERATIONS,
+    kms::OPERATIONS,
 ];

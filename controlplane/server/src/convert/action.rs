@@ -5,15 +5,28 @@ use roadstead_core::arn::Arns;
 use roadstead_core::state::load_balancer::{Action, FixedResponse, Forward, Redirect};
 use roadstead_proto::elb;
 
-use super::{count, name, setting};
+use super::{count, login, name, setting};
 
 /// ELB's default for group stickiness, when it is enabled without a duration.
 const STICKINESS: i32 = 3600;
 
-/// Describes an action.
-pub(super) fn to_proto(arns: &Arns, action: &Action) -> elb::Action {
+/// Describes an action, after its login if it has one.
+pub(super) fn to_proto(arns: &Arns, action: &Action) -> Vec<elb::Action> {
+    action
+        .login()
+        .map(login::to_proto)
+        .into_iter()
+        .chain([final_action(arns, action)])
+        .collect()
+}
+
+fn final_action(arns: &Arns, action: &Action) -> elb::Action {
     let empty = elb::Action::default();
     match action {
+        Action::Authenticate { login, then } => elb::Action {
+            order: Some(login.orders[1]),
+            ..final_action(arns, then)
+        },
         Action::Forward { groups, stickiness } => elb::Action {
             r#type: Some("forward".to_owned()),
             target_group_arn: match groups.as_slice() {
@@ -71,8 +84,7 @@ fn tuple(arns: &Arns, forward: &Forward) -> elb::TargetGroupTuple {
     }
 }
 
-/// Reads the actions of a listener or a rule: exactly one, which makes its order none. What no action may be is refused
-/// before it takes up room in the log.
+/// Reads and validates the actions of a listener or a rule, other than a login. There must be exactly one.
 pub(crate) fn from_proto(actions: &[elb::Action]) -> Result<Action, Rejection> {
     let [action] = actions else {
         return Err(Rejection::validation(
@@ -111,11 +123,16 @@ pub(crate) fn from_proto(actions: &[elb::Action]) -> Result<Action, Rejection> {
     Ok(read)
 }
 
-fn check_alone(action: &elb::Action) -> Result<(), Rejection> {
+pub(crate) fn check_alone(action: &elb::Action) -> Result<(), Rejection> {
     setting::check_alone(
         "action type",
         action.r#type.as_deref().unwrap_or_default(),
         &[
+            setting::of(
+                login::ACTION_TYPE,
+                "authenticateOidcConfig",
+                &action.authenticate_oidc_config,
+            ),
             setting::of("forward", "targetGroupArn", &action.target_group_arn),
             setting::of("forward", "forwardConfig", &action.forward_config),
             setting::of("redirect", "redirectConfig", &action.redirect_config),

@@ -1,7 +1,7 @@
 //! What rules ask of a request.
 
 use roadstead_core::Rejection;
-use roadstead_core::state::load_balancer::{Condition, QueryParameter};
+use roadstead_core::state::load_balancer::{Condition, QueryParameter, RegexSubject};
 use roadstead_proto::elb;
 
 use super::setting;
@@ -16,16 +16,23 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
         Condition::HostHeader(values) => {
             let values = values.clone();
             described.values.clone_from(&values);
-            described.host_header_config = Some(elb::HostHeaderConditionConfig { values });
+            described.host_header_config = Some(elb::HostHeaderConditionConfig {
+                values,
+                regex_values: Vec::new(),
+            });
         }
         Condition::PathPattern(values) => {
             let values = values.clone();
             described.values.clone_from(&values);
-            described.path_pattern_config = Some(elb::PathPatternConditionConfig { values });
+            described.path_pattern_config = Some(elb::PathPatternConditionConfig {
+                values,
+                regex_values: Vec::new(),
+            });
         }
         Condition::HttpHeader { name, values } => {
             described.http_header_config = Some(elb::HttpHeaderConditionConfig {
                 http_header_name: Some(name.clone()),
+                regex_values: Vec::new(),
                 values: values.clone(),
             });
         }
@@ -43,6 +50,30 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
                 values: values.collect(),
             });
         }
+        Condition::Regex { subject, values } => {
+            let (regex_values, values) = (values.clone(), Vec::new());
+            match subject {
+                RegexSubject::Host => {
+                    described.host_header_config = Some(elb::HostHeaderConditionConfig {
+                        values,
+                        regex_values,
+                    });
+                }
+                RegexSubject::Path => {
+                    described.path_pattern_config = Some(elb::PathPatternConditionConfig {
+                        values,
+                        regex_values,
+                    });
+                }
+                RegexSubject::Header(name) => {
+                    described.http_header_config = Some(elb::HttpHeaderConditionConfig {
+                        http_header_name: Some(name.clone()),
+                        values,
+                        regex_values,
+                    });
+                }
+            }
+        }
         Condition::SourceIp(values) => {
             let values = values.clone();
             described.source_ip_config = Some(elb::SourceIpConditionConfig { values });
@@ -55,6 +86,39 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
 pub(super) fn from_proto(condition: &elb::RuleCondition) -> Result<Condition, Rejection> {
     let field = condition.field.as_deref().unwrap_or_default();
     check_alone(field, condition)?;
+    let plain = without_regexes(field, condition)?;
+    let host = condition
+        .host_header_config
+        .as_ref()
+        .map(|config| &config.regex_values);
+    let path = condition
+        .path_pattern_config
+        .as_ref()
+        .map(|config| &config.regex_values);
+    let header = condition
+        .http_header_config
+        .as_ref()
+        .map(|config| &config.regex_values);
+    let values = either(
+        field,
+        &condition.regex_values,
+        host.or(path).or(header).map(Vec::as_slice),
+    )?;
+    let subject = match plain {
+        plain if values.is_empty() => return Ok(plain),
+        Condition::HostHeader(patterns) if patterns.is_empty() => RegexSubject::Host,
+        Condition::PathPattern(patterns) if patterns.is_empty() => RegexSubject::Path,
+        Condition::HttpHeader { name, values } if values.is_empty() => RegexSubject::Header(name),
+        _ => {
+            return Err(Rejection::validation(
+                "RegexValues need a host-header, path-pattern or http-header condition without Values",
+            ));
+        }
+    };
+    Ok(Condition::Regex { subject, values })
+}
+
+fn without_regexes(field: &str, condition: &elb::RuleCondition) -> Result<Condition, Rejection> {
     Ok(match field {
         "host-header" => {
             let config = condition.host_header_config.as_ref();

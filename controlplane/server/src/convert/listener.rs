@@ -4,11 +4,11 @@ use roadstead_core::Rejection;
 use roadstead_core::arn::Arns;
 use roadstead_core::id::RuleId;
 use roadstead_core::state::load_balancer::{
-    Condition, Listener, LoadBalancer, Rule, check_conditions,
+    Action, Condition, Listener, LoadBalancer, Rule, check_conditions, check_regex,
 };
 use roadstead_proto::elb;
 
-use super::{action, condition, listener_attribute, protocol, seconds};
+use super::{action, condition, listener_attribute, protocol, seconds, transform};
 
 /// Describes a load balancer.
 pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> elb::LoadBalancer {
@@ -61,7 +61,7 @@ pub(crate) fn to_proto(arns: &Arns, listener: &Listener) -> elb::Listener {
         load_balancer_arn: Some(arns.load_balancer(&listener.id.load_balancer)),
         port: Some(i32::from(listener.port)),
         protocol: Some(listener.protocol.name().to_owned()),
-        default_actions: vec![action::to_proto(arns, &listener.default)],
+        default_actions: action::to_proto(arns, &listener.default),
         certificates: default.collect(),
         mutual_authentication: protocol::mutual_authentication(&listener.protocol),
         attributes: listener_attribute::to_proto(&listener.attributes),
@@ -84,7 +84,8 @@ pub(crate) fn rules_to_proto(arns: &Arns, listener: &Listener) -> Vec<elb::Rule>
         rule_arn: Some(arns.rule(&listener.id, &own)),
         priority: Some("default".to_owned()),
         conditions: Vec::new(),
-        actions: vec![action::to_proto(arns, &listener.default)],
+        actions: action::to_proto(arns, &listener.default),
+        transforms: Vec::new(),
         is_default: Some(true),
     });
     rules
@@ -101,17 +102,22 @@ pub(crate) fn rule_to_proto(
         rule_arn: Some(arns.rule(&listener.id, id)),
         priority: Some(rule.priority.to_string()),
         conditions: rule.conditions.iter().map(condition::to_proto).collect(),
-        actions: vec![action::to_proto(arns, &rule.action)],
+        actions: action::to_proto(arns, &rule.action),
+        transforms: rule.transforms.iter().map(transform::to_proto).collect(),
         is_default: Some(false),
     }
 }
 
 /// Reads a rule.
-pub(crate) fn rule_from_request(request: &elb::CreateRuleRequest) -> Result<Rule, Rejection> {
+pub(crate) fn rule_from_request(
+    request: &elb::CreateRuleRequest,
+    action: Action,
+) -> Result<Rule, Rejection> {
     Ok(Rule {
         priority: priority(request.priority)?,
         conditions: conditions(&request.conditions)?,
-        action: action::from_proto(&request.actions)?,
+        action,
+        transforms: transform::from_proto(&request.transforms)?,
         tags: request.tags.iter().map(pair).collect(),
     })
 }
@@ -132,5 +138,12 @@ pub(crate) fn conditions(given: &[elb::RuleCondition]) -> Result<Vec<Condition>,
     let conditions = given.iter().map(condition::from_proto);
     let conditions = conditions.collect::<Result<Vec<_>, _>>()?;
     check_conditions(&conditions)?;
+    for condition in &conditions {
+        if let Condition::Regex { values, .. } = condition {
+            values
+                .iter()
+                .try_for_each(|pattern| check_regex(pattern).map(drop))?;
+        }
+    }
     Ok(conditions)
 }

@@ -84,6 +84,7 @@ pub(crate) fn parameter(
         name: Some(parameter.written.clone()),
         r#type: Some(kind_name(parameter.kind)),
         value,
+        selector: None,
         version: Some(parameter.version.into()),
         last_modified_date: Some(seconds(parameter.changed_at)),
         arn: Some(state.arns().parameter(name)),

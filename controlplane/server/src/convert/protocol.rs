@@ -70,6 +70,8 @@ impl Wanted<'_> {
         match self.protocol {
             None | Some("HTTP") => self.plain(ListenerProtocol::Http),
             Some("TCP") => self.plain(ListenerProtocol::Tcp),
+            Some("UDP") => self.plain(ListenerProtocol::Udp),
+            Some("TCP_UDP") => self.plain(ListenerProtocol::TcpUdp),
             Some(name @ ("HTTPS" | "TLS")) => secured(
                 name,
                 Tls {
@@ -88,17 +90,6 @@ impl Wanted<'_> {
     ) -> Result<Option<ListenerProtocol>, Rejection> {
         let protocol = self.protocol.unwrap_or(known.name());
         match (protocol, known) {
-            ("HTTP", _) => {
-                let plain = self.plain(ListenerProtocol::Http)?;
-                Ok((plain != *known).then_some(plain))
-            }
-            ("TCP", _) => {
-                let plain = self.plain(ListenerProtocol::Tcp)?;
-                Ok((plain != *known).then_some(plain))
-            }
-            ("HTTPS" | "TLS", ListenerProtocol::Http | ListenerProtocol::Tcp) => {
-                self.create().map(Some)
-            }
             ("HTTPS" | "TLS", ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls)) => {
                 let mut changed = tls.clone();
                 if !self.certificates.is_empty() {
@@ -114,7 +105,14 @@ impl Wanted<'_> {
                 }
                 Ok(Some(secured(protocol, changed)?).filter(|changed| changed != known))
             }
-            (other, _) => Err(unknown(other)),
+            _ => Ok(Some(
+                Self {
+                    protocol: Some(protocol),
+                    ..self
+                }
+                .create()?,
+            )
+            .filter(|changed| changed != known)),
         }
     }
 
@@ -177,7 +175,7 @@ fn secured(protocol: &str, tls: Tls) -> Result<ListenerProtocol, Rejection> {
 
 fn unknown(protocol: &str) -> Rejection {
     Rejection::validation(format!(
-        "protocol '{protocol}' is not supported; use HTTP, HTTPS, TCP or TLS"
+        "protocol '{protocol}' is not supported; use HTTP, HTTPS, TCP, TLS, UDP or TCP_UDP"
     ))
 }
 
@@ -218,7 +216,7 @@ mod tests {
         let https_wanted = wanted(Some("HTTPS"), &certificates);
         assert_eq!(https_wanted.create().unwrap(), https(&["a"]));
         for (refused, names) in [
-            (wanted(Some("UDP"), &[]), "UDP"),
+            (wanted(Some("QUIC"), &[]), "QUIC"),
             (wanted(Some("TCP"), &certificates), "HTTPS"),
             (wanted(Some("HTTP"), &certificates), "HTTPS"),
             (

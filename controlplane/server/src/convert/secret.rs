@@ -19,6 +19,7 @@ pub(crate) fn description(state: &ClusterState, secret: &Secret) -> DescribeSecr
         created_date: Some(seconds(secret.created_at)),
         last_changed_date: Some(seconds(secret.changed_at)),
         version_ids_to_stages: versions(secret),
+        kms_key_id: secret.kms_key_id.clone(),
         deleted_date: secret.delete_at.map(seconds),
         tags: tags(secret),
     }
@@ -33,6 +34,7 @@ pub(crate) fn entry(state: &ClusterState, secret: &Secret) -> SecretListEntry {
         created_date: Some(seconds(secret.created_at)),
         last_changed_date: Some(seconds(secret.changed_at)),
         secret_versions_to_stages: versions(secret),
+        kms_key_id: secret.kms_key_id.clone(),
         tags: tags(secret),
     }
 }

@@ -22,19 +22,23 @@ pub(crate) fn spec_for(
     match protocol {
         None | Some("HTTP") => Ok(default_spec(protocol_version(version)?)),
         Some("HTTPS") => Ok(https_spec(protocol_version(version)?)),
-        Some("TCP") if version.is_none() => Ok(tcp_spec()),
-        Some("TCP") => Err(Rejection::validation(
-            "protocolVersion goes with protocol HTTP or HTTPS, not TCP",
-        )),
+        Some(name @ ("TCP" | "UDP" | "TCP_UDP")) if version.is_some() => {
+            Err(Rejection::validation(format!(
+                "protocolVersion goes with protocol HTTP or HTTPS, not {name}"
+            )))
+        }
+        Some("TCP") => Ok(network_spec(TargetProtocol::Tcp)),
+        Some("UDP") => Ok(network_spec(TargetProtocol::Udp)),
+        Some("TCP_UDP") => Ok(network_spec(TargetProtocol::TcpUdp)),
         Some(other) => Err(Rejection::validation(format!(
-            "protocol '{other}' is not supported; use HTTP, HTTPS or TCP"
+            "protocol '{other}' is not supported; use HTTP, HTTPS, TCP, UDP or TCP_UDP"
         ))),
     }
 }
 
-fn tcp_spec() -> TargetGroupSpec {
+fn network_spec(protocol: TargetProtocol) -> TargetGroupSpec {
     let mut spec = default_spec(ProtocolVersion::Http1);
-    spec.protocol = TargetProtocol::Tcp;
+    spec.protocol = protocol;
     spec.health_check.protocol = HealthCheckProtocol::Tcp;
     spec.health_check.timeout = 10;
     spec
@@ -234,7 +238,10 @@ pub(crate) fn to_proto(state: &ClusterState, group: &TargetGroup) -> elb::Target
         health_check_timeout_seconds: Some(count(check.timeout)),
         healthy_threshold_count: Some(count(check.healthy_threshold)),
         unhealthy_threshold_count: Some(count(check.unhealthy_threshold)),
-        protocol_version: (group.spec.protocol != TargetProtocol::Tcp)
+        protocol_version: group
+            .spec
+            .protocol
+            .is_http()
             .then(|| group.spec.protocol_version.name().to_owned()),
         health_check_protocol: Some(check.protocol.name().to_owned()),
         matcher: Some(matcher),
@@ -334,7 +341,11 @@ mod tests {
         assert_eq!(of("HTTPS", Some("GRPC")), ("HTTPS", "HTTPS", 5, 12));
         assert_eq!(of("TCP", None), ("TCP", "TCP", 10, 200));
         assert_eq!(spec_for(None, None), spec_for(Some("HTTP"), None));
-        for (protocol, version) in [("TCP", Some("HTTP1")), ("UDP", None), ("HTTPS", Some("1"))] {
+        for (protocol, version) in [
+            ("TCP", Some("HTTP1")),
+            ("GENEVE", None),
+            ("HTTPS", Some("1")),
+        ] {
             assert!(spec_for(Some(protocol), version).is_err(), "{protocol}");
         }
     }
@@ -359,6 +370,7 @@ mod tests {
     #[test]
     fn a_target_stands_as_its_load_balancers_say_while_it_is_asked() {
         let serving = Target {
+            udp_port: None,
             task: TaskId::new("0123456789abcdef"),
             address: "127.0.0.1".to_owned(),
             port: 8080,

@@ -115,12 +115,7 @@ fn told(status: StatusCode, value: &Value) -> Response<Vec<u8>> {
 
 async fn credentials(api: &Api, state: &ClusterState, asking: &Asking<'_>) -> Option<Value> {
     let role = role_of(state, asking.task, asking.definition)?;
-    let session = Session {
-        role: role.name.clone(),
-        role_id: role.id.clone(),
-        name: asking.task.id.to_string(),
-        tags: Vec::new(),
-    };
+    let session = Session::new(role, asking.task.id.to_string());
     let made = sts::make(api, session, CREDENTIALS_VALID).await.ok()?;
     Some(json!({
         "RoleArn": state.arns().role(&role.path, &role.name),

@@ -15,14 +15,15 @@ use roadstead_core::ClusterState;
 use roadstead_core::document::vpc::derived_id;
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{Member, nodes};
+use roadstead_core::resources::Protocol;
 use roadstead_core::state::container_instance::InstanceStatus;
-use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_core::state::service::{Service, ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::task_definition::NetworkMode;
 use roadstead_proto::agent::security_group_rule::Peer;
 use roadstead_proto::agent::{GuardedTask, SecurityGroup, SecurityGroupRule, Vpc};
 
 use super::report;
-use in_force::{TCP, WHOLE_VPC, in_force};
+use in_force::{TCP, UDP, WHOLE_VPC, in_force};
 
 pub(super) struct SecurityGroups {
     default: String,
@@ -170,18 +171,19 @@ impl SecurityGroups {
         let unknown = unknown.map(|id| format!("Service {name} names security group {id:?}, which does not exist; the default group acts in its place."));
         let subnets = service.spec.settings.subnets();
         let groups = Vec::from_iter(self.effective(self.subnets.vpc(subnets), named));
-        let ports = service
-            .spec
-            .load_balancers
-            .iter()
-            .map(|one| one.container_port);
-        let closed = ports.filter(|port| {
-            !self.load_balancers.is_empty() && !self.lets_load_balancers_in(&groups, *port)
+        let ports = service.spec.load_balancers.iter().flat_map(|balancer| {
+            transports(state, balancer)
+                .iter()
+                .map(|transport| (*transport, balancer.container_port))
         });
-        let closed = closed.map(|port| {
+        let closed = ports.filter(|(transport, port)| {
+            !self.load_balancers.is_empty()
+                && !self.lets_load_balancers_in(&groups, *transport, *port)
+        });
+        let closed = closed.map(|(transport, port)| {
             format!(
-                "No security group of service {name} ({}) lets load balancers in on TCP {port}. Add an ingress rule from the load balancer's group.",
-                groups.join(", ")
+                "No security group of service {name} ({}) lets load balancers in on {} {port}. Add an ingress rule from the load balancer's group.",
+                groups.join(", "), transport_name(transport)
             )
         });
         unknown
@@ -194,11 +196,15 @@ impl SecurityGroups {
             .collect()
     }
 
-    fn lets_load_balancers_in(&self, groups: &[String], port: u16) -> bool {
+    fn lets_load_balancers_in(&self, groups: &[String], transport: Protocol, port: u16) -> bool {
+        let number = match transport {
+            Protocol::Tcp => TCP,
+            Protocol::Udp => UDP,
+        };
         let rules = groups.iter().filter_map(|id| self.rules.get(id)).flatten();
         let mut rules = rules.filter(|rule| {
             let has_port =
-                rule.protocol() == TCP && (rule.from()..=rule.to()).contains(&port.into());
+                rule.protocol() == number && (rule.from()..=rule.to()).contains(&port.into());
             !rule.egress && (rule.protocol.is_none() || has_port)
         });
         rules.any(|rule| {
@@ -236,6 +242,21 @@ impl SecurityGroups {
             }
         });
         known.chain(named.is_empty().then(default)).collect()
+    }
+}
+
+/// Returns the protocols with which load balancers reach a service's port.
+fn transports(state: &ClusterState, balancer: &ServiceLoadBalancer) -> &'static [Protocol] {
+    state
+        .target_groups
+        .get(&balancer.target_group)
+        .map_or(&[Protocol::Tcp], |group| group.spec.protocol.transports())
+}
+
+fn transport_name(transport: Protocol) -> &'static str {
+    match transport {
+        Protocol::Tcp => "TCP",
+        Protocol::Udp => "UDP",
     }
 }
 

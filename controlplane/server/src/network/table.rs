@@ -33,6 +33,7 @@ pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
     {
         if let Some(own) = host.and_then(|host| own_address(state, &host, target)) {
             (target.address, target.port) = own;
+            target.udp_port = 0;
         } else if let Some(port) = published_health_check_port(state, target) {
             target.health_check_port = port.into();
         }
@@ -48,7 +49,7 @@ fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<
     let task = state.tasks.get(&TaskId::new(&target.target_id))?;
     task.containers
         .iter()
-        .find_map(|container| task.host_port(&container.name, port))
+        .find_map(|container| task.host_port(&container.name, Protocol::Tcp, port))
 }
 
 /// Returns the task's own address and port, where the node's host reaches them.
@@ -56,8 +57,11 @@ fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(
     let task = state.tasks.get(&TaskId::new(&target.target_id))?;
     let address = task.assigned_address?;
     let mut bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
-    let binding = bindings
-        .find(|one| one.protocol == Protocol::Tcp && u32::from(one.host_port) == target.port)?;
+    let published = match target.udp_port {
+        0 => (Protocol::Tcp, target.port),
+        port => (Protocol::Udp, port),
+    };
+    let binding = bindings.find(|one| (one.protocol, u32::from(one.host_port)) == published)?;
     let host = state.member(&task.container_instance)?;
     state
         .reaches_directly(from, &host)

@@ -49,10 +49,19 @@ impl<'a> Translations<'a> {
         let state = self.state;
         let mut all = Vec::new();
         if let Some(node) = self.nodes.nearest(host) {
-            let ports = state.listeners.values().map(|listener| listener.port);
-            all.extend(ports.map(|port| {
-                translation(Protocol::Tcp, (host.subnet.listeners(), port), (node, port))
-            }));
+            for listener in state.listeners.values() {
+                let (from, to) = (
+                    (host.subnet.listeners(), listener.port),
+                    (node, listener.port),
+                );
+                all.extend(
+                    listener
+                        .protocol
+                        .transports()
+                        .iter()
+                        .map(|transport| translation(*transport, from, to)),
+                );
+            }
         }
         for (other, ports) in &self.ports {
             let is_direct = state.reaches_directly(host, other);

@@ -61,6 +61,10 @@ impl Formats {
         formats
     }
 
+    pub(super) fn has_before(&self, format: u32) -> bool {
+        self.0.lock().values().any(|older| *older < format)
+    }
+
     pub(super) fn has_older(&self) -> bool {
         !self.0.lock().is_empty()
     }

@@ -273,9 +273,9 @@ impl Node {
         self.servers.clone()
     }
 
-    /// Returns whether another member reads only an older stored format.
-    pub(crate) fn has_older_member(&self) -> bool {
-        self.formats.has_older()
+    /// Returns whether another member reads only stored formats that are older than this one.
+    pub(crate) fn has_member_before_format(&self, format: u32) -> bool {
+        self.formats.has_before(format)
     }
 
     /// Returns this server's number among the members.

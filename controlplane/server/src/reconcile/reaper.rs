@@ -86,6 +86,7 @@ fn forget(
             due: secret.delete_at,
         })
         .collect();
+    commands.extend(roadstead_core::document::kms::due_deletions(state, now));
     let task_definitions = state.unused_task_definitions();
     if !tasks.is_empty()
         || !services.is_empty()

@@ -14,6 +14,7 @@ use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_store::blobs::{Chunks, Draft};
 use tokio::time::timeout;
 
+use super::manifest::Manifest;
 use super::{Registry, unavailable};
 use crate::disk;
 use crate::error::Refusal;
@@ -67,6 +68,39 @@ impl Registry {
         self.keep(draft).await
     }
 
+    /// Checks a draft against a digest. The result is named with that digest's algorithm.
+    pub(super) async fn verified(
+        &self,
+        mut draft: Draft,
+        expected: &Digest,
+    ) -> Result<Draft, Refusal> {
+        if expected.is_sha512() {
+            if self.node.has_member_before_format(12) {
+                return Err(Rejection::invalid(
+                    "An older server cannot store sha512 digests. Upgrade all servers first.",
+                )
+                .into());
+            }
+            draft = draft
+                .into_sha512()
+                .await
+                .map_err(|error| self.cannot("read a blob", &error))?;
+        }
+        check_digest(&draft, expected)?;
+        Ok(draft)
+    }
+
+    pub(super) async fn keep_manifest(&self, manifest: &Manifest) -> Result<Digest, Refusal> {
+        let draft = self
+            .receive(
+                manifest.bytes.len() as u64,
+                stream::iter([Ok(manifest.bytes.clone())]).boxed(),
+            )
+            .await?;
+        self.keep(self.verified(draft, &manifest.digest).await?)
+            .await
+    }
+
     /// Writes at most so many bytes into a draft.
     pub(super) async fn receive(&self, size: u64, chunks: Chunks) -> Result<Draft, Refusal> {
         check_size(size)?;
@@ -101,7 +135,7 @@ impl Registry {
         let draft = self
             .receive(size, self.read_from(blob.clone(), 0..size, from))
             .await?;
-        check_digest(&draft, &blob.digest)?;
+        let draft = self.verified(draft, &blob.digest).await?;
         self.commit(draft, blob).await
     }
 
@@ -276,13 +310,14 @@ impl Reading {
     }
 }
 
-pub(super) fn check_digest(draft: &Draft, expected: &Digest) -> Result<(), Rejection> {
+fn check_digest(draft: &Draft, expected: &Digest) -> Result<(), Rejection> {
     if draft.hex == expected.hex() {
         return Ok(());
     }
     let message = format!(
-        "The {} bytes that have come have the digest sha256:{}, and not {expected}.",
-        draft.size, draft.hex
+        "The {} bytes that have come have the digest {}, and not {expected}.",
+        draft.size,
+        Digest::of_hex(&draft.hex)?
     );
     Err(Rejection::new(Exception::InvalidLayerException, message))
 }

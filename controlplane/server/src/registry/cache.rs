@@ -23,7 +23,6 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::blobs::check_digest;
 use super::manifest::{MEDIA_TYPES, Manifest};
 use super::{Registry, unavailable};
 use crate::clock;
@@ -219,7 +218,7 @@ impl Registry {
                     opened.map_err(|error| upstream.failed(&error))?.stream,
                 )
                 .await?;
-            check_digest(&draft, &digest)?;
+            let draft = self.verified(draft, &digest).await?;
             self.keep(draft).await?;
         }
         self.change(RepositoryChange::Link(digest).of(repository))
@@ -293,7 +292,7 @@ impl Upstream {
                 &MEDIA_TYPES,
             ))
             .await?;
-        let mut manifest = Manifest::parse(bytes, None)?;
+        let mut manifest = Manifest::parse(bytes, None)?.with_algorithm_of(digest)?;
         manifest.image.is_cached = true;
         Ok(manifest)
     }

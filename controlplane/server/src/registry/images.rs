@@ -83,10 +83,10 @@ impl Registry {
         state: &ClusterState,
         digest: &Digest,
     ) -> Result<Manifest, Refusal> {
-        Ok(Manifest::parse(
-            self.read_whole(state, digest).await?,
-            None,
-        )?)
+        Ok(
+            Manifest::parse(self.read_whole(state, digest).await?, None)?
+                .with_algorithm_of(digest)?,
+        )
     }
 
     pub(super) async fn put_image(
@@ -123,7 +123,7 @@ impl Registry {
             repository.scanning.scan_on_push || state.registry.settings.refused_severity.is_some();
         image.scan = (is_scanned && image.is_runnable).then_some(Scan::Pending);
         let may_move = tag.as_ref().is_some_and(|tag| repository.may_move(tag));
-        let digest = Box::pin(self.keep_bytes(manifest.bytes.clone())).await?;
+        let digest = Box::pin(self.keep_manifest(manifest)).await?;
         self.change(
             RepositoryChange::PutImage {
                 digest,

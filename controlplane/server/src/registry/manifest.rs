@@ -10,7 +10,7 @@ use oci_client::manifest::{
 use roadstead_core::Rejection;
 use roadstead_core::registry::Digest;
 use roadstead_core::state::registry::{Child, Image};
-use roadstead_store::blobs::sha256;
+use roadstead_store::blobs::{sha256, sha512};
 use serde::Deserialize;
 
 /// What the distribution specification asks registries to take.
@@ -131,6 +131,14 @@ impl Manifest {
             blobs,
             annotations: document.annotations,
         })
+    }
+
+    /// Names the manifest with the algorithm of the digest by which a client refers to it.
+    pub(crate) fn with_algorithm_of(mut self, digest: &Digest) -> Result<Self, Rejection> {
+        if digest.is_sha512() {
+            self.digest = Digest::of_hex(&sha512(&self.bytes))?;
+        }
+        Ok(self)
     }
 }
 

@@ -10,7 +10,7 @@ use roadstead_proto::raft::{ContinueUploadRequest, UploadChunk};
 use roadstead_store::blobs::{Appended, sha256};
 
 use super::Registry;
-use super::blobs::{check_digest, check_size};
+use super::blobs::check_size;
 use super::images::for_push;
 use crate::error::Refusal;
 use crate::id;
@@ -124,7 +124,7 @@ impl Upload<'_> {
             },
             Step::Finish(digest) => {
                 let draft = registry.disk.finish_upload(&file).await.map_err(failed)?;
-                check_digest(&draft, &digest.parse()?)?;
+                let draft = registry.verified(draft, &digest.parse()?).await?;
                 let digest = registry.keep(draft).await?;
                 registry
                     .change(RepositoryChange::Link(digest).of(self.repository))

@@ -145,9 +145,9 @@ async fn value(
     let source = state.value_source(value_from);
     let source = source.map_err(|missing| Failure::Missing(missing.to_string()))?;
     let (value, name, json_key) = match source {
-        Source::Parameter { name, parameter } => {
+        Source::Parameter { name, value } => {
             let sealed_as = sealing::parameter(name);
-            let value = sealing.open(&sealed_as, &parameter.value).await?;
+            let value = sealing.open(&sealed_as, value).await?;
             (value, format!("parameter {name}"), None)
         }
         Source::Secret {

@@ -18,6 +18,7 @@ use tracing::{info, warn};
 use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
 use super::load_balancer_convert as convert;
+use super::load_balancer_filters as filters;
 use super::load_balancer_sharing as sharing;
 use crate::access::caller;
 use crate::error;
@@ -155,7 +156,10 @@ impl<L: Log> Session<L> {
                 self.sent = current;
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;
+                    filters::add_logins(&mut table, &state, sealing).await?;
                 }
+                filters::add_web_acls(&mut table, &state);
+                filters::add_fallback_rules(&mut table);
                 network::table::adapt(&mut table, &state, &self.id);
                 let sent = self.tables.send(table).await;
                 sent.map_err(|_| Status::cancelled("the load balancer has hung up"))?;

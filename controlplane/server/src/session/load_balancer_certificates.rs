@@ -89,9 +89,10 @@ fn leave_out(table: &mut Table, lost: &BTreeSet<String>) {
     for listener in &mut table.listeners {
         listener.certificate_arns.retain(|arn| !lost.contains(arn));
     }
-    table
-        .listeners
-        .retain(|listener| listener.protocol != "HTTPS" || !listener.certificate_arns.is_empty());
+    table.listeners.retain(|listener| {
+        !matches!(listener.protocol.as_str(), "HTTPS" | "TLS")
+            || !listener.certificate_arns.is_empty()
+    });
 }
 
 #[cfg(test)]

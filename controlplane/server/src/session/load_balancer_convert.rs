@@ -39,6 +39,7 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
                 idle_timeout_seconds: idle_timeout(state, one).unwrap_or(0),
                 ..listener(&arns, &weights.in_force(one))
             })
+            .flat_map(split_by_transport)
             .collect(),
         target_groups: targets::groups(state)
             .into_iter()
@@ -48,6 +49,18 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
         region: state.identity.region.clone(),
         ..lb::Table::default()
     }
+}
+
+fn split_by_transport(listener: lb::Listener) -> Vec<lb::Listener> {
+    if listener.protocol != ListenerProtocol::TcpUdp.name() {
+        return vec![listener];
+    }
+    ["TCP", "UDP"]
+        .map(|protocol| lb::Listener {
+            protocol: protocol.to_owned(),
+            ..listener.clone()
+        })
+        .into()
 }
 
 /// Adds the zones, and the answers to the challenges of certificate authorities.
@@ -129,7 +142,10 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
     ));
     let certificates = listener.protocol.certificates().iter();
     let client_authority = match &listener.protocol {
-        ListenerProtocol::Http | ListenerProtocol::Tcp => None,
+        ListenerProtocol::Http
+        | ListenerProtocol::Tcp
+        | ListenerProtocol::Udp
+        | ListenerProtocol::TcpUdp => None,
         ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls) => tls.client_authority.clone(),
     };
     let attributes = &listener.attributes;
@@ -163,6 +179,7 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         target_id: target.task.to_string(),
         address: target.address,
         port: u32::from(target.port),
+        udp_port: target.udp_port.map_or(0, u32::from),
         draining: target.draining_until.is_some(),
         suspect: target.suspect,
         zone: target.zone,
@@ -206,7 +223,13 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         requests_per_target: spec.capacity.requests_per_target,
         waiting: spec.capacity.waiting,
         waiting_seconds: spec.capacity.waiting_seconds,
-        protocol: spec.protocol.name().to_owned(),
+        // Nodes learn of UDP from the listener.
+        protocol: if spec.protocol.is_http() {
+            spec.protocol.name()
+        } else {
+            "TCP"
+        }
+        .to_owned(),
         protocol_version: spec.protocol_version.name().to_owned(),
         proxy_protocol_version: spec.proxy_protocol.version(),
         prefers_own_zone: spec.prefers_own_zone,

@@ -1,7 +1,7 @@
 //! Rules as a load balancer reads them.
 
 use roadstead_core::arn::Arns;
-use roadstead_core::state::load_balancer::{Action, Condition, Rule};
+use roadstead_core::state::load_balancer::{Action, Condition, RegexSubject, Rule, TransformKind};
 use roadstead_proto::lb;
 
 /// Builds a rule.
@@ -27,6 +27,26 @@ pub(super) fn to_proto(arns: &Arns, arn: String, rule: &Rule) -> lb::Rule {
                 });
             }
             Condition::SourceIp(values) => built.source_ips.clone_from(values),
+            Condition::Regex { subject, values } => {
+                built.regex_conditions.push(lb::RegexCondition {
+                    subject: match subject {
+                        RegexSubject::Host => ":host".to_owned(),
+                        RegexSubject::Path => ":path".to_owned(),
+                        RegexSubject::Header(name) => name.clone(),
+                    },
+                    patterns: values.clone(),
+                });
+            }
+        }
+    }
+    for transform in &rule.transforms {
+        let rewrite = Some(lb::Rewrite {
+            regex: transform.regex.clone(),
+            replace: transform.replace.clone(),
+        });
+        match transform.kind {
+            TransformKind::HostHeader => built.host_rewrite = rewrite,
+            TransformKind::Url => built.url_rewrite = rewrite,
         }
     }
     built
@@ -46,6 +66,13 @@ pub(super) fn default_to_proto(arns: &Arns, arn: String, action: &Action) -> lb:
             });
             built.forward = forward.collect();
             built.stickiness_seconds = stickiness.unwrap_or(0);
+        }
+        // `load_balancer_filters` fills it in. A node rejects a table in which it is still empty.
+        Action::Authenticate { then, .. } => {
+            return lb::Rule {
+                login: Some(lb::Login::default()),
+                ..default_to_proto(arns, built.rule_arn, then)
+            };
         }
         Action::Redirect(redirect) => {
             built.redirect = Some(lb::Redirect {

@@ -48,7 +48,9 @@ pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
 pub(super) fn remove_for_older_node(table: &mut lb::Table) {
     let mut ports = std::collections::BTreeSet::new();
     table.listeners.retain(|listener| {
-        listener.addresses.is_empty() && listener.protocol != "TLS" && ports.insert(listener.port)
+        listener.addresses.is_empty()
+            && !matches!(listener.protocol.as_str(), "TLS" | "UDP")
+            && ports.insert(listener.port)
     });
     for zone in &mut table.zones {
         zone.records.retain(|record| {

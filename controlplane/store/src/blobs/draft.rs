@@ -5,7 +5,7 @@ use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::Path;
 
 use futures_util::TryStreamExt as _;
-use ring::digest::{Context, SHA256};
+use ring::digest::{Algorithm, Context, SHA256, SHA512};
 use tempfile::{NamedTempFile, TempPath};
 
 use super::{CHUNK, Chunks, Disk, blocking, hex};
@@ -17,7 +17,7 @@ const BETWEEN_FLUSHES: u64 = 8 << 20;
 #[derive(Debug)]
 pub struct Draft {
     path: TempPath,
-    /// Its SHA-256.
+    /// Its SHA-256, or its SHA-512 after [`Self::into_sha512`].
     pub hex: String,
     pub size: u64,
 }
@@ -63,8 +63,20 @@ impl Disk {
 
 impl Draft {
     pub(super) fn of(path: TempPath) -> io::Result<Self> {
+        Self::hash(path, &SHA256)
+    }
+
+    /// Hashes the draft again.
+    ///
+    /// # Errors
+    /// Fails when the file cannot be read.
+    pub async fn into_sha512(self) -> io::Result<Self> {
+        blocking(move || Self::hash(self.path, &SHA512)).await
+    }
+
+    fn hash(path: TempPath, algorithm: &'static Algorithm) -> io::Result<Self> {
         let mut file = BufReader::with_capacity(CHUNK, File::open(&path)?);
-        let (mut hash, mut size) = (Context::new(&SHA256), 0);
+        let (mut hash, mut size) = (Context::new(algorithm), 0);
         while let length @ 1.. = file.fill_buf()?.len() {
             hash.update(file.buffer());
             size += length as u64;

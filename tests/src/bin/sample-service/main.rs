@@ -84,6 +84,20 @@ fn main() -> anyhow::Result<()> {
         .block_on(serve(args))
 }
 
+/// Answers the datagram `hello`, and nothing else, so that two services cannot answer each other forever.
+async fn answer_datagrams(port: u16, greeting: Bytes) -> std::io::Result<()> {
+    let (socket, mut buffer) = (
+        tokio::net::UdpSocket::bind(("0.0.0.0", port)).await?,
+        [0; 16],
+    );
+    loop {
+        let (length, client) = socket.recv_from(&mut buffer).await?;
+        if &buffer[..length] == b"hello" {
+            socket.send_to(&greeting, client).await?;
+        }
+    }
+}
+
 async fn serve(args: Args) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     args.flaws.install();
@@ -104,6 +118,7 @@ async fn serve(args: Args) -> anyhow::Result<()> {
     let host = nix::unistd::gethostname()?;
     let greeting = Bytes::from(format!("{} {}\n", args.version, host.display()));
 
+    tokio::spawn(answer_datagrams(args.port, greeting.clone()));
     let tls = Tls::new()?;
     let stop = CancellationToken::new();
     let connections = TaskTracker::new();

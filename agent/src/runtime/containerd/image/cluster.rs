@@ -114,6 +114,12 @@ impl Images {
 }
 
 async fn document(cluster: &ClusterRegistry, digest: &str) -> Result<Vec<u8>, ImageError> {
+    if !digest.starts_with("sha256:") {
+        return Err(tonic::Status::failed_precondition(format!(
+            "tasks can only run images with sha256 digests, not {digest}"
+        ))
+        .into());
+    }
     let bytes = cluster
         .read(&BlobSource::default(), digest, LARGEST_DOCUMENT as u64)
         .await?

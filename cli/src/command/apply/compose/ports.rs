@@ -101,6 +101,7 @@ pub(super) fn convert(
         match all.find(|one| one.name == balancer) {
             Some(there) => there.listeners.push(listener),
             None => project.load_balancers.push(LoadBalancer {
+                settings: Default::default(),
                 name: balancer.to_owned(),
                 listeners: vec![listener],
             }),

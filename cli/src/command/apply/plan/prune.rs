@@ -108,6 +108,10 @@ fn rules(project: &Project, found: &Found) -> Vec<Change> {
                 let priority = rule.priority.as_deref().unwrap_or_default();
                 let name = format!("{}:{port}:{priority}", balancer.name);
                 let arn = rule.rule_arn.clone().unwrap_or_default();
+                if rule.actions.iter().any(|action| action.authenticate_oidc_config.is_some()) {
+                    let why = format!("deleting it would remove a login: add the rule to the file, or run `ctl rule delete {name}`");
+                    return Change::of("rule", &name, Action::Impossible(why));
+                }
                 Change::of("rule", &name, Action::DeleteRule(arn))
             }));
         }

@@ -1,9 +1,10 @@
 //! Target groups, load balancers, listeners and rules.
 
 use roadstead_client::proto::elb::{
-    Action as Target, CreateRuleRequest, CreateTargetGroupRequest, ForwardActionConfig, Listener,
-    ListenerAttribute, ModifyListenerRequest, ModifyRuleRequest, ModifyTargetGroupRequest,
-    RedirectActionConfig, Rule, RuleCondition, TargetGroupStickinessConfig, TargetGroupTuple,
+    Action as Target, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
+    ForwardActionConfig, Listener, ListenerAttribute, ModifyListenerRequest, ModifyRuleRequest,
+    ModifyTargetGroupRequest, RedirectActionConfig, Rule, RuleCondition,
+    TargetGroupStickinessConfig, TargetGroupTuple,
 };
 use serde_json::Value as Json;
 
@@ -19,8 +20,9 @@ pub(super) fn plan(project: &Project, found: &Found) -> Vec<Change> {
     for balancer in &project.load_balancers {
         let there = found.load_balancers.get(&balancer.name);
         let action = match there {
-            Some(_) => Action::Keep,
-            None => Action::CreateLoadBalancer,
+            Some(_) => missing_restriction(&balancer.name, &balancer.settings, found)
+                .map_or(Action::Keep, Action::Impossible),
+            None => Action::CreateLoadBalancer(Box::new(balancer.settings.clone())),
         };
         changes.push(Change::of("load balancer", &balancer.name, action));
         let there = there.map_or(&[][..], Vec::as_slice);
@@ -31,6 +33,30 @@ pub(super) fn plan(project: &Project, found: &Found) -> Vec<Change> {
         }
     }
     changes
+}
+
+/// These settings apply only when a load balancer is created, so a file must not appear to restrict an existing one.
+fn missing_restriction(
+    name: &str,
+    wanted: &CreateLoadBalancerRequest,
+    found: &Found,
+) -> Option<String> {
+    let current = found
+        .load_balancer_settings
+        .iter()
+        .find(|balancer| balancer.load_balancer_name() == name)?;
+    let groups = [&wanted.security_groups, &current.security_groups]
+        .map(std::collections::BTreeSet::from_iter);
+    if wanted.scheme.is_some() && wanted.scheme != current.scheme {
+        Some(format!(
+            "its scheme is {}, and cannot be changed: delete the load balancer, and apply the file again",
+            current.scheme()
+        ))
+    } else if !wanted.security_groups.is_empty() && groups[0] != groups[1] {
+        Some("its security groups differ from the file's: change them with `aws elbv2 set-security-groups`".to_owned())
+    } else {
+        None
+    }
 }
 
 fn target_group(wanted: &CreateTargetGroupRequest, found: &Found) -> Change {
@@ -88,6 +114,7 @@ fn listener(
         Some((listener, rules)) => {
             let mut said = wanted.request.clone();
             said.load_balancer_arn = None;
+            said.share_port = None;
             let outdated = wanted.outdated.iter();
             let outdated = outdated.filter(|one| listener.attributes.contains(one));
             said.attributes
@@ -138,16 +165,27 @@ fn rule(listener: &str, wanted: &CreateRuleRequest, there: Option<&Rule>) -> Cha
         request.listener_arn = Some(listener.to_owned());
         return Change::of("rule", &name, Action::CreateRule(Box::new(request)));
     };
-    let whole = |rule_conditions: &[RuleCondition], rule_actions: &[Target]| serde_json::json!({"conditions": conditions(rule_conditions), "actions": actions(rule_actions)});
+    let whole = |conditions: Json, actions: Json, transforms: Json| serde_json::json!({"conditions": conditions, "actions": actions, "transforms": transforms});
     let differences = difference::between(
-        &whole(&rule.conditions, &rule.actions),
-        &whole(&wanted.conditions, &wanted.actions),
+        &whole(
+            conditions(&rule.conditions),
+            actions(&rule.actions),
+            json(&rule.transforms),
+        ),
+        &whole(
+            conditions(&wanted.conditions),
+            actions(&wanted.actions),
+            json(&wanted.transforms),
+        ),
         Scope::Everything,
     );
     let modify = ModifyRuleRequest {
         rule_arn: rule.rule_arn.clone(),
         conditions: wanted.conditions.clone(),
         actions: wanted.actions.clone(),
+        transforms: wanted.transforms.clone(),
+        reset_transforms: (wanted.transforms.is_empty() && !rule.transforms.is_empty())
+            .then_some(true),
     };
     let modify = Action::ModifyRule(Box::new(modify));
     Change::unless_equal("rule", &name, differences, modify)
@@ -160,13 +198,13 @@ fn conditions(given: &[RuleCondition]) -> Json {
         let host = condition
             .host_header_config
             .take()
-            .map(|config| config.values);
+            .map(|config| (config.values, config.regex_values));
         let path = condition
             .path_pattern_config
             .take()
-            .map(|config| config.values);
+            .map(|config| (config.values, config.regex_values));
         if let Some(values) = host.or(path) {
-            condition.values = values;
+            (condition.values, condition.regex_values) = values;
         }
         json(&condition)
     };
@@ -178,6 +216,19 @@ fn actions(given: &[Target]) -> Json {
     let one = |action: &Target| {
         let mut action = action.clone();
         action.order = None;
+        if let Some(login) = &mut action.authenticate_oidc_config {
+            // The server never returns the secret, so one in the file always counts as a change.
+            login.client_secret = login.client_secret.as_ref().map(|_| "(hidden)".to_owned());
+            login.use_existing_client_secret = None;
+            login
+                .session_cookie_name
+                .get_or_insert_with(|| "AWSELBAuthSessionCookie".to_owned());
+            login.scope.get_or_insert_with(|| "openid".to_owned());
+            login.session_timeout.get_or_insert(604_800);
+            login
+                .on_unauthenticated_request
+                .get_or_insert_with(|| "authenticate".to_owned());
+        }
         let alone = action.target_group_arn.take();
         if action.r#type.as_deref() == Some("forward") {
             let config = action.forward_config.take();

@@ -168,10 +168,21 @@ impl Front<'_> {
         if let Some(known) = rules.iter().find(is_own) {
             return Ok(Some(known.clone()));
         }
+        let mut default_actions = rules
+            .iter()
+            .filter(|rule| rule.is_default())
+            .flat_map(|rule| &rule.actions);
+        if default_actions.any(|action| action.authenticate_oidc_config.is_some()) {
+            return Err(Error::Unfit(format!(
+                "the listener requires a login by default, and a rule for {} would bypass it; create the rule yourself",
+                self.host
+            )));
+        }
         let priorities = rules
             .iter()
             .filter_map(|one| one.priority().parse::<i32>().ok());
         let request = CreateRuleRequest {
+            transforms: Vec::new(),
             listener_arn: Some(listener.to_owned()),
             priority: Some(priorities.max().unwrap_or(0) + 10),
             conditions: vec![RuleCondition {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::Login;
 use crate::Rejection;
 use crate::id::TargetGroupName;
 use crate::state::target_group::LONGEST_STICKINESS;
@@ -72,6 +73,11 @@ pub enum Action {
     },
     Redirect(Redirect),
     FixedResponse(FixedResponse),
+    /// `then` is one of the other actions.
+    Authenticate {
+        login: Box<Login>,
+        then: Box<Self>,
+    },
 }
 
 impl Action {
@@ -94,6 +100,23 @@ impl Action {
         match self {
             Self::Forward { groups, .. } => groups,
             Self::Redirect(_) | Self::FixedResponse(_) => &[],
+            Self::Authenticate { then, .. } => then.forwards(),
+        }
+    }
+
+    pub(crate) fn forwards_mut(&mut self) -> Option<&mut Vec<Forward>> {
+        match self {
+            Self::Forward { groups, .. } => Some(groups),
+            Self::Redirect(_) | Self::FixedResponse(_) => None,
+            Self::Authenticate { then, .. } => then.forwards_mut(),
+        }
+    }
+
+    #[must_use]
+    pub fn login(&self) -> Option<&Login> {
+        match self {
+            Self::Authenticate { login, .. } => Some(login),
+            Self::Forward { .. } | Self::Redirect(_) | Self::FixedResponse(_) => None,
         }
     }
 
@@ -106,6 +129,7 @@ impl Action {
             Self::Forward { groups, stickiness } => check_forward(groups, *stickiness),
             Self::Redirect(redirect) => redirect.check(),
             Self::FixedResponse(response) => response.check(),
+            Self::Authenticate { login, then } => login.check().and_then(|()| then.check()),
         }
     }
 }

@@ -35,6 +35,18 @@ pub enum Condition {
     QueryString(Vec<QueryParameter>),
     /// In CIDR form; the address of the connection, whatever X-Forwarded-For says.
     SourceIp(Vec<String>),
+    /// The values are regular expressions.
+    Regex {
+        subject: RegexSubject,
+        values: Vec<String>,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RegexSubject {
+    Host,
+    Path,
+    Header(String),
 }
 
 impl Condition {
@@ -48,6 +60,11 @@ impl Condition {
             Self::HttpRequestMethod(_) => "http-request-method",
             Self::QueryString(_) => "query-string",
             Self::SourceIp(_) => "source-ip",
+            Self::Regex { subject, .. } => match subject {
+                RegexSubject::Host => "host-header",
+                RegexSubject::Path => "path-pattern",
+                RegexSubject::Header(_) => "http-header",
+            },
         }
     }
 
@@ -55,6 +72,7 @@ impl Condition {
     fn may_repeat(&self) -> bool {
         match self {
             Self::HttpHeader { .. } | Self::QueryString(_) => true,
+            Self::Regex { subject, .. } => matches!(subject, RegexSubject::Header(_)),
             Self::HostHeader(_)
             | Self::PathPattern(_)
             | Self::HttpRequestMethod(_)
@@ -68,6 +86,7 @@ impl Condition {
             | Self::PathPattern(values)
             | Self::HttpHeader { values, .. }
             | Self::HttpRequestMethod(values)
+            | Self::Regex { values, .. }
             | Self::SourceIp(values) => values.iter().map(String::as_str).collect(),
             Self::QueryString(parameters) => parameters
                 .iter()
@@ -83,13 +102,14 @@ impl Condition {
             | Self::PathPattern(values)
             | Self::HttpHeader { values, .. }
             | Self::HttpRequestMethod(values)
+            | Self::Regex { values, .. }
             | Self::SourceIp(values) => values.len(),
         }
     }
 
     fn has_wildcards(&self) -> bool {
         match self {
-            Self::HttpRequestMethod(_) | Self::SourceIp(_) => false,
+            Self::HttpRequestMethod(_) | Self::SourceIp(_) | Self::Regex { .. } => false,
             Self::HostHeader(_)
             | Self::PathPattern(_)
             | Self::HttpHeader { .. }
@@ -107,14 +127,21 @@ impl Condition {
             )));
         }
         match self {
-            Self::HttpHeader { name, .. } => check_header(name),
+            Self::HttpHeader { name, .. }
+            | Self::Regex {
+                subject: RegexSubject::Header(name),
+                ..
+            } => check_header(name),
             Self::HttpRequestMethod(methods) => each(methods, is_method, |method| {
                 format!("http-request-method '{method}' is not of 1 to 40 capital letters, - and _")
             }),
             Self::SourceIp(ranges) => each(ranges, is_range, |range| {
                 format!("source-ip '{range}' is no address range like 10.0.0.0/8 or 2001:db8::/32")
             }),
-            Self::HostHeader(_) | Self::PathPattern(_) | Self::QueryString(_) => Ok(()),
+            Self::HostHeader(_)
+            | Self::PathPattern(_)
+            | Self::QueryString(_)
+            | Self::Regex { .. } => Ok(()),
         }
     }
 }

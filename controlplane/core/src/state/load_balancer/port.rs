@@ -17,23 +17,29 @@ impl ClusterState {
         instance: &ContainerInstance,
         needed: &Resources,
     ) -> Option<u16> {
-        let listens = |port: u16| {
-            self.listeners
-                .values()
-                .any(|listener| listener.port == port)
+        let listens = |(transport, port): &&(Protocol, u16)| {
+            self.listeners.values().any(|listener| {
+                listener.port == *port && listener.protocol.transports().contains(transport)
+            })
         };
-        let tcp = needed.ports.iter().filter(|one| one.0 == Protocol::Tcp);
-        let mut ports = tcp.map(|(_, port)| *port);
-        ports.find(|port| listens(*port) && self.has_load_balancer(instance))
+        let (_, port) = needed.ports.iter().find(listens)?;
+        self.has_load_balancer(instance).then_some(*port)
     }
 
     /// Refuses a port for a listener that a task has on a host of a load balancer.
-    pub(super) fn check_port_is_free(&self, port: u16) -> Result<(), Rejection> {
+    pub(super) fn check_port_is_free(
+        &self,
+        transport: Protocol,
+        port: u16,
+    ) -> Result<(), Rejection> {
         let instances = self.container_instances.values();
         let shared = instances
             .filter(|one| one.status != InstanceStatus::Inactive && self.has_load_balancer(one));
         for instance in shared {
-            if let Some(task) = self.live_tasks_on(&instance.id).find(|one| has(one, port)) {
+            if let Some(task) = self
+                .live_tasks_on(&instance.id)
+                .find(|one| has(one, (transport, port)))
+            {
                 return Err(Rejection::new(
                     Exception::ResourceInUse,
                     format!(
@@ -62,8 +68,7 @@ impl ClusterState {
     }
 }
 
-fn has(task: &Task, port: u16) -> bool {
+fn has(task: &Task, port: (Protocol, u16)) -> bool {
     let mut bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
-    let tcp = (Protocol::Tcp, port);
-    task.reserved.ports.contains(&tcp) || bindings.any(|one| (one.protocol, one.host_port) == tcp)
+    task.reserved.ports.contains(&port) || bindings.any(|one| (one.protocol, one.host_port) == port)
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, Condition, Listener};
 use crate::id::{CertificateId, ListenerRef};
+use crate::resources::Protocol;
 use crate::state::ClusterState;
 use crate::state::target_group::TargetProtocol;
 use crate::{Event, Exception, Rejection};
@@ -32,6 +33,8 @@ pub enum ListenerProtocol {
     Tcp,
     /// Decrypts connections, and passes their bytes on.
     Tls(Tls),
+    Udp,
+    TcpUdp,
 }
 
 impl ListenerProtocol {
@@ -43,7 +46,31 @@ impl ListenerProtocol {
             Self::Https(_) => "HTTPS",
             Self::Tcp => "TCP",
             Self::Tls(_) => "TLS",
+            Self::Udp => "UDP",
+            Self::TcpUdp => "TCP_UDP",
         }
+    }
+
+    #[must_use]
+    pub fn transports(&self) -> &'static [Protocol] {
+        match self {
+            Self::Http | Self::Https(_) | Self::Tcp | Self::Tls(_) => &[Protocol::Tcp],
+            Self::Udp => &[Protocol::Udp],
+            Self::TcpUdp => &[Protocol::Tcp, Protocol::Udp],
+        }
+    }
+
+    #[must_use]
+    pub fn has_udp(&self) -> bool {
+        self.transports().contains(&Protocol::Udp)
+    }
+
+    fn can_forward_to(&self, target: TargetProtocol) -> bool {
+        self.is_http() == target.is_http()
+            && self
+                .transports()
+                .iter()
+                .all(|transport| target.transports().contains(transport))
     }
 
     #[must_use]
@@ -55,7 +82,7 @@ impl ListenerProtocol {
     #[must_use]
     pub fn certificates(&self) -> &[CertificateId] {
         match self {
-            Self::Http | Self::Tcp => &[],
+            Self::Http | Self::Tcp | Self::Udp | Self::TcpUdp => &[],
             Self::Https(tls) | Self::Tls(tls) => &tls.certificates,
         }
     }
@@ -72,7 +99,7 @@ impl ClusterState {
                 .is_some_and(|balancer| balancer.settings.is_network)
         {
             return Err(Rejection::validation(
-                "the listeners of a network load balancer must use TCP or TLS",
+                "the listeners of a network load balancer must use TCP, TLS, UDP or TCP_UDP",
             ));
         }
         let rules = listener.rules.iter().map(|(_, rule)| rule);
@@ -82,7 +109,7 @@ impl ClusterState {
             for forward in action.forwards() {
                 let group = self.target_groups.get(&forward.target_group);
                 let protocol = group.map(|group| group.spec.protocol);
-                if protocol.is_some_and(|protocol| (protocol == TargetProtocol::Tcp) != is_tcp) {
+                if protocol.is_some_and(|protocol| !listener.protocol.can_forward_to(protocol)) {
                     return Err(Rejection::validation(format!(
                         "target group '{}' does not go with a listener that speaks {}",
                         forward.target_group,
@@ -91,8 +118,42 @@ impl ClusterState {
                 }
             }
         }
+        if !matches!(listener.protocol, ListenerProtocol::Https(_))
+            && actions.clone().any(|action| action.login().is_some())
+        {
+            return Err(Rejection::validation(
+                "authenticate-oidc needs an HTTPS listener",
+            ));
+        }
+        if rules.clone().any(|rule| {
+            !rule.transforms.is_empty() && (is_tcp || rule.action.forwards().is_empty())
+        }) {
+            return Err(Rejection::validation(
+                "transforms need a rule that forwards HTTP requests",
+            ));
+        }
         if !is_tcp {
             return Ok(());
+        }
+        if self
+            .load_balancer(&listener.id.load_balancer)?
+            .settings
+            .web_acl
+            .is_some()
+        {
+            return Err(Rejection::validation(
+                "a load balancer with a web ACL can only have HTTP and HTTPS listeners",
+            ));
+        }
+        let attributes = &listener.attributes;
+        if listener.protocol.has_udp()
+            && (!listener.rules.is_empty()
+                || attributes.proxy_protocol
+                || attributes.requests_per_second > 0)
+        {
+            return Err(Rejection::validation(
+                "a UDP listener cannot have rules, a rate limit or the PROXY protocol",
+            ));
         }
         let plain = |action: &Action| {
             matches!(
@@ -113,6 +174,9 @@ impl ClusterState {
             matches!(condition, Condition::HostHeader(_) | Condition::SourceIp(_))
         };
         match conditions.find(|condition| !fits(condition)) {
+            Some(Condition::Regex { .. }) => Err(Rejection::validation(
+                "regular expressions need an HTTP or HTTPS listener",
+            )),
             Some(condition) => Err(Rejection::validation(format!(
                 "a listener that speaks TCP has no {} conditions; host-header, which is the name that a client of TLS asks for, and source-ip are known",
                 condition.field()

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Listener;
 use super::action::{self, Action};
 use super::condition::{self, Condition};
+use super::{Listener, Transform};
 use crate::id::{ListenerRef, RuleId};
 use crate::state::ClusterState;
 use crate::state::task_definition::tag;
@@ -22,6 +22,16 @@ pub struct Rule {
     pub conditions: Vec<Condition>,
     pub action: Action,
     pub tags: Vec<(String, String)>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub transforms: Vec<Transform>,
+}
+
+/// `None` keeps the current value.
+#[derive(Debug, Default)]
+pub(in crate::state) struct RuleChange {
+    pub(in crate::state) conditions: Option<Vec<Condition>>,
+    pub(in crate::state) action: Option<Action>,
+    pub(in crate::state) transforms: Option<Vec<Transform>>,
 }
 
 /// A rule as it may be on disk: at first there were hosts and paths, and forwarding.
@@ -38,6 +48,8 @@ struct StoredRule {
     action: Action,
     #[serde(default)]
     tags: Vec<(String, String)>,
+    #[serde(default)]
+    transforms: Vec<Transform>,
 }
 
 impl From<StoredRule> for Rule {
@@ -54,6 +66,7 @@ impl From<StoredRule> for Rule {
             conditions,
             action: stored.action,
             tags: stored.tags,
+            transforms: stored.transforms,
         }
     }
 }
@@ -89,7 +102,11 @@ impl ClusterState {
         &mut self,
         listener: &ListenerRef,
         id: &RuleId,
-        (conditions, action): (Option<Vec<Condition>>, Option<Action>),
+        RuleChange {
+            conditions,
+            action,
+            transforms,
+        }: RuleChange,
         force: bool,
     ) -> Result<Vec<Event>, Rejection> {
         let known = self.listeners.get(listener);
@@ -102,6 +119,9 @@ impl ClusterState {
         if let Some(action) = action {
             self.check_action(&action)?;
             rule.action = action;
+        }
+        if let Some(transforms) = transforms {
+            rule.transforms = transforms;
         }
         self.replace_listener(changed, force)
     }
@@ -207,6 +227,7 @@ mod tests {
 
     fn rule(priority: u32) -> Rule {
         Rule {
+            transforms: Vec::new(),
             priority,
             conditions: vec![Condition::PathPattern(vec!["/a".into()])],
             action: Action::forward_to(TargetGroupName::new("web")),
@@ -295,6 +316,7 @@ mod tests {
         create(&mut state, "plain").unwrap();
         let mut add = |condition| {
             let rule = Rule {
+                transforms: Vec::new(),
                 priority: 1,
                 conditions: vec![condition],
                 action: Action::forward_to(plain.clone()),
@@ -346,7 +368,15 @@ mod tests {
         let mut state = state();
         let id = RuleId::new("r1");
         let hosts = vec![Condition::HostHeader(vec!["a.example".into()])];
-        let modified = state.modify_rule(&listener(), &id, (Some(hosts.clone()), None), false);
+        let modified = state.modify_rule(
+            &listener(),
+            &id,
+            RuleChange {
+                conditions: Some(hosts.clone()),
+                ..RuleChange::default()
+            },
+            false,
+        );
         modified.unwrap();
         let known = &state.listener(&listener()).unwrap().rules[0].1;
         assert_eq!(
@@ -354,7 +384,15 @@ mod tests {
             (&hosts, &rule(1).action)
         );
         let nowhere = Action::forward_to(TargetGroupName::new("nowhere"));
-        let refused = state.modify_rule(&listener(), &id, (None, Some(nowhere)), false);
+        let refused = state.modify_rule(
+            &listener(),
+            &id,
+            RuleChange {
+                action: Some(nowhere),
+                ..RuleChange::default()
+            },
+            false,
+        );
         assert_eq!(
             refused.unwrap_err().exception,
             Exception::TargetGroupNotFound

@@ -34,6 +34,9 @@ pub struct LoadBalancerSettings {
     /// The only host addresses at which its listeners are reached. Empty: all that no other load balancer has.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub addresses: BTreeSet<IpAddr>,
+    /// The ID of the web ACL that filters its requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub web_acl: Option<String>,
 }
 
 impl LoadBalancerSettings {

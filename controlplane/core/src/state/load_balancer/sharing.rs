@@ -164,7 +164,7 @@ impl ClusterState {
     /// Reports conflicts, and internet-facing load balancers that no public name selects.
     #[must_use]
     pub fn shared_port_problems(&self) -> Vec<String> {
-        let mut problems = BTreeSet::new();
+        let mut problems = crate::network::zones::ambiguous_names(self);
         let aliases = crate::network::zones::names_pointing_to_balancers(self);
         for (name, balancer) in &self.load_balancers {
             problems.extend(self.port_conflicts(name));
@@ -243,7 +243,15 @@ impl ClusterState {
         };
         let protocols = [one.protocol.name(), other.protocol.name()];
         if !one.protocol.is_http() || !other.protocol.is_http() {
-            Some("a TCP connection has no host name".to_owned())
+            let has_udp = protocols.contains(&"UDP");
+            Some(format!(
+                "a {} has no host name",
+                if has_udp {
+                    "UDP datagram"
+                } else {
+                    "TCP connection"
+                }
+            ))
         } else if protocols[0] != protocols[1] {
             Some(format!(
                 "one uses {} and the other {}",

@@ -4,7 +4,7 @@ use super::{CURRENT, Secret};
 use crate::ClusterState;
 use crate::arn::secret_suffix;
 use crate::id::{ParameterName, SecretName};
-use crate::state::parameter::Parameter;
+use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
 
 /// Where a value is.
@@ -18,7 +18,7 @@ pub enum Source<'a> {
     },
     Parameter {
         name: &'a ParameterName,
-        parameter: &'a Parameter,
+        value: &'a Sealed,
     },
 }
 
@@ -42,6 +42,12 @@ pub enum Missing {
     Parameter(String),
     #[error("there is neither a parameter nor a secret {0}; create one with `ctl secret set {0}`")]
     Either(String),
+    #[error("parameter {parameter} has no version {version}; it has {stored}")]
+    ParameterVersion {
+        parameter: ParameterName,
+        version: String,
+        stored: String,
+    },
     #[error("secret {secret} has no {what}; `ctl secret describe {secret}` shows what it has")]
     Version { secret: SecretName, what: String },
     #[error("secret {0} is deleted; `ctl secret restore {0}` brings it back")]
@@ -57,7 +63,7 @@ impl ClusterState {
     /// Says what is missing.
     pub fn value_source<'a>(&'a self, value_from: &'a str) -> Result<Source<'a>, Missing> {
         let Some(resource) = resource(value_from) else {
-            let found = self.parameter_source(value_from);
+            let found = self.parameter_source(value_from)?;
             return found
                 .or_else(|| {
                     let secret = self.secret_by_name(value_from)?;
@@ -78,7 +84,8 @@ impl ClusterState {
                 let name = parameter
                     .strip_prefix("parameter")
                     .ok_or_else(|| Missing::Reference(value_from.to_owned()))?;
-                let found = self.parameter_source(name);
+                let found = self.parameter_source(name)?;
+                let name = name.split(':').next().unwrap_or(name);
                 // In an ARN a name has one slash in front, whether it begins with one or not.
                 let shown = if name.matches('/').count() > 1 {
                     name
@@ -138,10 +145,21 @@ impl ClusterState {
         })
     }
 
-    fn parameter_source(&self, name: &str) -> Option<Source<'_>> {
-        let name = ParameterName::new(name.trim_start_matches('/'));
-        let (name, parameter) = self.parameters.get_key_value(&name)?;
-        Some(Source::Parameter { name, parameter })
+    /// Reads `NAME` or `NAME:VERSION`.
+    fn parameter_source(&self, reference: &str) -> Result<Option<Source<'_>>, Missing> {
+        let (name, version) = reference.split_once(':').unzip();
+        let name = ParameterName::new(name.unwrap_or(reference).trim_start_matches('/'));
+        let Some((name, parameter)) = self.parameters.get_key_value(&name) else {
+            return Ok(None);
+        };
+        let value = parameter
+            .value_at(version)
+            .ok_or_else(|| Missing::ParameterVersion {
+                parameter: name.clone(),
+                version: version.into_iter().collect(),
+                stored: parameter.version_range(),
+            })?;
+        Ok(Some(Source::Parameter { name, value }))
     }
 
     fn secret_by_arn(&self, name: &str) -> Option<&Secret> {

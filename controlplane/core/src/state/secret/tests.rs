@@ -5,6 +5,7 @@ use crate::state::parameter::{Declared, NewParameter, ParameterKind};
 
 fn sealed(length: usize) -> Sealed {
     Sealed {
+        kms_key: None,
         bytes: vec![7; length],
         with: "one".into(),
     }
@@ -37,6 +38,7 @@ fn state() -> ClusterState {
     let put = Command::PutParameter {
         name: ParameterName::new("prod/url"),
         parameter: NewParameter {
+            keeps_history: true,
             written: "/prod/url".into(),
             kind: Some(ParameterKind::String),
             description: None,

@@ -6,6 +6,7 @@ use super::rollout::require;
 use super::{ServiceSpec, ThresholdType};
 use crate::Rejection;
 use crate::id::ServiceId;
+use crate::resources::Protocol;
 use crate::state::ClusterState;
 
 /// 5000 tasks per service is ECS's quota.
@@ -52,6 +53,19 @@ impl ClusterState {
             if !self.target_groups.contains_key(group) {
                 return Err(Rejection::invalid(format!(
                     "Target group not found: {group}"
+                )));
+            }
+            let protocol = self.target_groups[group].spec.protocol;
+            let is_mapped = |transport: &Protocol| {
+                found
+                    .port_mappings
+                    .iter()
+                    .any(|mapping| (mapping.protocol, mapping.container_port) == (*transport, port))
+            };
+            if protocol.has_udp() && !protocol.transports().iter().all(is_mapped) {
+                return Err(Rejection::invalid(format!(
+                    "Target group {group} uses {}, so container {container} needs a mapping of port {port} for each of its protocols.",
+                    protocol.name()
                 )));
             }
             self.check_pair(service, balancer)?;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{TargetGroupSpec, TargetProtocol, group_not_found};
+use super::{TargetGroupSpec, group_not_found};
 use crate::id::TargetGroupName;
 use crate::state::ClusterState;
 use crate::{Exception, Rejection};
@@ -56,7 +56,7 @@ impl ClusterState {
             return Ok(());
         }
         // A connection has no header that would keep two regions from passing it back and forth.
-        if spec.protocol == TargetProtocol::Tcp {
+        if !spec.protocol.is_http() {
             return refuse("speaks TCP; remote addresses and failover go with HTTP or HTTPS");
         }
         if remote.len() > MOST_ADDRESSES {
@@ -76,8 +76,7 @@ impl ClusterState {
         }
         let other = self.target_groups.get(failover);
         let other = &other.ok_or_else(|| group_not_found(failover))?.spec;
-        if other.protocol == TargetProtocol::Tcp || other.protocol_version != spec.protocol_version
-        {
+        if !other.protocol.is_http() || other.protocol_version != spec.protocol_version {
             return refuse(
                 "can fail over only to an HTTP or HTTPS group of its own protocol version",
             );

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::resources::Protocol;
+
 /// What is sent to the targets of a group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetProtocol {
@@ -12,6 +14,8 @@ pub enum TargetProtocol {
     Tcp,
     /// Requests, over TLS.
     Https,
+    Udp,
+    TcpUdp,
 }
 
 impl TargetProtocol {
@@ -22,7 +26,28 @@ impl TargetProtocol {
             Self::Http => "HTTP",
             Self::Tcp => "TCP",
             Self::Https => "HTTPS",
+            Self::Udp => "UDP",
+            Self::TcpUdp => "TCP_UDP",
         }
+    }
+
+    #[must_use]
+    pub fn is_http(self) -> bool {
+        matches!(self, Self::Http | Self::Https)
+    }
+
+    #[must_use]
+    pub fn transports(self) -> &'static [Protocol] {
+        match self {
+            Self::Http | Self::Https | Self::Tcp => &[Protocol::Tcp],
+            Self::Udp => &[Protocol::Udp],
+            Self::TcpUdp => &[Protocol::Tcp, Protocol::Udp],
+        }
+    }
+
+    #[must_use]
+    pub fn has_udp(self) -> bool {
+        self.transports().contains(&Protocol::Udp)
     }
 }
 

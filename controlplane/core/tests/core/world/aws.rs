@@ -35,6 +35,7 @@ impl World {
         let name = RoleName::new("ecsTaskExecutionRole");
         self.must(&Command::CreateRole {
             role: role::Role {
+                permissions_boundary: None,
                 name: name.clone(),
                 id: "AROAAAAAAAAAAAAAAAAAA".into(),
                 path: "/".into(),

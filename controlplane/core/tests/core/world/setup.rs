@@ -361,6 +361,7 @@ impl World {
     pub(crate) fn keep_secrets(&mut self) {
         let at = self.now;
         let sealed = || Sealed {
+            kms_key: None,
             bytes: vec![7; 30],
             with: "one".into(),
         };
@@ -382,6 +383,7 @@ impl World {
         self.must(&Command::PutParameter {
             name: ParameterName::new("prod/url"),
             parameter: NewParameter {
+                keeps_history: true,
                 written: "/prod/url".into(),
                 kind: Some(ParameterKind::String),
                 description: None,
@@ -453,6 +455,7 @@ impl World {
             listener: id,
             id: RuleId::new("old-shop"),
             rule: Rule {
+                transforms: Vec::new(),
                 priority: 10,
                 conditions: vec![Condition::HostHeader(vec!["old.example.com".into()])],
                 action: Action::Redirect(Redirect {

@@ -6,7 +6,7 @@ use serde_json::json;
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
 /// Reads of everything that is served, but no secret.
-const READS: [&str; 31] = [
+const READS: [&str; 36] = [
     "acm:Describe*",
     "acm:List*",
     "application-autoscaling:Describe*",
@@ -28,6 +28,9 @@ const READS: [&str; 31] = [
     "elasticloadbalancing:Describe*",
     "iam:Get*",
     "iam:List*",
+    "kms:Describe*",
+    "kms:Get*",
+    "kms:List*",
     "logs:Describe*",
     "logs:Filter*",
     "logs:Get*",
@@ -38,6 +41,8 @@ const READS: [&str; 31] = [
     "secretsmanager:List*",
     "ssm:Describe*",
     "ssm:List*",
+    "wafv2:Get*",
+    "wafv2:List*",
 ];
 const PULL: [&str; 4] = [
     "ecr:GetAuthorizationToken",
@@ -58,7 +63,12 @@ const ECS: [&str; 8] = [
 ];
 
 /// All but identities, and the hosts themselves.
-const POWER: [&str; 12] = [
+const POWER: [&str; 17] = [
+    "autoscaling:*",
+    "codedeploy:*",
+    "kms:*",
+    "route53:*",
+    "wafv2:*",
     "acm:*",
     "application-autoscaling:*",
     "cloudwatch:*",

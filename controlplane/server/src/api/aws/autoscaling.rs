@@ -14,23 +14,23 @@ use crate::error::Refusal;
 
 operations! {
     [aws(AutoScaling)] {
-        CreateAutoScalingGroup: group::create, write(Global(Operator));
+        CreateAutoScalingGroup: group::create, write(Global(Operator)).on(&[on::auto_scaling_group]);
         DescribeAutoScalingGroups: group::describe, read(Global(Viewer));
-        UpdateAutoScalingGroup: group::update, write(Global(Operator));
+        UpdateAutoScalingGroup: group::update, write(Global(Operator)).on(&[on::auto_scaling_group]);
         DescribeScalingActivities: group::activities, read(Global(Viewer));
-        EnableMetricsCollection: group::enable_metrics, write(Global(Operator));
-        DisableMetricsCollection: group::disable_metrics, write(Global(Operator));
-        CreateOrUpdateTags: group::add_tags, write(Global(Operator));
-        DeleteTags: group::remove_tags, write(Global(Operator));
-        DeleteAutoScalingGroup: group::delete, write(Global(Operator));
-        CreateLaunchConfiguration: launch_configuration::create, write(Global(Operator));
+        EnableMetricsCollection: group::enable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DisableMetricsCollection: group::disable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        CreateOrUpdateTags: group::add_tags, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DeleteTags: group::remove_tags, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DeleteAutoScalingGroup: group::delete, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        CreateLaunchConfiguration: launch_configuration::create, write(Global(Operator)).on(&[on::launch_configuration]);
         // User data often contains credentials.
         DescribeLaunchConfigurations: launch_configuration::describe, read(Global(Operator));
-        DeleteLaunchConfiguration: launch_configuration::delete, write(Global(Operator));
+        DeleteLaunchConfiguration: launch_configuration::delete, write(Global(Operator)).on(&[on::launch_configuration]);
     }
 }
 
-fn arn(state: &ClusterState, kind: &str, name: &str) -> String {
+pub(in crate::api) fn arn(state: &ClusterState, kind: &str, name: &str) -> String {
     state.arns().of(
         "autoscaling",
         &format!("{kind}:{}:{kind}Name/{name}", name_id(name)),

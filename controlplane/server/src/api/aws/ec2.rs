@@ -3,6 +3,7 @@
 mod address;
 mod endpoint;
 mod filter;
+mod flow_log;
 mod gateway;
 pub(in crate::api) mod image;
 mod key_pair;
@@ -74,6 +75,9 @@ operations! {
         ModifyVpcEndpoint: endpoint::modify, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteVpcEndpoints: endpoint::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribePrefixLists: endpoint::describe_prefix_lists, read(InAnyCluster(Viewer));
+        CreateFlowLogs: flow_log::create, write(Global(Operator));
+        DescribeFlowLogs: flow_log::describe, read(InAnyCluster(Viewer));
+        DeleteFlowLogs: flow_log::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         CreateSecurityGroup: security_group::create, write(Global(Operator));
         DescribeSecurityGroups: security_group::describe, read(InAnyCluster(Viewer)).on(&[on::security_group]);
         DescribeSecurityGroupRules: rule::describe_rules, read(InAnyCluster(Viewer));

@@ -1,5 +1,6 @@
 //! Elastic Load Balancing v2 over gRPC: each operation and the handler that carries it out.
 
+mod action;
 mod listener;
 pub(in crate::api) mod load_balancer;
 mod registered_target;

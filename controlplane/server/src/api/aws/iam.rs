@@ -1,10 +1,11 @@
 //! AWS Identity and Access Management: each operation and the handler that carries it out.
 
 pub(in crate::api) mod access_key;
+mod boundary;
 pub(in crate::api) mod identity_provider;
 pub(in crate::api) mod instance_profile;
 pub(in crate::api) mod managed_policy;
-mod policy_document;
+pub(super) mod policy_document;
 pub(in crate::api) mod role;
 pub(in crate::api) mod user;
 

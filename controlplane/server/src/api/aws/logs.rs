@@ -25,7 +25,9 @@ operations! {
         ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::log_group]);
         TagResource: tag, write(Global(Operator)).on(&[on::log_group]);
         UntagResource: untag, write(Global(Operator)).on(&[on::log_group]);
-        CreateLogStream: declared_stream::create, write(Global(Operator)).on(&[on::log_group]);
+        CreateLogStream: declared_stream::create, write(Global(Operator)).on(&[on::log_stream]);
+        // Not audited: every batch would add a record.
+        PutLogEvents: declared_stream::put_events, read(Global(Operator)).on(&[on::log_stream]);
         DeleteLogStream: declared_stream::delete, write(Global(Operator)).on(&[on::log_group]);
         DescribeLogStreams: event::describe_streams, read(Global(Viewer)).on(&[on::log_group]);
         FilterLogEvents: event::filter, read(Global(Viewer)).on(&[on::log_group]);

@@ -1,5 +1,6 @@
 //! AWS Secrets Manager over gRPC: each operation and the handler that carries it out.
 
+pub(in crate::api) mod policy;
 pub(in crate::api) mod secret;
 pub(in crate::api) mod settings;
 
@@ -7,9 +8,9 @@ use crate::api::operations;
 
 operations! {
     [aws(SecretsManager), grpc(secretsmanager::secrets_manager_rpc)] {
-        CreateSecret: secret::create, write(Global(Operator)).on(&[on::secret]);
-        PutSecretValue: secret::put_value, write(Global(Operator)).on(&[on::secret]);
-        GetSecretValue: secret::get_value, read_secret(Global(Operator)).on(&[on::secret]);
+        CreateSecret: secret::create, write(Global(Operator)).on(&[on::secret]).also(needs::kms::to_write_secret);
+        PutSecretValue: secret::put_value, write(Global(Operator)).on(&[on::secret]).also(needs::kms::to_write_secret);
+        GetSecretValue: secret::get_value, read_secret(Global(Operator)).on(&[on::secret]).also(needs::kms::to_read_secret);
         DescribeSecret: secret::describe, read(Global(Viewer)).on(&[on::secret]);
         ListSecrets: secret::list, read(Global(Viewer));
         DeleteSecret: secret::delete, write(Global(Operator)).on(&[on::secret]);

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use crate::access::policies::trust;
-use crate::api::aws::iam::identity_provider;
+use crate::api::aws::iam::{identity_provider, managed_policy, policy_document};
 use crate::api::{Api, operations};
 use crate::convert::given;
 use crate::convert::tag::{Tag, pairs};
-use crate::error::Refusal;
+use crate::error::{Refusal, fault};
 pub(crate) use session::{Credentials, Opened, make, open};
 
 operations! {
@@ -28,6 +28,9 @@ operations! {
 
 const SHORTEST: i32 = 900;
 const USUAL: i32 = 3600;
+const MAX_POLICY_ARNS: usize = 10;
+/// Of all session policies together. They travel in the session token.
+const MAX_POLICY_BYTES: usize = 2048;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -61,6 +64,14 @@ struct AssumeRoleRequest {
     duration_seconds: Option<i32>,
     external_id: Option<String>,
     tags: Vec<Tag>,
+    policy: Option<String>,
+    policy_arns: Vec<PolicyDescriptor>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PolicyDescriptor {
+    arn: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -123,9 +134,48 @@ async fn assume_role(api: &Api, request: AssumeRoleRequest) -> Result<AssumeRole
     if !needed.iter().all(trusts) {
         return Err(refuse());
     }
-    let name = request.role_session_name;
-    let duration = request.duration_seconds;
-    begin(api, &state, role, name, duration, tags).await
+    let session = Session {
+        tags,
+        policy: request.policy,
+        policy_arns: request
+            .policy_arns
+            .into_iter()
+            .map(|policy| policy.arn)
+            .collect(),
+        ..Session::new(role, request.role_session_name.unwrap_or_default())
+    };
+    begin(api, &state, role, session, request.duration_seconds).await
+}
+
+fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<(), Refusal> {
+    let bytes: usize = session
+        .policy
+        .iter()
+        .chain(&session.policy_arns)
+        .map(String::len)
+        .sum();
+    if bytes > MAX_POLICY_BYTES || session.policy_arns.len() > MAX_POLICY_ARNS {
+        return Err(fault(
+            "PackedPolicyTooLarge",
+            format!(
+                "Session policies can have up to {MAX_POLICY_BYTES} bytes in total, and {MAX_POLICY_ARNS} ARNs."
+            ),
+        ));
+    }
+    if bytes > 0 && api.node.has_member_before_format(12) {
+        return Err(fault(
+            "ValidationError",
+            "An older server would ignore session policies. Upgrade all servers first.",
+        ));
+    }
+    session
+        .policy
+        .iter()
+        .try_for_each(|policy| policy_document::check(policy, false))?;
+    session
+        .policy_arns
+        .iter()
+        .try_for_each(|arn| managed_policy::check_there(state, arn))
 }
 
 /// Makes the credentials of a session that may begin.
@@ -133,12 +183,11 @@ async fn begin(
     api: &Api,
     state: &ClusterState,
     role: &Role,
-    name: Option<String>,
+    session: Session,
     duration: Option<i32>,
-    tags: Vec<(String, String)>,
 ) -> Result<AssumeRoleResponse, Refusal> {
     let refuse = |text: String| Refusal::from(Fault::new("ValidationError", text));
-    let name = name.unwrap_or_default();
+    let Session { name, tags, .. } = &session;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     if !(2..=64).contains(&name.len()) || !name.bytes().all(letter) {
         let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";
@@ -154,12 +203,7 @@ async fn begin(
     if tags.len() > 50 {
         return Err(refuse("A session may have at most 50 tags".to_owned()));
     }
-    let session = Session {
-        role: role.name.clone(),
-        role_id: role.id.clone(),
-        name,
-        tags,
-    };
+    check_policies(api, state, &session)?;
     let principal = Principal::Session(session.clone());
     Ok(AssumeRoleResponse {
         credentials: make(api, session, duration.unsigned_abs().into()).await?,
@@ -177,6 +221,8 @@ struct AssumeRoleWithWebIdentityRequest {
     role_arn: Option<String>,
     role_session_name: Option<String>,
     web_identity_token: Option<String>,
+    policy: Option<String>,
+    policy_arns: Vec<PolicyDescriptor>,
     duration_seconds: Option<i32>,
 }
 
@@ -206,8 +252,16 @@ async fn assume_role_with_web_identity(
         role = arn,
         "somebody with a token has taken a role"
     );
-    let (name, duration) = (request.role_session_name, request.duration_seconds);
-    let response = begin(api, &state, role, name, duration, Vec::new()).await?;
+    let session = Session {
+        policy: request.policy,
+        policy_arns: request
+            .policy_arns
+            .into_iter()
+            .map(|policy| policy.arn)
+            .collect(),
+        ..Session::new(role, request.role_session_name.unwrap_or_default())
+    };
+    let response = begin(api, &state, role, session, request.duration_seconds).await?;
     Ok(AssumeRoleResponse {
         subject_from_web_identity_token: Some(identity.subject),
         ..response

@@ -144,24 +144,28 @@ impl Check {
         if resources.is_empty() {
             resources.push("*".to_owned());
         }
-        let permission = |action: String, resource: String, role, hint| Permission {
+        let own = resources.into_iter().map(|resource| Permission {
             cluster: self.cluster(&subject, &resource),
-            action,
+            action: self.action(),
             resource,
-            role,
-            hint,
-        };
-        let own = resources
-            .into_iter()
-            .map(|resource| permission(self.action(), resource, self.spec.role, ""));
+            role: self.spec.role,
+            hint: "",
+            via: None,
+            execution_role: None,
+        });
         let needs = self.spec.also.iter().flat_map(|needs| needs(&subject));
-        let needs = needs
-            .map(|need| permission(need.action.to_owned(), need.resource, need.role, need.hint));
+        let needs = needs.map(|need| need.to_permission(self.cluster(&subject, &need.resource)));
         let keys = match self.service {
-            Some(_) => request_keys(&subject.members),
+            Some(_) => request_keys(&subject),
             None => Context::new(),
         };
-        permission::check(state, caller, origin, own.chain(needs).collect(), keys)
+        permission::check(
+            state,
+            caller,
+            origin,
+            &Vec::from_iter(own.chain(needs)),
+            keys,
+        )
     }
 
     /// Returns the value of the condition key `ecs:cluster`.
@@ -177,8 +181,11 @@ impl Check {
     }
 }
 
-fn request_keys(members: &Members<'_>) -> Context {
-    let mut keys = Context::new();
+fn request_keys(subject: &Subject<'_>) -> Context {
+    let (members, mut keys) = (&subject.members, Context::new());
+    if let Some(boundary) = on::iam::boundary(subject) {
+        keys.insert("iam:PermissionsBoundary".to_owned(), vec![boundary]);
+    }
     if let Some(policy) = members.text(&["PolicyArn"]) {
         keys.insert("iam:PolicyARN".to_owned(), vec![policy.to_owned()]);
     }

@@ -2,21 +2,24 @@
 //!
 //! A caller who starts a task must be allowed to pass its roles, to read its secrets, and to use the host if the task does.
 
+pub(crate) mod kms;
+
 use roadstead_core::document::user::OperatorRole::{Admin, Operator};
 use roadstead_core::id::{SecretName, ServiceId, TaskDefinitionId, TaskId};
-use roadstead_core::policy::{self, Context, Decision, Policy, Request};
-use roadstead_core::state::secret::Source;
+use roadstead_core::principal::Session;
+use roadstead_core::state::secret::{Missing, Source};
 use roadstead_core::state::task_definition::{
     ContainerDefinition, IpcMode, NewTaskDefinition, PidMode, VolumeSource,
 };
 use roadstead_core::{ClusterState, arn};
 use roadstead_proto::ecs::TaskOverride;
+use roadstead_wire::protocol::Service;
 use roadstead_wire::request;
 
 use super::on::ecs::registered;
 use super::on::{Members, Subject};
 use crate::access::grant::MinimumRole::{self, Global, InAnyCluster};
-use crate::access::policies;
+use crate::access::permission::Permission;
 use crate::access::task_role::{role, role_arn};
 use crate::api::aws::code_deploy::app_spec::Revision;
 use crate::api::aws::code_deploy::settings::EcsService;
@@ -32,6 +35,9 @@ pub(crate) struct Need {
     pub(super) role: MinimumRole,
     /// Ends the error message when the permission is missing.
     pub(super) hint: &'static str,
+    /// The service that uses a KMS key on the caller's behalf.
+    via: Option<Service>,
+    execution_role: Option<Session>,
 }
 
 impl Need {
@@ -41,6 +47,20 @@ impl Need {
             resource,
             role,
             hint: "",
+            via: None,
+            execution_role: None,
+        }
+    }
+
+    pub(super) fn to_permission(&self, cluster: Option<String>) -> Permission {
+        Permission {
+            action: self.action.to_owned(),
+            resource: self.resource.clone(),
+            role: self.role,
+            hint: self.hint,
+            via: self.via,
+            execution_role: self.execution_role.clone(),
+            cluster,
         }
     }
 }
@@ -149,6 +169,7 @@ fn secrets(subject: &Subject<'_>, field: &str) -> Vec<Need> {
     let known = named.filter_map(|name| subject.state.find_secret(name));
     let arns = known.map(|secret| subject.state.arns().secret(&secret.name));
     arns.map(|arn| Need::new(GET_SECRET, arn, Global(Operator)))
+        .chain(kms::to_read_secret(subject))
         .collect()
 }
 
@@ -194,28 +215,16 @@ fn of(state: &ClusterState, content: &NewTaskDefinition) -> Vec<Need> {
     let mut needed: Vec<Need> = roles.map(|role| pass_role(state, role)).collect();
     let execution = content.execution_role_arn.as_deref();
     let execution = execution.and_then(|arn| role(state, arn));
-    let execution = execution.map_or_else(Vec::new, |role| policies::of_role(state, role));
     let values = content.containers.iter().flat_map(|one| values(state, one));
     // As in AWS, it is the execution role that reads them, where it may.
-    needed.extend(values.filter(|right| !allows(&execution, right)));
+    needed.extend(values.map(|need| Need {
+        execution_role: execution.map(|role| Session::new(role, "task".to_owned())),
+        ..need
+    }));
     if uses_host(content) {
         needed.push(use_host());
     }
     needed
-}
-
-fn allows(
-    policies: &[Policy],
-    Need {
-        action, resource, ..
-    }: &Need,
-) -> bool {
-    let request = Request {
-        action,
-        resource,
-        context: &Context::new(),
-    };
-    policy::evaluate(policies, &request) == Decision::Allowed
 }
 
 /// Returns the rights to everything that a container reads.
@@ -225,9 +234,40 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Need> {
     let mut rights = Vec::new();
     for reference in secrets.chain(container.advanced.repository_credentials.as_deref()) {
         match state.value_source(reference) {
-            Ok(Source::Secret { secret, .. }) => rights.push(task_secret(state, &secret.name)),
-            Ok(Source::Parameter { name, .. }) => {
+            Ok(Source::Secret {
+                secret, version, ..
+            }) => {
+                rights.push(task_secret(state, &secret.name));
+                rights.extend(kms::decrypt(state, Service::SecretsManager, &version.value));
+            }
+            Ok(Source::Parameter {
+                name,
+                value: sealed,
+            }) => {
                 rights.push(value("ssm:GetParameters", state.arns().parameter(name)));
+                rights.extend(kms::decrypt(state, Service::Ssm, sealed));
+            }
+            // The version may exist by the time the task starts.
+            Err(Missing::ParameterVersion { parameter, .. }) => {
+                rights.push(value(
+                    "ssm:GetParameters",
+                    state.arns().parameter(&parameter),
+                ));
+                rights.extend(kms::decrypt(
+                    state,
+                    Service::Ssm,
+                    &state.parameters[&parameter].value,
+                ));
+            }
+            Err(Missing::Version { secret, .. } | Missing::Deleted(secret)) => {
+                rights.push(task_secret(state, &secret));
+                rights.extend(
+                    state.secrets[&secret]
+                        .staged_versions()
+                        .filter_map(|version| {
+                            kms::decrypt(state, Service::SecretsManager, &version.value)
+                        }),
+                );
             }
             // Somebody may make it later.
             Err(_) if reference.starts_with("arn:") => {

@@ -7,6 +7,7 @@ pub(crate) mod ecs;
 pub(crate) mod elb;
 pub(crate) mod iam;
 
+use roadstead_core::document::kms::{KmsKey, key_arn};
 use roadstead_core::id::{SecretName, TaskId};
 use roadstead_core::principal::Principal;
 use roadstead_core::{ClusterState, arn};
@@ -72,6 +73,13 @@ impl<'a> Members<'a> {
         found.map(|(_, value)| *value)
     }
 
+    /// Returns whether a field is present, even if it is empty.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0
+            .iter()
+            .any(|(field, _)| field.eq_ignore_ascii_case(name))
+    }
+
     /// Returns the texts of the first of these members that is there.
     pub(super) fn texts(&self, names: &[&str]) -> Vec<&'a str> {
         let found = names.iter().find_map(|name| self.get(name));
@@ -103,7 +111,10 @@ impl<'a> Members<'a> {
         };
         match self.get("tags").or_else(|| self.get("tag")) {
             Some(Value::List(tags)) => {
-                let pair = |tag: &Value| (text(tag.member("key")), text(tag.member("value")));
+                let pair = |tag: &Value| {
+                    let part = |name, in_kms| text(field(tag, name).or(field(tag, in_kms)));
+                    (part("key", "TagKey"), part("value", "TagValue"))
+                };
                 tags.iter().map(pair).collect()
             }
             Some(Value::Members(tags)) => {
@@ -253,4 +264,86 @@ pub(crate) fn code_deploy(subject: &Subject<'_>) -> Vec<String> {
         Some(arn(text.splitn(6, ':').nth(5)?.to_owned()))
     });
     [named, deployments, tagged].concat()
+}
+
+/// An ID can name an IP set or a web ACL.
+pub(crate) fn waf(subject: &Subject<'_>) -> Vec<String> {
+    let named = |field| {
+        subject.each(&[field], |text| {
+            crate::api::aws::waf::stored_arn(subject.state, text)
+                .or_else(|| elb::load_balancer_arn(subject.state, text))
+        })
+    };
+    ["Id", "ARN", "WebACLArn", "ResourceARN"]
+        .into_iter()
+        .flat_map(named)
+        .collect()
+}
+
+pub(crate) fn new_ip_set(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Name"], |name| {
+        Some(
+            subject
+                .state
+                .arns()
+                .of("wafv2", &format!("regional/ipset/{name}/*")),
+        )
+    })
+}
+
+pub(crate) fn new_web_acl(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Name"], |name| {
+        Some(
+            subject
+                .state
+                .arns()
+                .of("wafv2", &format!("regional/webacl/{name}/*")),
+        )
+    })
+}
+
+/// A change to an alias needs permission on the alias, on its current key and on its new key.
+pub(crate) fn kms(subject: &Subject<'_>) -> Vec<String> {
+    let state = subject.state;
+    let references = ["KeyId", "TargetKeyId", "AliasName"]
+        .into_iter()
+        .filter_map(|field| subject.members.text(&[field]));
+    let keys = references
+        .filter_map(|reference| KmsKey::find(state, reference))
+        .map(|key| key_arn(state, &key.id));
+    keys.chain(subject.each(&["AliasName"], |name| Some(state.arns().of("kms", name))))
+        .collect()
+}
+
+pub(crate) fn log_stream(subject: &Subject<'_>) -> Vec<String> {
+    let stream = subject.members.text(&["logStreamName"]).unwrap_or_default();
+    log_group(subject)
+        .iter()
+        .map(|group| format!("{group}:log-stream:{stream}"))
+        .collect()
+}
+
+pub(crate) fn auto_scaling_group(subject: &Subject<'_>) -> Vec<String> {
+    let names = [
+        subject.members.texts(&["AutoScalingGroupName"]),
+        subject.members.within("Tags", "ResourceId"),
+    ]
+    .concat();
+    to_arns(names, &|name| {
+        Some(crate::api::aws::autoscaling::arn(
+            subject.state,
+            "autoScalingGroup",
+            name,
+        ))
+    })
+}
+
+pub(crate) fn launch_configuration(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["LaunchConfigurationName"], |name| {
+        Some(crate::api::aws::autoscaling::arn(
+            subject.state,
+            "launchConfiguration",
+            name,
+        ))
+    })
 }

@@ -111,3 +111,44 @@ async fn input_that_cannot_be_applied_is_rejected() {
         assert!(message.contains(field), "{field}: {message}");
     }
 }
+
+#[tokio::test]
+async fn concurrent_batches_are_stored_once_with_their_line_breaks() {
+    let server = server_with(&[]).await;
+    let (stream, now) = (
+        json!({"logGroupName": "app", "logStreamName": "job"}),
+        crate::clock::now().0,
+    );
+    let batch = |timestamp: i64, message: &str| json!({"logGroupName": "app", "logStreamName": "job", "logEvents": [{"timestamp": timestamp, "message": message}]});
+    server
+        .rejects("logs:PutLogEvents", batch(now, "a"), "does not exist")
+        .await;
+    server.ok("logs:CreateLogStream", stream.clone()).await;
+    server
+        .rejects(
+            "logs:PutLogEvents",
+            batch(now / 1000, "a"),
+            "in milliseconds",
+        )
+        .await;
+    let messages = [
+        "a\n1 stdout b".to_owned(),
+        "c\\n".to_owned(),
+        "é".repeat(100_000),
+    ];
+    futures_util::future::join_all(
+        messages
+            .iter()
+            .map(|message| server.ok("logs:PutLogEvents", batch(now, message))),
+    )
+    .await;
+    let mut stored = read_all(&server, FILTER, json!({})).await;
+    stored.sort();
+    assert!(stored == messages);
+    server.ok("logs:DeleteLogStream", stream.clone()).await;
+    server.ok("logs:CreateLogStream", stream.clone()).await;
+    assert_eq!(
+        server.ok("logs:GetLogEvents", stream).await["events"],
+        json!([])
+    );
+}

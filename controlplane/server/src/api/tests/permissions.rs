@@ -13,7 +13,12 @@ use super::server::Server;
 use crate::api::table;
 use crate::front::json_call::Via;
 
-async fn user(server: &Server, name: &str, allowed: &[&str], denied: &[&str]) -> Principal {
+pub(super) async fn user(
+    server: &Server,
+    name: &str,
+    allowed: &[&str],
+    denied: &[&str],
+) -> Principal {
     let statement = |(effect, actions): (&str, &[&str])| {
         (!actions.is_empty()).then(|| json!({"Effect": effect, "Action": actions, "Resource": "*"}))
     };

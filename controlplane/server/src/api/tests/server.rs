@@ -80,6 +80,38 @@ impl Server {
         );
     }
 
+    /// Calls an operation that must succeed.
+    pub(super) async fn ok(&self, action: &str, input: Value) -> Value {
+        self.aws(action, input).await.expect(action)
+    }
+
+    /// Checks that a caller's request succeeds, or that it fails with this text in its message.
+    pub(super) async fn expect(
+        &self,
+        caller: &Principal,
+        action: &str,
+        input: &Value,
+        expected: Result<(), &str>,
+    ) {
+        match (
+            self.call(
+                caller.clone(),
+                Via::Aws(Protocol::Json),
+                action,
+                input.clone(),
+            )
+            .await,
+            expected,
+        ) {
+            (Ok(_), Ok(())) => {}
+            (Err(fault), Err(text)) if fault.message.contains(text) => {}
+            (outcome, _) => panic!(
+                "{action} {input} by {}: expected {expected:?}, got {outcome:?}",
+                caller.name()
+            ),
+        }
+    }
+
     /// Calls an operation through a front end's permission check and audit.
     pub(super) async fn call(
         &self,

@@ -50,7 +50,7 @@ fn url(
         }
     };
     let mut host = address.map(bracketed);
-    let mut path = if scheme == "tcp" { "" } else { "/" };
+    let mut path = if scheme.starts_with("http") { "/" } else { "" };
     for condition in conditions {
         match condition {
             Condition::HostHeader(hosts) => {
@@ -69,6 +69,7 @@ fn url(
             Condition::SourceIp(_) => {}
             Condition::HttpHeader { .. }
             | Condition::HttpRequestMethod(_)
+            | Condition::Regex { .. }
             | Condition::QueryString(_) => return None,
         }
     }

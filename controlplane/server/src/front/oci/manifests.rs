@@ -65,10 +65,14 @@ impl Asked<'_> {
         let media_type = self
             .header(CONTENT_TYPE)
             .and_then(|text| text.split(';').next());
-        let manifest = Manifest::parse(bytes.into(), media_type.map(str::trim))?;
+        let mut manifest = Manifest::parse(bytes.into(), media_type.map(str::trim))?;
+        let reference = reference.parse()?;
+        if let Reference::Digest(digest) = &reference {
+            manifest = manifest.with_algorithm_of(digest)?;
+        }
         self.note_address().await?;
         self.registry
-            .push(&self.state, self.repository, &reference.parse()?, &manifest)
+            .push(&self.state, self.repository, &reference, &manifest)
             .await?;
         let headers = [
             (

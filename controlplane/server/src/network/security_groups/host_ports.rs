@@ -13,7 +13,7 @@ use roadstead_core::state::task_definition::NetworkMode;
 use roadstead_proto::agent::security_group_rule::Peer;
 use roadstead_proto::agent::{HostPortAccess, SecurityGroupRule};
 
-use super::SecurityGroups;
+use super::{SecurityGroups, transports};
 
 impl SecurityGroups {
     /// Returns `None` while a load balancer of version 0.1.0 is connected, because it reports neither its addresses nor its
@@ -72,8 +72,10 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
             let mut targets = balancers
                 .iter()
                 .filter(|one| one.container_name == container.name);
-            binding.protocol == Protocol::Udp
-                || !targets.any(|one| one.container_port == binding.container_port)
+            !targets.any(|one| {
+                one.container_port == binding.container_port
+                    && transports(state, one).contains(&binding.protocol)
+            })
         });
         bindings.map(|binding| (binding.protocol, binding.host_port))
     });

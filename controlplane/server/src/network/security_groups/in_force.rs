@@ -17,6 +17,7 @@ use crate::network::cidr;
 /// A group of everything in the default VPC. It stands for that VPC's range, which no task has an address of.
 pub(crate) const WHOLE_VPC: &str = "vpc";
 pub(crate) const TCP: u32 = 6;
+pub(crate) const UDP: u32 = 17;
 
 /// Returns the rules of each group. A group that cannot be read allows nothing.
 pub(crate) fn in_force(
@@ -64,7 +65,7 @@ fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityG
         ALL_PROTOCOLS => (None, 0),
         "icmp" => (Some(1), u8::MAX.into()),
         "tcp" => (Some(TCP), u16::MAX.into()),
-        "udp" => (Some(17), u16::MAX.into()),
+        "udp" => (Some(UDP), u16::MAX.into()),
         number => (Some(number.parse::<u8>().ok()?.into()), 0),
     };
     // -1 stands for all.

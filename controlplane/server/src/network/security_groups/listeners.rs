@@ -10,11 +10,12 @@ use roadstead_core::document::security_group::{
 };
 use roadstead_core::network::Member;
 use roadstead_core::network::vpc::{self, Subnets};
+use roadstead_core::resources::Protocol;
 use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
 use roadstead_proto::lb;
 
 use super::in_force::members_in_range;
-use super::{SecurityGroups, acl_problem};
+use super::{SecurityGroups, acl_problem, transport_name};
 use crate::store::document;
 
 /// The attribute in which an agent reports the subnet of its bridge.
@@ -35,28 +36,43 @@ impl Rules {
     fn peers<'a>(
         &'a self,
         balancer: &'a LoadBalancer,
+        transport: Protocol,
         port: u16,
     ) -> impl Iterator<Item = &'a Peer> {
         let groups = balancer.settings.security_groups.iter();
         let rules = groups.filter_map(|id| self.0.get(id)).flatten();
         rules
-            .filter(move |rule| admits_tcp(rule, port))
+            .filter(move |rule| admits(rule, transport, port))
             .map(|rule| &rule.peer)
     }
 }
 
-fn admits_tcp(rule: &Rule, port: u16) -> bool {
+fn admits(rule: &Rule, transport: Protocol, port: u16) -> bool {
     let port = Some(i32::from(port));
-    let has_port =
-        matches!(rule.protocol.as_str(), "tcp" | "6") && rule.from <= port && port <= rule.to;
+    let has_port = matches!(
+        (transport, rule.protocol.as_str()),
+        (Protocol::Tcp, "tcp" | "6") | (Protocol::Udp, "udp" | "17")
+    ) && rule.from <= port
+        && port <= rule.to;
     !rule.egress && (rule.protocol == ALL_PROTOCOLS || has_port)
 }
 
-/// Returns the listeners whose load balancer has security groups.
-fn with_groups(state: &ClusterState) -> impl Iterator<Item = (&Listener, &LoadBalancer)> {
-    state.listeners.values().filter_map(|listener| {
-        let balancer = state.load_balancers.get(&listener.id.load_balancer)?;
-        (!balancer.settings.security_groups.is_empty()).then_some((&**listener, &**balancer))
+/// Returns the listeners whose load balancer has security groups, once for each of their transport protocols.
+fn with_groups(state: &ClusterState) -> impl Iterator<Item = (&Listener, Protocol, &LoadBalancer)> {
+    let balancers = state
+        .load_balancers
+        .values()
+        .filter(|balancer| !balancer.settings.security_groups.is_empty());
+    balancers.flat_map(|balancer| {
+        state
+            .listeners_of(&balancer.name)
+            .flat_map(move |listener| {
+                listener
+                    .protocol
+                    .transports()
+                    .iter()
+                    .map(move |transport| (listener, *transport, &**balancer))
+            })
     })
 }
 
@@ -68,16 +84,16 @@ impl SecurityGroups {
         host: Option<&Member>,
     ) {
         let enforced =
-            with_groups(state).filter(|(_, balancer)| balancer.settings.enforces_security_groups);
+            with_groups(state).filter(|(.., balancer)| balancer.settings.enforces_security_groups);
         let enforced = Vec::from_iter(enforced);
         if enforced.is_empty() && !vpc::has_subnets(state) {
             return;
         }
         let (groups, rules) = (Self::of(state), Rules::from_state(state));
         let arns = state.arns();
-        for (listener, balancer) in enforced {
+        for (listener, transport, balancer) in enforced {
             let (peers, arn) = (
-                rules.peers(balancer, listener.port),
+                rules.peers(balancer, transport, listener.port),
                 arns.listener(&listener.id),
             );
             let admitted: Vec<IpNet> = peers
@@ -86,7 +102,9 @@ impl SecurityGroups {
                 })
                 .collect();
             let listeners = table.listeners.iter_mut();
-            for listener in listeners.filter(|one| one.listener_arn == arn) {
+            for listener in listeners.filter(|one| {
+                one.listener_arn == arn && (one.protocol == "UDP") == (transport == Protocol::Udp)
+            }) {
                 restrict(listener, &IpNet::aggregate(&admitted));
             }
         }
@@ -150,10 +168,10 @@ impl SecurityGroups {
             return blocked.collect();
         }
         let rules = Rules::from_state(state);
-        let problem = |(listener, balancer): (&Listener, &LoadBalancer)| {
+        let problem = |(listener, transport, balancer): (&Listener, Protocol, &LoadBalancer)| {
             let (name, port) = (&balancer.name, listener.port);
             let peers: Vec<&str> = rules
-                .peers(balancer, port)
+                .peers(balancer, transport, port)
                 .map(|peer| {
                     let (Peer::Ipv4(peer)
                     | Peer::Ipv6(peer)
@@ -164,7 +182,7 @@ impl SecurityGroups {
                 .collect();
             if balancer.settings.enforces_security_groups {
                 return peers.is_empty().then(|| format!(
-                    "No security group of load balancer {name} admits any client on TCP {port}. Add an ingress rule."
+                    "No security group of load balancer {name} admits any client on {} {port}. Add an ingress rule.", transport_name(transport)
                 ));
             }
             let admitted = if peers.is_empty() {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::arn::name_id;
 use roadstead_core::document::vpc::{RouteTable, Subnet, Vpc, VpcEndpoint};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::filter::{Filter, FilterPaths};
+use super::filter::{self, Filter, FilterPaths};
 use super::required;
 use super::resource::{self, Context, Resource, describe_handler};
 use super::tag::{self, TagSpecification};
@@ -137,25 +138,33 @@ pub(super) async fn delete(
     api: &Api,
     request: DeleteVpcEndpointsRequest,
 ) -> Result<Value, Refusal> {
-    // An unknown ID fails the request before anything is deleted.
-    resource::describe::<VpcEndpoint>(&*api.read().await?, &request.vpc_endpoint_id, &[])?;
-    for id in &request.vpc_endpoint_id {
-        resource::delete::<VpcEndpoint>(api, id, |_, _| Ok(None)).await?;
-    }
-    Ok(json!({"unsuccessful": []}))
+    resource::delete_all::<VpcEndpoint>(api, &request.vpc_endpoint_id).await
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct DescribePrefixListsRequest {
-    #[serde(rename = "Filter")]
-    _filter: Vec<Filter>,
+    prefix_list_id: Vec<String>,
+    filter: Vec<Filter>,
 }
 
-/// There are no prefix lists. Terraform looks for the list of each endpoint's service.
+/// The service of each endpoint has an empty prefix list, so that security groups can refer to it.
 pub(super) async fn describe_prefix_lists(
-    _: &Api,
-    _: DescribePrefixListsRequest,
+    api: &Api,
+    request: DescribePrefixListsRequest,
 ) -> Result<Value, Refusal> {
-    Ok(json!({"prefixListSet": []}))
+    const FILTERS: FilterPaths = &[
+        ("prefix-list-id", "prefixListId"),
+        ("prefix-list-name", "prefixListName"),
+    ];
+    let endpoints = resource::all::<VpcEndpoint>(&*api.read().await?)?;
+    let services = BTreeSet::from_iter(endpoints.into_iter().map(|endpoint| endpoint.service));
+    let lists = services
+        .iter()
+        .map(|service| (format!("pl-{}", name_id(service)), service));
+    let lists = lists
+        .filter(|(id, _)| request.prefix_list_id.is_empty() || request.prefix_list_id.contains(id));
+    let lists = lists
+        .map(|(id, service)| json!({"prefixListId": id, "prefixListName": service, "cidrSet": []}));
+    Ok(json!({"prefixListSet": filter::select(lists.collect(), &request.filter, FILTERS)?}))
 }

@@ -15,6 +15,8 @@ use crate::error::{Refusal, fault};
 use crate::store::document;
 use crate::{clock, id};
 
+const MAX_VERSIONS_BYTES: usize = 56 * 1024;
+
 impl Resource for LaunchTemplate {
     const NOT_FOUND: (&str, &str) = ("InvalidLaunchTemplateId.NotFound", "launch template");
     const FILTERS: FilterPaths = &[("launch-template-name", "launchTemplateName")];
@@ -159,6 +161,18 @@ impl TemplateRequest {
             description: self.version_description.clone(),
             data,
         });
+        // All versions share one document.
+        while json!(template.versions).to_string().len() > MAX_VERSIONS_BYTES {
+            let kept = [template.default_version, template.latest_version()];
+            let Some(oldest) = template
+                .versions
+                .iter()
+                .position(|version| !kept.contains(&version.number))
+            else {
+                break;
+            };
+            template.versions.remove(oldest);
+        }
         Ok(())
     }
 }

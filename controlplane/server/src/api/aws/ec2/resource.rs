@@ -132,6 +132,15 @@ pub(super) async fn delete<T: Resource>(
     Ok(done())
 }
 
+/// Deletes resources that nothing depends on. An unknown ID fails the request before anything is deleted.
+pub(super) async fn delete_all<T: Resource>(api: &Api, ids: &[String]) -> Result<Value, Refusal> {
+    describe::<T>(&*api.read().await?, ids, &[])?;
+    for id in ids {
+        delete::<T>(api, id, |_, _| Ok(None)).await?;
+    }
+    Ok(json!({"unsuccessful": []}))
+}
+
 /// Returns the ID of the first resource that satisfies a condition.
 pub(super) fn first<T: Resource>(
     state: &ClusterState,

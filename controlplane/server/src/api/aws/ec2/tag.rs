@@ -3,8 +3,8 @@
 use roadstead_core::document::Tags;
 use roadstead_core::document::compute::{KeyPair, LaunchTemplate};
 use roadstead_core::document::vpc::{
-    EgressOnlyGateway, ElasticIp, InternetGateway, NatGateway, NetworkAcl, RouteTable, Subnet, Vpc,
-    VpcEndpoint,
+    EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl, RouteTable,
+    Subnet, Vpc, VpcEndpoint,
 };
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +113,7 @@ tagged! {
     "nat": NatGateway,
     "eipalloc": ElasticIp,
     "vpce": VpcEndpoint,
+    "fl": FlowLog,
     "key": KeyPair,
     "lt": LaunchTemplate,
 }

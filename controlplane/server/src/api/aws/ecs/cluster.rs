@@ -31,7 +31,7 @@ pub(super) async fn create(
     let state = api.read().await?;
     // One that is there stays as it is.
     let is_new = state.active_cluster(&name).is_err();
-    if is_new && !api.node.has_older_member() {
+    if is_new && !api.node.has_member_before_format(12) {
         commands.push(Command::SetBorrowsHosts {
             cluster: name.clone(),
             borrows: true,

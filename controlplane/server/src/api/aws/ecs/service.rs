@@ -83,7 +83,7 @@ pub(in crate::api) async fn update(
     {
         // An older server cannot restore images. That must not block a rollback to another revision during an upgrade.
         let is_current = *revision == service.spec.task_definition;
-        if is_current || !api.node.has_older_member() {
+        if is_current || !api.node.has_member_before_format(12) {
             update.images = service.rollback_images(revision).to_vec();
         }
     }

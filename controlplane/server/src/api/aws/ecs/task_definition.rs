@@ -35,7 +35,7 @@ pub(super) async fn register(
         .context
         .empty_fields
         .clone()
-        .filter(|_| !api.node.has_older_member());
+        .filter(|_| !api.node.has_member_before_format(12));
     let content = definition.clone();
     let state = api
         .write(Command::RegisterTaskDefinition {

@@ -15,11 +15,11 @@ use roadstead_proto::elb::{
     RemoveListenerCertificatesRequest, RemoveListenerCertificatesResponse,
 };
 
-use super::report;
+use super::{action, report};
 use crate::api::Api;
 use crate::api::aws::elb::tags;
 use crate::convert::within;
-use crate::convert::{action, listener as convert, listener_attribute, name, protocol};
+use crate::convert::{listener as convert, listener_attribute, name, protocol};
 use crate::error::Refusal;
 use crate::id;
 
@@ -35,7 +35,7 @@ pub(super) async fn create(
     let protocol = wanted.create()?;
     let load_balancer = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let port = port(request.port.unwrap_or_default())?;
-    let default = action::from_proto(&request.default_actions)?;
+    let default = action::read(api, &load_balancer, &request.default_actions, None).await?;
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     ListenerAttributes::default().changed(attributes.clone())?;
@@ -70,7 +70,7 @@ pub(super) async fn create(
 
 /// In AWS every load balancer has its own ports. `ctl` keeps rejecting a taken port, as Docker does, unless it is asked to share.
 fn shares_ports(api: &Api) -> bool {
-    api.context.dialect.is_aws() && !api.node.has_older_member()
+    api.context.dialect.is_aws() && !api.node.has_member_before_format(12)
 }
 
 fn port(given: i32) -> Result<u16, Rejection> {
@@ -154,7 +154,11 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
     let id = name::listener(request.listener_arn.as_deref())?;
     let default = match request.default_actions.as_slice() {
         [] => None,
-        actions => Some(action::from_proto(actions)?),
+        actions => {
+            let state = api.read().await?;
+            let current = state.listeners.get(&id).map(|listener| &listener.default);
+            Some(action::read(api, &id.load_balancer, actions, current).await?)
+        }
     };
     let wanted = protocol::Wanted {
         protocol: request.protocol.as_deref(),

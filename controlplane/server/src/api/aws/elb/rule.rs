@@ -9,9 +9,10 @@ use roadstead_proto::elb::{
     SetRulePrioritiesRequest, SetRulePrioritiesResponse,
 };
 
+use super::action;
 use crate::api::Api;
 use crate::convert::within;
-use crate::convert::{action, listener as convert, name};
+use crate::convert::{listener as convert, name, transform};
 use crate::error::Refusal;
 use crate::id;
 
@@ -20,7 +21,8 @@ pub(super) async fn create(
     request: CreateRuleRequest,
 ) -> Result<CreateRuleResponse, Refusal> {
     let listener = name::listener(request.listener_arn.as_deref())?;
-    let rule = convert::rule_from_request(&request)?;
+    let action = action::read(api, &listener.load_balancer, &request.actions, None).await?;
+    let rule = convert::rule_from_request(&request, action)?;
     let id = id::rule();
     let command = Command::CreateRule {
         listener: listener.clone(),
@@ -83,13 +85,36 @@ pub(super) async fn modify(
     };
     let action = match request.actions.as_slice() {
         [] => None,
-        actions => Some(action::from_proto(actions)?),
+        actions => {
+            let state = api.read().await?;
+            let current = state
+                .listeners
+                .get(&listener)
+                .and_then(|listener| listener.rules.iter().find(|(rule_id, _)| *rule_id == id));
+            Some(
+                action::read(
+                    api,
+                    &listener.load_balancer,
+                    actions,
+                    current.map(|(_, rule)| &rule.action),
+                )
+                .await?,
+            )
+        }
+    };
+    let transforms = match (request.transforms.as_slice(), request.reset_transforms()) {
+        ([], false) => None,
+        ([_, ..], true) => {
+            return Err(Rejection::validation("set either Transforms or ResetTransforms").into());
+        }
+        (transforms, _) => Some(transform::from_proto(transforms)?),
     };
     let command = Command::ModifyRule {
         listener: listener.clone(),
         id: id.clone(),
         conditions,
         action,
+        transforms,
         force: api.context.dialect.forces_deletes(),
     };
     let state = api.write(command).await?;

@@ -106,7 +106,7 @@ fn told(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
         for group in &mut groups {
             group.attributes.clear();
             // Terraform rejects these beside a TCP health check.
-            if group.protocol() == "TCP" && group.health_check_protocol() == "TCP" {
+            if !group.protocol().starts_with("HTTP") && group.health_check_protocol() == "TCP" {
                 (group.matcher, group.health_check_path) = (None, None);
             }
         }

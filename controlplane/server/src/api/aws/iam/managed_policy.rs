@@ -41,7 +41,7 @@ operations! {
 const LONGEST: usize = 6_144;
 
 /// Refuses a policy that is not there.
-pub(super) fn check_there(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
+pub(in crate::api) fn check_there(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
     let of_aws = arn.strip_prefix(of_aws::PREFIX);
     let meant = of_aws.and_then(of_aws::meant);
     if meant.is_none() && policies::managed_policy(state, arn).is_some() {
@@ -337,7 +337,9 @@ async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, Refu
         }
         let mut roles = state.roles.values();
         let role = roles.find(|role| role.attached_policies.contains(&own));
-        let holder = role.map(|role| role.name.to_string());
+        let holder = role
+            .map(|role| role.name.to_string())
+            .or_else(|| super::boundary::holder(state, &own));
         if let Some(holder) = holder.or_else(|| user::with_policy(state, &own).next()) {
             let text = format!("Cannot delete a policy attached to entities: {holder} has it.");
             return Err(Rejection::new(Exception::DeleteConflict, text).into());

@@ -18,8 +18,25 @@ const OF_STATEMENT: [&str; 9] = [
     "Condition",
 ];
 
+const MAX_RESOURCE_POLICY_BYTES: usize = 20_480;
+
+/// Parses the policy of a secret or a KMS key.
+pub(in crate::api) fn check_resource_policy(text: &str) -> Result<Policy, Rejection> {
+    if text.len() > MAX_RESOURCE_POLICY_BYTES {
+        return Err(Rejection::invalid(format!(
+            "A resource policy can have up to {MAX_RESOURCE_POLICY_BYTES} bytes."
+        )));
+    }
+    // Terraform retries MalformedPolicyDocumentException for minutes.
+    parse(text, true).map_err(|error| Rejection::invalid(error.message))
+}
+
 /// Refuses a document that is no policy of this kind.
-pub(super) fn check(text: &str, is_trust: bool) -> Result<(), Rejection> {
+pub(in crate::api) fn check(text: &str, is_trust: bool) -> Result<(), Rejection> {
+    parse(text, is_trust).map(drop)
+}
+
+fn parse(text: &str, is_trust: bool) -> Result<Policy, Rejection> {
     let refuse = |what: String| {
         let exception = Exception::MalformedPolicyDocument;
         Rejection::new(exception, format!("The policy is not valid: {what}."))
@@ -29,7 +46,8 @@ pub(super) fn check(text: &str, is_trust: bool) -> Result<(), Rejection> {
     check_members(&document).map_err(refuse)?;
     let policy: Policy =
         serde_json::from_value(document).map_err(|error| refuse(error.to_string()))?;
-    policy.check(is_trust).map_err(refuse)
+    policy.check(is_trust).map_err(refuse)?;
+    Ok(policy)
 }
 
 fn check_members(document: &Value) -> Result<(), String> {
@@ -54,6 +72,11 @@ fn check_members(document: &Value) -> Result<(), String> {
 
 fn check_statement(statement: &Value) -> Result<(), String> {
     check_names(statement, &OF_STATEMENT, "a statement")?;
+    if statement.get("NotPrincipal").is_some() {
+        return Err(
+            "NotPrincipal is not supported; use a condition on aws:PrincipalArn".to_owned(),
+        );
+    }
     let effect = statement.get("Effect").and_then(Value::as_str);
     if !matches!(effect, Some("Allow" | "Deny")) {
         return Err("Effect must be Allow or Deny".to_owned());

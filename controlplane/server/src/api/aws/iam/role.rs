@@ -11,7 +11,7 @@ use roadstead_core::state::role::{Role as Kept, RoleChange};
 use roadstead_core::{ClusterState, Command, Rejection};
 use serde::{Deserialize, Serialize};
 
-use super::policy_document;
+use super::{boundary, policy_document};
 use crate::api::{Api, operations};
 use crate::convert::date;
 use crate::convert::given;
@@ -28,6 +28,8 @@ operations! {
         UpdateAssumeRolePolicy: set_trust_policy, write(Global(Admin)).on(&[on::iam::role]);
         DeleteRole: delete, write(Global(Admin)).on(&[on::iam::role]);
         ListRoles: list, read(Global(Admin));
+        PutRolePermissionsBoundary: boundary::put_for_role, write(Global(Admin)).on(&[on::iam::role]);
+        DeleteRolePermissionsBoundary: boundary::delete_for_role, write(Global(Admin)).on(&[on::iam::role]);
         TagRole: add_tags, write(Global(Admin)).on(&[on::iam::role]);
         UntagRole: untag, write(Global(Admin)).on(&[on::iam::role]);
         PutRolePolicy: policy::put, write(Global(Admin)).on(&[on::iam::role]);
@@ -58,6 +60,8 @@ pub(super) struct Role {
     assume_role_policy_document: String,
     description: Option<String>,
     max_session_duration: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions_boundary: Option<serde_json::Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tags: Vec<Tag>,
 }
@@ -78,6 +82,7 @@ pub(super) struct CreateRoleRequest {
     role_name: Option<String>,
     path: Option<String>,
     assume_role_policy_document: Option<String>,
+    permissions_boundary: Option<String>,
     description: Option<String>,
     max_session_duration: Option<i32>,
     tags: Vec<Tag>,
@@ -101,6 +106,7 @@ async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, Refusa
         created_at: clock::now(),
         inline_policies: BTreeMap::new(),
         attached_policies: BTreeSet::new(),
+        permissions_boundary: boundary::checked(api, request.permissions_boundary).await?,
     };
     let state = api.write(Command::CreateRole { role }).await?;
     found(&state, &name)
@@ -109,7 +115,7 @@ async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, Refusa
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct GetRoleRequest {
-    role_name: Option<String>,
+    pub(super) role_name: Option<String>,
 }
 
 async fn get(api: &Api, request: GetRoleRequest) -> Result<OneRole, Refusal> {
@@ -243,7 +249,11 @@ async fn untag(api: &Api, request: UntagRoleRequest) -> Result<Nothing, Refusal>
     changed(api, request.role_name, RoleChange::Untag(request.tag_keys)).await
 }
 
-async fn changed(api: &Api, role: Option<String>, change: RoleChange) -> Result<Nothing, Refusal> {
+pub(super) async fn changed(
+    api: &Api,
+    role: Option<String>,
+    change: RoleChange,
+) -> Result<Nothing, Refusal> {
     let name = RoleName::new(given(role.as_deref(), "RoleName")?);
     api.write(Command::ChangeRole { name, change }).await?;
     Ok(Nothing {})
@@ -264,6 +274,7 @@ pub(super) fn told(state: &ClusterState, role: &Kept) -> Role {
         assume_role_policy_document: roadstead_wire::encoded(&role.trust_policy),
         description: role.description.clone(),
         max_session_duration: role.max_session_seconds,
+        permissions_boundary: role.permissions_boundary.as_deref().map(boundary::describe),
         tags: tag::told(&role.tags),
     }
 }

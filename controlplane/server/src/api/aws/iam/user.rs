@@ -10,6 +10,7 @@ pub(in crate::api) use roadstead_core::document::user::{User, arn};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use super::boundary;
 use crate::api::{Api, operations};
 use crate::convert::date;
 use crate::convert::given;
@@ -23,6 +24,8 @@ operations! {
         CreateUser: create, write(Global(Admin)).on(&[on::iam::user]);
         GetUser: get, read(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
         ListUsers: list, read(Global(Admin));
+        PutUserPermissionsBoundary: boundary::put_for_user, write(Global(Admin)).on(&[on::iam::user]);
+        DeleteUserPermissionsBoundary: boundary::delete_for_user, write(Global(Admin)).on(&[on::iam::user]);
         UpdateUser: update, write(Global(Admin)).on(&[on::iam::user]);
         DeleteUser: delete, write(Global(Admin)).on(&[on::iam::user]);
         TagUser: add_tags, write(Global(Admin)).on(&[on::iam::user]);
@@ -57,6 +60,8 @@ struct Described {
     user_id: String,
     arn: String,
     create_date: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions_boundary: Option<serde_json::Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tags: Vec<Tag>,
 }
@@ -68,7 +73,7 @@ struct OneUser {
 }
 
 #[derive(Debug, Serialize)]
-struct Nothing {}
+pub(super) struct Nothing {}
 
 fn told(state: &ClusterState, user: User) -> Described {
     Described {
@@ -77,6 +82,7 @@ fn told(state: &ClusterState, user: User) -> Described {
         user_name: user.name,
         user_id: user.id,
         create_date: date(user.created_at),
+        permissions_boundary: user.permissions_boundary.as_deref().map(boundary::describe),
         tags: tag::told(&user.tags),
     }
 }
@@ -90,7 +96,7 @@ pub(in crate::api) fn found(state: &ClusterState, name: &str) -> Result<User, Re
     document::find(state, name)?.ok_or_else(|| unknown(name))
 }
 
-async fn change(
+pub(super) async fn change(
     api: &Api,
     name: Option<&str>,
     change: impl Fn(&mut User) -> Result<(), Refusal> + Sync,
@@ -117,12 +123,14 @@ async fn change(
 struct CreateUserRequest {
     user_name: Option<String>,
     path: Option<String>,
+    permissions_boundary: Option<String>,
     tags: Vec<Tag>,
 }
 
 async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, Refusal> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let tags = pairs(request.tags);
+    let boundary = boundary::checked(api, request.permissions_boundary).await?;
     let state = document::change(api, name, |state, known: Option<User>| {
         if known.is_some() {
             let text = format!("User with name {name} already exists.");
@@ -132,6 +140,7 @@ async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, Refusa
         Ok(Some(User {
             path: request.path.clone().unwrap_or(user.path),
             tags: tags.clone(),
+            permissions_boundary: boundary.clone(),
             ..user
         }))
     });
@@ -165,8 +174,8 @@ async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, Refusa
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct GetUserRequest {
-    user_name: Option<String>,
+pub(super) struct GetUserRequest {
+    pub(super) user_name: Option<String>,
 }
 
 /// Without a name it is who asks, whom nobody needs to have created.
@@ -182,6 +191,7 @@ async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
             user_id: api.context.caller.id(),
             arn: api.context.caller.arn(&state),
             create_date: date(Timestamp(0)),
+            permissions_boundary: None,
             tags: Vec::new(),
         },
         None => return Err(unknown(name)),
@@ -315,5 +325,6 @@ pub(in crate::api) fn new_user(state: &ClusterState, name: &str) -> Result<User,
         inline_policies: BTreeMap::new(),
         attached_policies: BTreeSet::new(),
         grants: Vec::new(),
+        permissions_boundary: None,
     })
 }

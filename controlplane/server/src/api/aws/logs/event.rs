@@ -286,6 +286,9 @@ pub(super) async fn streams(
         listed.retain(|stream| stream.group == group && is_wanted(&stream.name));
         streams.extend(listed);
     }
+    for name in monitoring::LogStream::names(state, group).filter(|name| is_wanted(name)) {
+        streams.extend(super::declared_stream::with_events(state, group, name)?);
+    }
     Ok(streams)
 }
 

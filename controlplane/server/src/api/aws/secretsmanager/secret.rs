@@ -3,12 +3,14 @@
 mod filter;
 pub(in crate::api) mod several;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::document::kms::KmsKey;
 use roadstead_core::id::SecretName;
 use roadstead_core::state::sealed::MOST_VALUE_BYTES;
-use roadstead_core::state::secret::{CURRENT, Secret, SecretVersion};
+use roadstead_core::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::secretsmanager::{
@@ -20,6 +22,7 @@ use roadstead_proto::secretsmanager::{
 };
 
 use crate::api::Api;
+use crate::api::aws::kms;
 use crate::api::page::{Wanted, page};
 use crate::convert::given;
 use crate::convert::{seconds, secret as convert};
@@ -50,8 +53,9 @@ pub(super) async fn create(
         )
         .into());
     }
+    let key = kms::resolve(&api.newest(), request.kms_key_id.as_deref())?;
     let version = match value(request.secret_string, request.secret_binary)? {
-        Some(value) => Some(version(api, &name, token, value).await?),
+        Some(value) => Some(version(api, &name, key, token, value).await?),
         None => None,
     };
     let version_id = version.as_ref().map(|version| version.id.clone());
@@ -61,6 +65,16 @@ pub(super) async fn create(
         version,
         at: clock::now(),
     }];
+    if request.kms_key_id.is_some() {
+        let protection = SecretProtection::Key {
+            kms_key_id: request.kms_key_id,
+            reencrypted: BTreeMap::new(),
+        };
+        commands.push(Command::ProtectSecret {
+            name: name.clone(),
+            protection,
+        });
+    }
     let text = Option::unwrap_or_default;
     let tags = request.tags.into_iter();
     let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
@@ -102,7 +116,8 @@ pub(super) async fn put_value(
     let state = if repeated {
         state
     } else {
-        let version = version(api, &name, id.clone(), value).await?;
+        let key = kms::resolve(&state, secret.kms_key_id.as_deref())?;
+        let version = version(api, &name, key, id.clone(), value).await?;
         let name = name.clone();
         api.write(Command::PutSecretValue {
             name,
@@ -349,12 +364,13 @@ fn version_id(token: Option<String>) -> Result<String, Rejection> {
 async fn version(
     api: &Api,
     secret: &SecretName,
+    key: Option<KmsKey>,
     id: String,
     value: Value,
 ) -> Result<SecretVersion, Refusal> {
     let name = sealing::secret(secret, &id);
     Ok(SecretVersion {
-        value: api.services.sealing.seal(&name, &value.bytes).await?,
+        value: kms::seal(api, key.as_ref(), &name, &value.bytes).await?,
         id,
         binary: value.binary,
         created_at: clock::now(),

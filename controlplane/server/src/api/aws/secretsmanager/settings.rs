@@ -1,21 +1,25 @@
 //! The operations of AWS Secrets Manager that nobody calls by gRPC: their messages are here.
 
+use std::collections::BTreeMap;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use roadstead_core::document::kms::KmsKey;
+use roadstead_core::state::secret::{Secret, SecretProtection};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::secretsmanager::PutSecretValueRequest;
 use serde::{Deserialize, Serialize};
 
 use super::secret;
+use crate::api::aws::kms;
 use crate::api::{Api, operations};
-use crate::clock;
 use crate::convert::tag::{Tag, pairs};
 use crate::error::Refusal;
+use crate::{clock, sealing};
 
 operations! {
     [aws(SecretsManager)] {
-        UpdateSecret: update, write(Global(Operator)).on(&[on::secret]);
-        GetResourcePolicy: get_policy, read(Global(Operator)).on(&[on::secret]);
+        UpdateSecret: update, write(Global(Operator)).on(&[on::secret]).also(needs::kms::to_write_secret);
         TagResource: add_tags, write(Global(Operator)).on(&[on::secret]);
         UntagResource: remove_tags, write(Global(Operator)).on(&[on::secret]);
     }
@@ -27,6 +31,8 @@ struct UpdateSecretRequest {
     secret_id: Option<String>,
     client_request_token: Option<String>,
     description: Option<String>,
+    /// Empty selects the control plane's key.
+    kms_key_id: Option<String>,
     secret_string: Option<String>,
     /// Base64.
     secret_binary: Option<String>,
@@ -53,6 +59,14 @@ async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretR
     let known = secret::found(&state, request.secret_id.as_deref())?;
     known.check_is_there()?;
     let name = known.name.clone();
+    if let Some(reference) = request.kms_key_id {
+        change_key(
+            api,
+            known,
+            Some(reference).filter(|reference| !reference.is_empty()),
+        )
+        .await?;
+    }
     if request.description.is_some() {
         let command = Command::DescribeSecret {
             name: name.clone(),
@@ -79,31 +93,36 @@ async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretR
     })
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct GetResourcePolicyRequest {
-    secret_id: Option<String>,
-}
-
-/// A secret has no policy of its own.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct GetResourcePolicyResponse {
-    #[serde(rename = "ARN")]
-    arn: String,
-    name: String,
-}
-
-async fn get_policy(
-    api: &Api,
-    request: GetResourcePolicyRequest,
-) -> Result<GetResourcePolicyResponse, Refusal> {
-    let state = api.read().await?;
-    let name = &secret::found(&state, request.secret_id.as_deref())?.name;
-    Ok(GetResourcePolicyResponse {
-        arn: state.arns().secret(name),
-        name: name.to_string(),
+/// Re-encrypts the staged versions, except those whose key no longer exists.
+async fn change_key(api: &Api, secret: &Secret, kms_key_id: Option<String>) -> Result<(), Refusal> {
+    if kms_key_id.is_none() && secret.kms_key_id.is_none() {
+        return Ok(());
+    }
+    let (state, mut reencrypted) = (api.newest(), BTreeMap::new());
+    let key = kms::resolve(&state, kms_key_id.as_deref())?;
+    for version in Vec::from_iter(secret.staged_versions()) {
+        if version
+            .value
+            .kms_key
+            .as_ref()
+            .is_none_or(|id| KmsKey::find(&state, id).is_some())
+        {
+            let name = sealing::secret(&secret.name, &version.id);
+            let value = api.services.sealing.open(&name, &version.value).await?;
+            reencrypted.insert(
+                version.id.clone(),
+                kms::seal(api, key.as_ref(), &name, &value).await?,
+            );
+        }
+    }
+    api.command(Command::ProtectSecret {
+        name: secret.name.clone(),
+        protection: SecretProtection::Key {
+            kms_key_id,
+            reencrypted,
+        },
     })
+    .await
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -1,12 +1,15 @@
 //! Operations on parameters. Every value is sealed, whatever its type.
 
-mod filter;
+pub(in crate::api) mod filter;
 mod public;
 pub(in crate::api) mod tag;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use roadstead_core::document::kms::KmsKey;
 use roadstead_core::id::ParameterName;
-use roadstead_core::state::parameter::{Declared, NewParameter, Parameter};
+use roadstead_core::state::parameter::{
+    Declared, NewParameter, Parameter, ParameterKind, ParameterVersion,
+};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ssm::{
@@ -18,6 +21,7 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
+use crate::api::aws::kms;
 use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::page::{Wanted, page};
 use crate::convert::parameter as convert;
@@ -43,15 +47,13 @@ pub(super) async fn put(
     }
     let kind = kind.map(convert::kind).transpose()?;
     let sealed_as = sealing::parameter(&name);
+    let key = key_for(&*api.read().await?, &name, kind, request.key_id.as_deref())?;
     let parameter = NewParameter {
         written,
         kind,
         description: request.description,
-        value: api
-            .services
-            .sealing
-            .seal(&sealed_as, value.as_bytes())
-            .await?,
+        value: kms::seal(api, key.as_ref(), &sealed_as, value.as_bytes()).await?,
+        keeps_history: !api.node.has_member_before_format(12),
         declared: Declared {
             tier: request.tier,
             key_id: request.key_id,
@@ -86,6 +88,30 @@ pub(super) async fn put(
     })
 }
 
+/// Version 0.2.0 accepted any `KeyId`. An unknown one therefore selects the control plane's key, and `ctl doctor` lists it, unless
+/// that would take the parameter away from a KMS key.
+fn key_for(
+    state: &ClusterState,
+    name: &ParameterName,
+    kind: Option<ParameterKind>,
+    requested: Option<&str>,
+) -> Result<Option<KmsKey>, Rejection> {
+    let current = state.parameters.get(name);
+    let is_secure = kind
+        .or(current.map(|current| current.kind))
+        .is_none_or(|kind| kind == ParameterKind::SecureString);
+    let inherited = current
+        .filter(|_| is_secure)
+        .and_then(|current| current.declared.key_id.as_deref());
+    match kms::resolve(state, requested.filter(|key| !key.is_empty()).or(inherited)) {
+        Ok(Some(_)) if !is_secure => {
+            Err(Rejection::validation("KeyId needs the type SecureString."))
+        }
+        Err(_) if current.is_none_or(|current| current.value.kms_key.is_none()) => Ok(None),
+        resolved => resolved,
+    }
+}
+
 pub(super) async fn get(
     api: &Api,
     request: GetParameterRequest,
@@ -102,15 +128,15 @@ pub(super) async fn get(
         });
     }
     let known = state.parameter(&name)?;
-    if let Some(version) = version.filter(|one| *one != known.version.to_string()) {
+    if let Some(version) = version.filter(|_| known.value_at(version).is_none()) {
         let text = format!(
-            "Systems Manager could not find version {version} of {written}. The newest one is kept, which is {}.",
-            known.version
+            "Systems Manager could not find version {version} of {written}. It has {}.",
+            known.version_range()
         );
         return Err(Fault::new("ParameterVersionNotFound", text).into());
     }
     let decrypt = request.with_decryption.unwrap_or(false);
-    let parameter = open(api, &state, &name, known, decrypt).await?;
+    let parameter = open_version(api, &state, &name, version, decrypt).await?;
     Ok(GetParameterResponse {
         parameter: Some(parameter),
     })
@@ -125,10 +151,15 @@ pub(super) async fn get_several(
     let decrypt = request.with_decryption.unwrap_or(false);
     let mut response = GetParametersResponse::default();
     for written in request.names {
-        let (name, _) = convert::name(Some(&written))?;
-        match state.parameters.get(&name) {
-            Some(parameter) => {
-                let opened = open(api, &state, &name, parameter, decrypt).await?;
+        let (name, version) = convert::versioned(&written);
+        let (name, _) = convert::name(Some(name))?;
+        match state
+            .parameters
+            .get(&name)
+            .and_then(|parameter| parameter.value_at(version))
+        {
+            Some(_) => {
+                let opened = open_version(api, &state, &name, version, decrypt).await?;
                 response.parameters.push(opened);
             }
             None => match public::find(&state, &written) {
@@ -218,6 +249,45 @@ pub(super) async fn delete(
     let (name, _) = convert::name(request.name.as_deref())?;
     api.write(Command::DeleteParameter { name }).await?;
     Ok(DeleteParameterResponse {})
+}
+
+/// The selected version must exist.
+async fn open_version(
+    api: &Api,
+    state: &ClusterState,
+    name: &ParameterName,
+    selector: Option<&str>,
+    decrypt: bool,
+) -> Result<ssm::Parameter, Refusal> {
+    let newest = state.parameter(name)?;
+    let earlier = selector
+        .and_then(|selector| newest.earlier(selector))
+        .cloned();
+    let earlier = earlier.map(
+        |ParameterVersion {
+             version,
+             kind,
+             value,
+             changed_at,
+         }| Parameter {
+            version,
+            kind,
+            value,
+            changed_at,
+            ..Parameter::clone(newest)
+        },
+    );
+    Ok(ssm::Parameter {
+        selector: selector.map(|version| format!(":{version}")),
+        ..open(
+            api,
+            state,
+            name,
+            earlier.as_ref().unwrap_or(newest),
+            decrypt,
+        )
+        .await?
+    })
 }
 
 async fn open(

@@ -4,7 +4,8 @@ use super::Subject;
 use crate::api::aws::ec2::launch_template;
 
 /// The request field, ID prefix and ARN type of each resource.
-const TYPES: [(&str, &str, &str); 11] = [
+const TYPES: [(&str, &str, &str); 12] = [
+    ("FlowLogId", "fl-", "vpc-flow-log/"),
     ("VpcId", "vpc-", "vpc/"),
     ("SubnetId", "subnet-", "subnet/"),
     ("RouteTableId", "rtb-", "route-table/"),

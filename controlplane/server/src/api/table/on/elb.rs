@@ -58,7 +58,7 @@ fn target_group_arn(state: &ClusterState, text: &str) -> Option<String> {
     )
 }
 
-fn load_balancer_arn(state: &ClusterState, text: &str) -> Option<String> {
+pub(super) fn load_balancer_arn(state: &ClusterState, text: &str) -> Option<String> {
     Some(
         state
             .arns()

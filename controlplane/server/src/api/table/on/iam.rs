@@ -60,3 +60,23 @@ pub(crate) fn instance_profile(subject: &Subject<'_>) -> Vec<String> {
         ))
     })
 }
+
+/// Returns the permissions boundary that a request sets, or else that of the role or user that it names.
+pub(in crate::api::table) fn boundary(subject: &Subject<'_>) -> Option<String> {
+    let Subject { state, members, .. } = subject;
+    if let Some(requested) = members.text(&["PermissionsBoundary"]) {
+        return Some(requested.to_owned());
+    }
+    match members.text(&["RoleName"]) {
+        Some(name) => state
+            .role(&RoleName::new(name))
+            .ok()?
+            .permissions_boundary
+            .clone(),
+        None => {
+            document::find::<user::User>(state, members.text(&["UserName"])?)
+                .ok()??
+                .permissions_boundary
+        }
+    }
+}

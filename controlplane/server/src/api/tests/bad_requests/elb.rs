@@ -153,7 +153,7 @@ fn listeners(fixture: &Fixture) -> Vec<Case> {
         create(json!({"Port": 0}), INVALID, "port"),
         create(json!({"Port": 70_000}), INVALID, "port"),
         create(json!({"Port": fixture.port}), "DuplicateListener", "port"),
-        create(json!({"Protocol": "UDP"}), INVALID, "protocol"),
+        create(json!({"Protocol": "QUIC"}), INVALID, "protocol"),
         create(json!({"Protocol": "TCP"}), INVALID, "web"),
         create(
             json!({"LoadBalancerArn": no_balancer}),
@@ -162,7 +162,7 @@ fn listeners(fixture: &Fixture) -> Vec<Case> {
         ),
         create(json!({"DefaultActions": []}), INVALID, "action"),
         create(
-            json!({"DefaultActions": [{"Type": "authenticate-oidc"}]}),
+            json!({"DefaultActions": [{"Type": "authenticate-cognito"}]}),
             INVALID,
             "type",
         ),

@@ -4,7 +4,7 @@
 pub(super) const ELSEWHERE: &str = " (not needed for Amazon ECS)";
 
 /// Operations that are not served, by service and pattern; the first that fits counts.
-pub(super) const ABSENT: [(&str, &[&str], &str); 22] = [
+pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
     (
         "ecs",
         &["*ExpressGateway*"],
@@ -49,7 +49,8 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 22] = [
         ],
         " (users sign in with `ctl`)",
     ),
-    ("logs", &["PutLogEvents"], " (only agents write logs)"),
+    ("kms", &["*"], " (keys only encrypt secrets and parameters)"),
+    ("wafv2", &["*"], " yet"),
     ("secretsmanager", &["*"], " yet"),
     ("ssm", &["*"], " yet"),
     (
@@ -78,21 +79,9 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 22] = [
 ];
 
 /// Members that no request takes, wherever they stand.
-pub(super) const NO_MEMBER: [(&str, &str); 14] = [
+pub(super) const NO_MEMBER: [(&str, &str); 11] = [
     ("DryRun", "dry runs are not supported"),
     ("NextToken", "results are not paginated"),
-    (
-        "KmsKeyId",
-        "secrets are encrypted with the control plane's key",
-    ),
-    (
-        "kmsKeyId",
-        "secrets are encrypted with the control plane's key",
-    ),
-    (
-        "PermissionsBoundary",
-        "only the policies of a role or user determine its permissions",
-    ),
     ("SourceIdentity", "the session name identifies the caller"),
     ("SerialNumber", "MFA devices are not supported"),
     ("TokenCode", "MFA devices are not supported"),
@@ -111,7 +100,20 @@ pub(super) const NO_MEMBER: [(&str, &str); 14] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 33] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 36] = [
+    ("ec2", &["CreateFlowLogs"], &["*"], "no traffic is recorded"),
+    (
+        "wafv2",
+        &["CreateWebACL", "UpdateWebACL"],
+        &["VisibilityConfig"],
+        "there are no metrics for single rules, and no sampled requests",
+    ),
+    (
+        "kms",
+        &["CreateKey", "PutKeyPolicy"],
+        &["BypassPolicyLockoutSafetyCheck"],
+        "an operator's own access key can always repair a policy",
+    ),
     (
         "codedeploy",
         &["CreateDeploymentGroup", "UpdateDeploymentGroup"],
@@ -284,7 +286,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 33] = [
         "ec2",
         &["AuthorizeSecurityGroup*"],
         &["Ipv6Ranges", "PrefixListIds"],
-        "tasks use only IPv4, and there are no prefix lists",
+        "tasks use only IPv4, and prefix lists are empty",
     ),
     (
         "ecr",

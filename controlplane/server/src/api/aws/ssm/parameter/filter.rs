@@ -64,7 +64,7 @@ pub(super) fn fits(
 }
 
 /// Returns whether a name is below a path, both without slashes around them: directly, or however deep.
-pub(super) fn is_below(name: &str, path: &str, is_deep: bool) -> bool {
+pub(in crate::api) fn is_below(name: &str, path: &str, is_deep: bool) -> bool {
     let rest = match path {
         "" => Some(name),
         path => name

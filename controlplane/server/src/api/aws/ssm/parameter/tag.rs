@@ -13,7 +13,7 @@ use crate::error::Refusal;
 
 operations! {
     [aws(Ssm)] {
-        GetParametersByPath: get_by_path, read_secret(Global(Operator)).on(&[on::parameter]);
+        GetParametersByPath: get_by_path, read_secret(Global(Operator)).on(&[on::parameter]).also(needs::kms::to_read_parameters);
         DeleteParameters: delete_several, write(Global(Operator)).on(&[on::parameter]);
         ListTagsForResource: list, read(Global(Viewer)).on(&[on::parameter]);
         AddTagsToResource: add, write(Global(Operator)).on(&[on::parameter]);

@@ -1,0 +1,61 @@
+//! WAFv2 IP sets and web ACLs. Each is stored under its ID.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Document, Tags};
+use crate::state::document::DocumentKind;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WafResource<T> {
+    pub id: String,
+    pub name: String,
+    pub description: String,
+    /// Changes with every update, and a request must present the current one.
+    pub lock_token: String,
+    pub tags: Tags,
+    pub content: T,
+}
+
+pub type IpSet = WafResource<Addresses>;
+pub type WebAcl = WafResource<Rules>;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Addresses {
+    pub is_ipv6: bool,
+    pub ranges: Vec<String>,
+}
+
+/// In the JSON of AWS's API, which clients must read back unchanged.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Rules {
+    pub default_action: Value,
+    pub rules: Vec<Value>,
+    pub visibility: Value,
+}
+
+impl Rules {
+    /// Returns whether the ACL asks for metrics, sampled requests or `Count` actions.
+    #[must_use]
+    pub fn observes_requests(&self) -> bool {
+        let is_on = |config: &Value| {
+            config["CloudWatchMetricsEnabled"] == true || config["SampledRequestsEnabled"] == true
+        };
+        is_on(&self.visibility)
+            || self
+                .rules
+                .iter()
+                .any(|rule| is_on(&rule["VisibilityConfig"]) || rule["Action"]["Count"].is_object())
+    }
+}
+
+impl Document for IpSet {
+    const KIND: DocumentKind = DocumentKind::IpSet;
+}
+
+impl Document for WebAcl {
+    const KIND: DocumentKind = DocumentKind::WebAcl;
+}

@@ -1,0 +1,87 @@
+//! WAFv2: IP sets, web ACLs, and their association with load balancers.
+
+mod association;
+mod ip_set;
+mod resource;
+mod web_acl;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::Tag;
+use roadstead_core::document::waf::{Addresses, Rules};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::{Api, operations};
+use crate::convert::tag;
+use crate::error::{Refusal, fault};
+
+operations! {
+    [aws(Waf)] {
+        CreateIPSet: ip_set::create, write(Global(Operator)).on(&[on::new_ip_set]);
+        GetIPSet: ip_set::get, read(Global(Viewer)).on(&[on::waf]);
+        ListIPSets: ip_set::list, read(Global(Viewer));
+        UpdateIPSet: ip_set::update, write(Global(Operator)).on(&[on::waf]);
+        DeleteIPSet: ip_set::delete, write(Global(Operator)).on(&[on::waf]);
+        CreateWebACL: web_acl::create, write(Global(Operator)).on(&[on::new_web_acl]);
+        GetWebACL: web_acl::get, read(Global(Viewer)).on(&[on::waf]);
+        ListWebACLs: web_acl::list, read(Global(Viewer));
+        UpdateWebACL: web_acl::update, write(Global(Operator)).on(&[on::waf]);
+        DeleteWebACL: web_acl::delete, write(Global(Operator)).on(&[on::waf]);
+        AssociateWebACL: association::associate, write(Global(Operator)).on(&[on::waf]);
+        DisassociateWebACL: association::disassociate, write(Global(Operator)).on(&[on::waf]);
+        GetWebACLForResource: association::get, read(Global(Viewer)).on(&[on::waf]);
+        ListResourcesForWebACL: association::list, read(Global(Viewer)).on(&[on::waf]);
+        ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::waf]);
+        TagResource: add_tags, write(Global(Operator)).on(&[on::waf]);
+        UntagResource: remove_tags, write(Global(Operator)).on(&[on::waf]);
+    }
+}
+
+/// Returns the ARN of the IP set or web ACL that an ID or ARN refers to.
+pub(in crate::api) fn stored_arn(state: &ClusterState, reference: &str) -> Option<String> {
+    let set = resource::find::<Addresses>(state, reference).map(|set| resource::arn(state, &set));
+    set.or_else(|_| resource::find::<Rules>(state, reference).map(|acl| resource::arn(state, &acl)))
+        .ok()
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct TagsRequest {
+    resource_arn: String,
+    tags: Vec<Tag>,
+    tag_keys: Vec<String>,
+}
+
+async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+    let (state, arn) = (api.read().await?, &request.resource_arn);
+    let tags = match resource::find::<Addresses>(&state, arn) {
+        Ok(set) => set.tags,
+        Err(_) => resource::find::<Rules>(&state, arn)?.tags,
+    };
+    Ok(json!({"TagInfoForResource": {"ResourceARN": arn, "TagList": tag::told(&tags)}}))
+}
+
+async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+    change_tags(api, &request.resource_arn, &tag::pairs(request.tags), &[]).await
+}
+
+async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+    change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
+}
+
+async fn change_tags(
+    api: &Api,
+    arn: &str,
+    added: &[(String, String)],
+    removed: &[String],
+) -> Result<Value, Refusal> {
+    if arn.contains("/ipset/") {
+        resource::change_tags::<Addresses>(api, arn, added, removed).await
+    } else {
+        resource::change_tags::<Rules>(api, arn, added, removed).await
+    }
+}
+
+fn invalid(message: impl Into<String>) -> Refusal {
+    fault("WAFInvalidParameterException", message)
+}

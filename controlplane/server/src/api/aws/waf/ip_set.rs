@@ -1,0 +1,120 @@
+//! IP sets.
+
+use ipnet::IpNet;
+use roadstead_core::document::waf::{Addresses, IpSet, WebAcl};
+use roadstead_core::document::{self, Tag};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::invalid;
+use super::resource::{self, ListRequest, Reference};
+use crate::api::Api;
+use crate::convert::web_acl::CompiledAcl;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct IpSetRequest {
+    name: String,
+    scope: String,
+    id: String,
+    lock_token: String,
+    description: String,
+    ip_address_version: String,
+    addresses: Vec<String>,
+    tags: Vec<Tag>,
+}
+
+pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, Refusal> {
+    resource::check_scope(&request.scope)?;
+    let is_ipv6 = match request.ip_address_version.as_str() {
+        "IPV4" => false,
+        "IPV6" => true,
+        _ => return Err(invalid("IPAddressVersion must be IPV4 or IPV6.")),
+    };
+    let addresses = Addresses {
+        is_ipv6,
+        ranges: request.addresses,
+    };
+    check(&addresses)?;
+    resource::create(
+        api,
+        resource::new(request.name, request.description, request.tags, addresses),
+    )
+    .await
+}
+
+fn check(addresses: &Addresses) -> Result<(), Refusal> {
+    let is_invalid = |text: &&String| {
+        !text
+            .parse()
+            .is_ok_and(|range: IpNet| range.addr().is_ipv6() == addresses.is_ipv6)
+    };
+    match addresses.ranges.iter().find(is_invalid) {
+        Some(text) => Err(invalid(format!(
+            "'{text:.64}' is not an {} range in CIDR notation.",
+            version(addresses)
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn version(addresses: &Addresses) -> &'static str {
+    if addresses.is_ipv6 { "IPV6" } else { "IPV4" }
+}
+
+pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    let set: IpSet = request.resolve(&state)?;
+    let mut description = resource::summary(&state, &set);
+    description["IPAddressVersion"] = version(&set.content).into();
+    description["Addresses"] = set.content.ranges.into();
+    Ok(json!({"IPSet": description, "LockToken": set.lock_token}))
+}
+
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+    resource::list::<Addresses>(&*api.read().await?, &request, "IPSets")
+}
+
+pub(super) async fn update(api: &Api, request: IpSetRequest) -> Result<Value, Refusal> {
+    let IpSetRequest {
+        name,
+        scope,
+        id,
+        lock_token,
+        description,
+        addresses,
+        ..
+    } = request;
+    let reference = Reference {
+        name,
+        scope,
+        id,
+        lock_token,
+    };
+    reference
+        .change(api, |_, mut set: IpSet| {
+            set.description.clone_from(&description);
+            set.content.ranges.clone_from(&addresses);
+            check(&set.content)?;
+            Ok(Some(set))
+        })
+        .await
+}
+
+pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, Refusal> {
+    request
+        .change(api, |state, set: IpSet| {
+            let uses_set = |acl: &&WebAcl| {
+                CompiledAcl::new(state, acl).is_ok_and(|acl| acl.ip_sets.contains_key(&set.id))
+            };
+            match document::all(state)?.iter().find(uses_set) {
+                Some(acl) => Err(resource::in_use(format!(
+                    "Web ACL {} uses IP set {}.",
+                    acl.name, set.name
+                ))),
+                None => Ok(None),
+            }
+        })
+        .await
+}

@@ -1,0 +1,106 @@
+//! Web ACLs.
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::Tag;
+use roadstead_core::document::waf::{Rules, WebAcl};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::resource::{self, ListRequest, Reference};
+use super::{association, invalid};
+use crate::api::Api;
+use crate::convert::web_acl::CompiledAcl;
+use crate::error::Refusal;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct WebAclRequest {
+    name: String,
+    scope: String,
+    id: String,
+    lock_token: String,
+    description: String,
+    default_action: Value,
+    rules: Vec<Value>,
+    visibility_config: Value,
+    tags: Vec<Tag>,
+}
+
+impl WebAclRequest {
+    fn content(&self) -> Rules {
+        Rules {
+            default_action: self.default_action.clone(),
+            rules: self.rules.clone(),
+            visibility: self.visibility_config.clone(),
+        }
+    }
+}
+
+pub(super) async fn create(api: &Api, request: WebAclRequest) -> Result<Value, Refusal> {
+    resource::check_scope(&request.scope)?;
+    let content = request.content();
+    let acl = resource::new(request.name, request.description, request.tags, content);
+    CompiledAcl::new(&*api.read().await?, &acl).map_err(invalid)?;
+    resource::create(api, acl).await
+}
+
+pub(super) fn describe(state: &ClusterState, acl: WebAcl) -> Value {
+    let mut description = resource::summary(state, &acl);
+    description["DefaultAction"] = acl.content.default_action;
+    description["Rules"] = acl.content.rules.into();
+    description["VisibilityConfig"] = acl.content.visibility;
+    json!({"WebACL": description, "LockToken": acl.lock_token})
+}
+
+pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    Ok(describe(&state, request.resolve(&state)?))
+}
+
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+    resource::list::<Rules>(&*api.read().await?, &request, "WebACLs")
+}
+
+pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, Refusal> {
+    let content = request.content();
+    let WebAclRequest {
+        name,
+        scope,
+        id,
+        lock_token,
+        description,
+        ..
+    } = request;
+    let reference = Reference {
+        name,
+        scope,
+        id,
+        lock_token,
+    };
+    reference
+        .change(api, |state, acl: WebAcl| {
+            let acl = WebAcl {
+                description: description.clone(),
+                content: content.clone(),
+                ..acl
+            };
+            CompiledAcl::new(state, &acl).map_err(invalid)?;
+            Ok(Some(acl))
+        })
+        .await
+}
+
+pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, Refusal> {
+    request
+        .change(
+            api,
+            |state, acl: WebAcl| match association::load_balancers(state, &acl).next() {
+                Some(name) => Err(resource::in_use(format!(
+                    "Load balancer {name} uses web ACL {}. Disassociate it first.",
+                    acl.name
+                ))),
+                None => Ok(None),
+            },
+        )
+        .await
+}

@@ -1,0 +1,124 @@
+//! The permissions on a KMS key that reading or writing a secret or parameter needs.
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::kms::{KmsKey, key_arn};
+use roadstead_core::state::parameter::Parameter;
+use roadstead_core::state::sealed::Sealed;
+use roadstead_core::state::secret::{CURRENT, Secret};
+use roadstead_wire::protocol::Service;
+use roadstead_wire::request;
+
+use super::{Global, Need, Operator, Subject};
+use crate::api::aws::ssm::parameter::filter::is_below;
+use crate::convert::parameter;
+
+fn use_key(state: &ClusterState, action: &'static str, via: Service, key_id: &str) -> Need {
+    Need {
+        via: Some(via),
+        ..Need::new(action, key_arn(state, key_id), Global(Operator))
+    }
+}
+
+pub(super) fn decrypt(state: &ClusterState, via: Service, value: &Sealed) -> Option<Need> {
+    Some(use_key(state, "kms:Decrypt", via, value.kms_key.as_ref()?))
+}
+
+fn secrets<'s>(subject: &Subject<'s>) -> impl Iterator<Item = &'s Secret> {
+    let names = subject
+        .members
+        .texts(&["SecretId", "SecretIdList", "credentialArn"]);
+    names
+        .into_iter()
+        .filter_map(|name| subject.state.find_secret(name))
+}
+
+pub(crate) fn to_read_secret(subject: &Subject<'_>) -> Vec<Need> {
+    let versions =
+        secrets(subject).filter_map(|secret| match subject.members.text(&["VersionId"]) {
+            Some(id) => secret.version(id),
+            None => secret.staged(subject.members.text(&["VersionStage"]).unwrap_or(CURRENT)),
+        });
+    versions
+        .filter_map(|version| decrypt(subject.state, Service::SecretsManager, &version.value))
+        .collect()
+}
+
+/// Changing the key re-encrypts the staged versions, so it must not be a way around their current key.
+pub(crate) fn to_write_secret(subject: &Subject<'_>) -> Vec<Need> {
+    let (state, secret) = (subject.state, secrets(subject).next());
+    let reference = subject
+        .members
+        .text(&["KmsKeyId"])
+        .or(secret.and_then(|secret| secret.kms_key_id.as_deref()));
+    let key = reference.and_then(|reference| KmsKey::find(state, reference));
+    let encrypt = key.map(|key| {
+        use_key(
+            state,
+            "kms:GenerateDataKey",
+            Service::SecretsManager,
+            &key.id,
+        )
+    });
+    let moved = secret
+        .filter(|_| subject.members.has("KmsKeyId"))
+        .into_iter()
+        .flat_map(Secret::staged_versions);
+    moved
+        .filter_map(|version| decrypt(state, Service::SecretsManager, &version.value))
+        .chain(encrypt)
+        .collect()
+}
+
+fn find_parameter<'s>(state: &'s ClusterState, reference: &str) -> Option<&'s Parameter> {
+    let (name, _) = parameter::name(Some(reference)).ok()?;
+    state.parameters.get(&name).map(AsRef::as_ref)
+}
+
+pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Need> {
+    let Subject { state, members, .. } = subject;
+    let is_on = |field| {
+        members
+            .get(field)
+            .is_some_and(|value| request::read(value) == Ok(true))
+    };
+    if !is_on("WithDecryption") {
+        return Vec::new();
+    }
+    let named = members
+        .texts(&["Name", "Names"])
+        .into_iter()
+        .filter_map(|reference| {
+            let (name, version) = parameter::versioned(reference);
+            find_parameter(state, name)?.value_at(version)
+        });
+    let is_recursive = is_on("Recursive");
+    let by_path = members.text(&["Path"]).into_iter().flat_map(|path| {
+        state
+            .parameters
+            .iter()
+            .filter(move |(name, _)| is_below(name.as_str(), path.trim_matches('/'), is_recursive))
+    });
+    let mut values = Vec::from_iter(named.chain(by_path.map(|(_, parameter)| &parameter.value)));
+    values.dedup_by(|left, right| left.kms_key == right.kms_key);
+    values
+        .into_iter()
+        .filter_map(|value| decrypt(state, Service::Ssm, value))
+        .collect()
+}
+
+pub(crate) fn to_write_parameter(subject: &Subject<'_>) -> Vec<Need> {
+    let Subject { state, members, .. } = subject;
+    let current = || {
+        find_parameter(state, members.text(&["Name"])?)?
+            .declared
+            .key_id
+            .as_deref()
+    };
+    let key = members
+        .text(&["KeyId"])
+        .or_else(current)
+        .and_then(|reference| KmsKey::find(state, reference));
+    key.map(|key| use_key(state, "kms:Encrypt", Service::Ssm, &key.id))
+        .into_iter()
+        .collect()
+}

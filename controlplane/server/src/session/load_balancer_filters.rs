@@ -1,0 +1,202 @@
+//! Adds web ACLs and logins to a routing table. Whatever cannot be enforced blocks the requests that it covers.
+
+use std::collections::BTreeMap;
+
+use prost::Message as _;
+use roadstead_core::state::load_balancer::Login;
+use roadstead_core::{ClusterState, document};
+use roadstead_proto::lb;
+use tonic::Status;
+use tracing::error;
+
+use crate::convert::web_acl::CompiledAcl;
+use crate::sealing::{self, Sealing, SealingError};
+
+pub(super) fn add_web_acls(table: &mut lb::Table, state: &ClusterState) {
+    let arns = state.arns();
+    for (name, balancer) in &state.load_balancers {
+        let Some(id) = &balancer.settings.web_acl else {
+            continue;
+        };
+        let acl = document::find(state, id)
+            .ok()
+            .flatten()
+            .ok_or_else(|| "it cannot be read".to_owned());
+        let compiled = acl.and_then(|acl| CompiledAcl::new(state, &acl)).unwrap_or_else(|error| {
+            error!(load_balancer = %name, web_acl = id, error, "the web ACL is invalid, so all requests are blocked");
+            CompiledAcl::blocking_everything()
+        });
+        table.ip_sets.extend(compiled.ip_sets);
+        let own = Vec::from_iter(
+            state
+                .listeners_of(name)
+                .map(|listener| arns.listener(&listener.id)),
+        );
+        for listener in table
+            .listeners
+            .iter_mut()
+            .filter(|listener| own.contains(&listener.listener_arn))
+        {
+            listener.web_acl = Some(compiled.acl.clone());
+        }
+    }
+}
+
+/// Fills in the empty logins that `load_balancer_rule` has left.
+pub(super) async fn add_logins(
+    table: &mut lb::Table,
+    state: &ClusterState,
+    sealing: &Sealing,
+) -> Result<(), Status> {
+    let (arns, mut logins) = (state.arns(), BTreeMap::new());
+    for listener in state.listeners.values() {
+        logins.extend(
+            listener
+                .default
+                .login()
+                .map(|login| (arns.listener(&listener.id), login)),
+        );
+        logins.extend(listener.rules.iter().filter_map(|(id, rule)| {
+            rule.action
+                .login()
+                .map(|login| (arns.rule(&listener.id, id), login))
+        }));
+    }
+    for listener in &mut table.listeners {
+        for rule in &mut listener.rules {
+            let Some(login) = logins.get(&rule.rule_arn) else {
+                continue;
+            };
+            match open(login, &listener.listener_arn, sealing).await {
+                Ok(login) => rule.login = Some(login),
+                Err(error) if error.is_final() => {
+                    error!(rule = rule.rule_arn, %error, "cannot decrypt the client secret of a login; set it again");
+                    *rule = unavailable(rule, "The login's client secret cannot be decrypted.\n");
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn open(
+    login: &Login,
+    listener_arn: &str,
+    sealing: &Sealing,
+) -> Result<lb::Login, SealingError> {
+    let login = login.clone();
+    let secret = sealing
+        .open(sealing::LOGIN_SECRET, &login.client_secret)
+        .await?;
+    // The rules of a listener share sessions if they agree in all of these.
+    let client = lb::Login {
+        issuer: login.issuer,
+        authorization_endpoint: login.authorization_endpoint,
+        token_endpoint: login.token_endpoint,
+        user_info_endpoint: login.user_info_endpoint,
+        client_id: login.client_id,
+        client_secret: String::from_utf8_lossy(&secret).into_owned(),
+        cookie_name: login.cookie_name,
+        scope: login.scope,
+        extra_parameters: login.extra_parameters,
+        ..lb::Login::default()
+    };
+    let purpose = [
+        b"login session ",
+        listener_arn.as_bytes(),
+        &client.encode_to_vec(),
+    ]
+    .concat();
+    Ok(lb::Login {
+        session_key: sealing.derive(&login.client_secret.with, &purpose).await?,
+        session_seconds: login.session_seconds.into(),
+        on_unauthenticated: login.on_unauthenticated.name().to_owned(),
+        ..client
+    })
+}
+
+/// Makes a node of version 0.2.0 fail closed. This applies to every table, because a rolled-back node starts from the one on its disk.
+pub(super) fn add_fallback_rules(table: &mut lb::Table) {
+    for listener in &mut table.listeners {
+        // A login affects all rules, because each must remove forged identity headers.
+        let affects_all =
+            listener.web_acl.is_some() || listener.rules.iter().any(|rule| rule.login.is_some());
+        let is_extended = |rule: &lb::Rule| {
+            affects_all
+                || rule.host_rewrite.is_some()
+                || rule.url_rewrite.is_some()
+                || !rule.regex_conditions.is_empty()
+        };
+        if listener.rules.iter().any(is_extended) {
+            let fallback = listener.rules.iter().map(|rule| {
+                if is_extended(rule) {
+                    unavailable(
+                        rule,
+                        "This rule needs a newer version of the load balancer.\n",
+                    )
+                } else {
+                    rule.clone()
+                }
+            });
+            let fallback = fallback.collect();
+            listener.extended_rules = std::mem::replace(&mut listener.rules, fallback);
+        }
+    }
+}
+
+fn unavailable(rule: &lb::Rule, reason: &str) -> lb::Rule {
+    lb::Rule {
+        fixed_response: Some(lb::FixedResponse {
+            status_code: 503,
+            content_type: "text/plain".to_owned(),
+            body: reason.to_owned(),
+        }),
+        forward: Vec::new(),
+        redirect: None,
+        login: None,
+        ..rule.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_node_answers_503_where_it_would_skip_a_restriction() {
+        let rules = vec![
+            lb::Rule {
+                url_rewrite: Some(lb::Rewrite::default()),
+                ..lb::Rule::default()
+            },
+            lb::Rule::default(),
+        ];
+        let listener = |web_acl| lb::Listener {
+            rules: rules.clone(),
+            web_acl,
+            ..lb::Listener::default()
+        };
+        let mut table = lb::Table {
+            listeners: vec![listener(None), listener(Some(lb::WebAcl::default()))],
+            ..lb::Table::default()
+        };
+        add_fallback_rules(&mut table);
+        let fallback = table.listeners.iter().flat_map(|listener| &listener.rules);
+        let statuses = fallback.map(|rule| {
+            rule.fixed_response
+                .as_ref()
+                .map(|response| response.status_code)
+        });
+        assert_eq!(
+            Vec::from_iter(statuses),
+            [Some(503), None, Some(503), Some(503)]
+        );
+        assert!(
+            table
+                .listeners
+                .iter()
+                .all(|listener| listener.extended_rules == rules)
+        );
+    }
+}
