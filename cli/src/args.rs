@@ -84,6 +84,9 @@ pub(crate) struct Globals {
 pub(crate) enum Command {
     #[command(flatten)]
     Client(Box<command::Command>),
+    /// Import a cluster from Amazon ECS.
+    #[command(subcommand)]
+    Import(command::import::Command),
     /// Show or set the default control plane and cluster.
     #[command(subcommand)]
     Context(context::Command),

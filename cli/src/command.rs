@@ -27,6 +27,7 @@ mod drill;
 pub(crate) mod environment_file;
 mod exec;
 mod hosts;
+pub(crate) mod import;
 pub(crate) mod instance;
 pub(crate) mod join;
 pub(crate) mod limits;

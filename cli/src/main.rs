@@ -67,11 +67,14 @@ fn run(cli: Cli) -> Result<(), Error> {
             let why = "this command takes no --region; a new control plane is named by `region` in its servers' configuration";
             return Err(Error::Unfit(why.to_owned()));
         }
+        // The flag names the AWS region of the source.
+        Some(_) if matches!(command, Command::Import(_)) => Environment::read(),
         Some(region) => Environment::read().in_region(region),
         None => Environment::read(),
     };
     match command {
         Command::Client(command) => command::run(*command, &globals, &environment),
+        Command::Import(command) => command::import::run(&command, &globals, &environment),
         Command::Dev(args) => daemon::dev::run(args),
         Command::Server(command) => server(command, &globals, &environment),
         Command::Controlplane(role) => server(role.or_run(Server::Run), &globals, &environment),

@@ -15,6 +15,7 @@ mod containers_are_reached;
 mod containers_match_docker;
 mod databases_keep_their_rows;
 mod decisions_say_why;
+mod ecs_clusters_are_imported;
 mod ecs_definitions_run_unchanged;
 mod faults_are_reported;
 mod files_are_applied;

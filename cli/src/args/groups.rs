@@ -6,7 +6,14 @@ use std::fmt::Write as _;
 pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     (
         "Deploy",
-        &["apply", "service", "task", "task-definition", "plan"],
+        &[
+            "apply",
+            "service",
+            "task",
+            "task-definition",
+            "plan",
+            "import",
+        ],
     ),
     (
         "Inspect and debug",

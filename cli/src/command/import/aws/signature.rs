@@ -1,0 +1,73 @@
+//! Signature Version 4 for `POST /`. The test signer in `roadstead_wire` supports neither regions nor session tokens.
+
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use ring::{digest, hmac};
+
+use super::Settings;
+
+/// Sorted by their lower-case names, as the signature requires.
+pub(super) type Headers = BTreeMap<&'static str, String>;
+
+pub(super) fn sign(
+    headers: &mut Headers,
+    body: &str,
+    service: &str,
+    settings: &Settings,
+    now: SystemTime,
+) {
+    let time = humantime::format_rfc3339_seconds(now)
+        .to_string()
+        .replace(['-', ':'], "");
+    headers.insert("x-amz-date", time.clone());
+    if let Some(token) = &settings.session_token {
+        headers.insert("x-amz-security-token", token.clone());
+    }
+    let names = Vec::from_iter(headers.keys().copied()).join(";");
+    let lines = Vec::from_iter(
+        headers
+            .iter()
+            .map(|(name, value)| format!("{name}:{value}\n")),
+    )
+    .concat();
+    let request = format!("POST\n/\n\n{lines}\n{names}\n{}", sha256(body));
+    let scope = format!("{}/{}/{service}/aws4_request", &time[..8], settings.region);
+    let message = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", sha256(&request));
+    // Each part of the scope derives the next key, and the last key signs the message.
+    let mut bytes = format!("AWS4{}", settings.secret_key).into_bytes();
+    for part in scope.split('/').chain([message.as_str()]) {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, &bytes);
+        bytes = hmac::sign(&key, part.as_bytes()).as_ref().to_vec();
+    }
+    let (key, signature) = (&settings.access_key, hex(&bytes));
+    headers.insert("authorization", format!("AWS4-HMAC-SHA256 Credential={key}/{scope}, SignedHeaders={names}, Signature={signature}"));
+}
+
+pub(in crate::command::import) fn sha256(text: &str) -> String {
+    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
+}
+
+fn hex(bytes: &[u8]) -> String {
+    Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_signature_matches_botocore() {
+        let settings = Settings {
+            access_key: "key".to_owned(),
+            secret_key: "secret".to_owned(),
+            session_token: Some("token".to_owned()),
+            region: "eu-west-1".to_owned(),
+            ..Settings::default()
+        };
+        let mut headers = Headers::from([("host", "ecs.example".to_owned())]);
+        sign(&mut headers, "{}", "ecs", &settings, SystemTime::UNIX_EPOCH);
+        let expected = "cce0da83e02630b2c3964c6debd806dfb1adcd9d4034073343d7067a9cd12b0e";
+        assert!(headers["authorization"].ends_with(expected));
+    }
+}

@@ -1,0 +1,79 @@
+//! Converts an XML response to JSON with camelCase names. All scalars are strings.
+
+use anyhow::{Context as _, Result, bail, ensure};
+use quick_xml::Reader;
+use quick_xml::escape::unescape;
+use quick_xml::events::Event;
+use serde_json::Value as Json;
+
+use crate::command::import::camel_case;
+
+const MAX_DEPTH: usize = 32;
+
+#[derive(Default)]
+struct Element {
+    text: String,
+    children: Vec<(String, Json)>,
+}
+
+impl Element {
+    fn into_json(self) -> Json {
+        match self
+            .children
+            .first()
+            .map(|(name, _)| name == "member" || name == "item")
+        {
+            None => Json::String(self.text),
+            Some(true) => Json::Array(self.children.into_iter().map(|(_, value)| value).collect()),
+            Some(false) => Json::Object(self.children.into_iter().collect()),
+        }
+    }
+}
+
+/// Returns the content of the root element.
+pub(super) fn parse(text: &str) -> Result<Json> {
+    let mut reader = Reader::from_str(text);
+    reader.config_mut().expand_empty_elements = true;
+    let (mut parents, mut current) = (Vec::<Element>::new(), Element::default());
+    loop {
+        match reader.read_event()? {
+            Event::Start(_) => {
+                ensure!(
+                    parents.len() < MAX_DEPTH,
+                    "the XML has more than {MAX_DEPTH} levels"
+                );
+                parents.push(std::mem::take(&mut current));
+            }
+            Event::End(end) => {
+                let parent = parents.pop().context("an end tag has no start tag")?;
+                let value = std::mem::replace(&mut current, parent).into_json();
+                if parents.is_empty() {
+                    return Ok(value);
+                }
+                let name = camel_case(&String::from_utf8_lossy(end.local_name().as_ref()));
+                current.children.push((name, value));
+            }
+            Event::Text(text) => current.text += &text.decode()?,
+            Event::CData(text) => current.text += &text.decode()?,
+            Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", name.decode()?))?,
+            Event::DocType(_) | Event::Eof => bail!("the response is not a complete XML response"),
+            Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_become_lists_and_truncation_is_an_error() {
+        let parsed =
+            parse("<R>\n<Values> <member>a &amp; b</member> </Values><Query/></R>").unwrap();
+        assert_eq!(
+            parsed,
+            serde_json::json!({"values": ["a & b"], "query": ""})
+        );
+        assert!(parse("<R><Rules></Rules>").is_err());
+    }
+}

@@ -1,0 +1,123 @@
+//! Copies secrets and parameters to the control plane. Values stay in memory, and existing values are never replaced.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_client::proto::secretsmanager::CreateSecretRequest;
+use roadstead_client::proto::ssm::PutParameterRequest;
+use serde_json::{Value as Json, json};
+
+use super::aws::{Aws, SECRETS, SSM};
+use super::convert::Project;
+use super::{Report, created, progress};
+use crate::connection::Connection;
+
+/// The parts of a secret's ARN. A JSON key, a version stage and a version ID can follow.
+const ARN_PARTS: usize = 7;
+
+/// Without a destination, only reports the secrets that the project needs.
+pub(super) async fn import(
+    aws: &Aws,
+    destination: Option<&Connection>,
+    project: &mut Project,
+    report: &mut Report,
+) {
+    let mut ids = BTreeSet::new();
+    for container in project.containers() {
+        let variables = container
+            .secrets
+            .iter()
+            .filter_map(|secret| secret.value_from.as_deref());
+        let login = container
+            .repository_credentials
+            .as_ref()
+            .and_then(|login| login.credentials_parameter.as_deref());
+        for reference in variables.chain(login) {
+            // A secret's ARN has a JSON key between its name and its version.
+            let (name_parts, version_start) = match reference.split(':').nth(2) {
+                Some("secretsmanager") => (ARN_PARTS, ARN_PARTS + 1),
+                Some(_) => (ARN_PARTS - 1, ARN_PARTS - 1),
+                None => (1, 1),
+            };
+            ids.insert(Vec::from_iter(reference.split(':').take(name_parts)).join(":"));
+            if reference
+                .split(':')
+                .skip(version_start)
+                .any(|version| !["", "AWSCURRENT"].contains(&version))
+            {
+                report.note(
+                    &format!("secret {reference}"),
+                    "only the current version can be copied; edit this reference",
+                );
+            }
+        }
+    }
+    for id in ids {
+        let resource = format!("secret {id}");
+        let Some(connection) = destination else {
+            report.note(&resource, "not copied; create it, or use --copy-secrets");
+            continue;
+        };
+        progress(&format!("copying {resource}"));
+        match Box::pin(copy(&aws.for_resource(&id), connection, &id)).await {
+            Ok(true) => {}
+            Ok(false) => report.note(
+                &resource,
+                "already exists in Roadstead, and was not changed",
+            ),
+            Err(error) => report.copy_failed(&resource, &error),
+        }
+    }
+}
+
+async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
+    let owned = |value: &Json| value.as_str().map(str::to_owned);
+    if !id.contains(":secretsmanager:") {
+        match aws
+            .call(
+                SSM,
+                "GetParameter",
+                &json!({"Name": id, "WithDecryption": true}),
+            )
+            .await
+        {
+            Ok(response) => {
+                let parameter = &response["Parameter"];
+                let request = PutParameterRequest {
+                    name: owned(&parameter["Name"]),
+                    value: owned(&parameter["Value"]),
+                    r#type: owned(&parameter["Type"]),
+                    ..Default::default()
+                };
+                return created(
+                    connection
+                        .ssm(async |mut ssm| ssm.put_parameter(request.clone()).await)
+                        .await,
+                );
+            }
+            // A plain name can also refer to a secret.
+            Err(error)
+                if !id.starts_with("arn:") && error.to_string().contains("ParameterNotFound") => {}
+            Err(error) => return Err(error),
+        }
+    }
+    let secret = aws
+        .call(SECRETS, "GetSecretValue", &json!({"SecretId": id}))
+        .await?;
+    let request = CreateSecretRequest {
+        name: owned(&secret["Name"]),
+        secret_string: owned(&secret["SecretString"]),
+        secret_binary: secret["SecretBinary"]
+            .as_str()
+            .map(|encoded| STANDARD.decode(encoded))
+            .transpose()?,
+        ..Default::default()
+    };
+    created(
+        connection
+            .secrets_manager(async |mut secrets| secrets.create_secret(request.clone()).await)
+            .await,
+    )
+}
