@@ -72,3 +72,11 @@ pub(super) static OPERATIONS: &[Sections] = &[
     waf::OPERATIONS,
     kms::OPERATIONS,
 ];
+
+/// Removes an object's null fields. AWS omits a field that has no value.
+fn without_nulls(mut object: serde_json::Value) -> serde_json::Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    object
+}

@@ -19,6 +19,7 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::without_nulls;
 use crate::api::page::{Wanted, page};
 use crate::api::{Api, operations};
 use crate::clock;
@@ -121,13 +122,6 @@ fn about(state: &ClusterState, repository: &str, mut members: Value) -> Value {
     members["registryId"] = state.identity.account.as_str().into();
     members["repositoryName"] = repository.into();
     without_nulls(members)
-}
-
-fn without_nulls(mut value: Value) -> Value {
-    if let Some(members) = value.as_object_mut() {
-        members.retain(|_, member| !member.is_null());
-    }
-    value
 }
 
 /// Returns one page of a list with unique keys, in the order of these. ECR allows longer pages than are sent here.

@@ -116,7 +116,7 @@ fn page(
             .map(|(_, entry)| entry),
     );
     let next = entries.next().map(|(name, _)| name);
-    json!({field: page, "Truncated": next.is_some(), "NextMarker": next})
+    super::without_nulls(json!({field: page, "Truncated": next.is_some(), "NextMarker": next}))
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {

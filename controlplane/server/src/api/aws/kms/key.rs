@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::{change, find, invalid, page};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
+use crate::api::aws::without_nulls;
 use crate::convert::{seconds, tag};
 use crate::error::{Refusal, fault};
 use crate::store::document;
@@ -96,7 +97,7 @@ fn metadata(state: &ClusterState, key: &KmsKey) -> Value {
         KeyState::PendingDeletion(at) => ("PendingDeletion", Some(seconds(at))),
     };
     let is_aws_managed = kms::is_aws_managed(&key.id);
-    json!({"KeyMetadata": {
+    let metadata = json!({
         "AWSAccountId": state.identity.account,
         "KeyId": key.id,
         "Arn": if is_aws_managed { state.arns().of("kms", &key.id) } else { key_arn(state, &key.id) },
@@ -112,7 +113,8 @@ fn metadata(state: &ClusterState, key: &KmsKey) -> Value {
         "Origin": "AWS_KMS",
         "KeyManager": if is_aws_managed { "AWS" } else { "CUSTOMER" },
         "MultiRegion": false,
-    }})
+    });
+    json!({"KeyMetadata": without_nulls(metadata)})
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -258,9 +260,9 @@ pub(super) async fn put_policy(api: &Api, request: KeyPolicyRequest) -> Result<V
 
 pub(super) async fn rotation_status(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
     let key = find(&*api.read().await?, &request.key_id)?;
-    Ok(
+    Ok(without_nulls(
         json!({"KeyId": key.id, "KeyRotationEnabled": key.rotation_days.is_some(), "RotationPeriodInDays": key.rotation_days}),
-    )
+    ))
 }
 
 pub(super) async fn enable_rotation(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::invalid;
 use crate::api::Api;
+use crate::api::aws::without_nulls;
 use crate::convert::tag;
 use crate::error::{Refusal, fault};
 use crate::id;
@@ -204,7 +205,9 @@ where
         .iter()
         .take(size)
         .map(|resource| summary(state, resource));
-    Ok(json!({field: Vec::from_iter(page), "NextMarker": resources.get(size).map(|next| &next.id)}))
+    Ok(without_nulls(
+        json!({field: Vec::from_iter(page), "NextMarker": resources.get(size).map(|next| &next.id)}),
+    ))
 }
 
 pub(super) async fn change_tags<T: Content>(
