@@ -10,6 +10,9 @@
 //! tables with an owner do; people are told, and the rest is done all the same.
 
 mod changes;
+mod firewalld;
+mod foreign;
+mod input;
 mod ruleset;
 mod script;
 mod table;
@@ -18,6 +21,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ipnet::Ipv4Net;
 use roadstead_client::with_causes;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -30,7 +34,7 @@ use crate::name_servers;
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, Protocol};
 use changes::Changes;
-use script::{Ports, closing, deletion, guard, leading_to, names, opening, passage, rules};
+use script::{Ports, closing, leading_to, names, opening, rules};
 pub(super) use table::Table;
 
 /// Who changes rules mostly changes several; so long after the first one the rest has come.
@@ -47,8 +51,11 @@ pub(super) struct Firewall {
     /// The table of the task network, and the pattern of the names of its tasks' interfaces.
     network_table: String,
     tasks: String,
+    metadata_rules: String,
     /// Held while `nft` runs: two of them would only wait for each other in the kernel.
     state: Mutex<State>,
+    /// Why the host's firewall blocks containers. Not in `state`, so that reading it never waits for `nft`.
+    obstacle: parking_lot::Mutex<Option<String>>,
 }
 
 #[derive(Debug, Default)]
@@ -61,24 +68,39 @@ struct State {
     name_server: Option<Ipv4Addr>,
     /// Those of the bridge, whose containers reach others by this host's address.
     subnets: Vec<Subnet>,
-    /// Chains of others that drop what is forwarded and could not be changed. People have been told of them.
-    refused: BTreeSet<String>,
+    /// This host's subnet in the task network.
+    task_subnet: Option<Ipv4Net>,
+    /// The script that last wrote the guard chain.
+    guard: String,
+    /// The subnets, and the number of firewalld's rules, when its policy was last checked.
+    checked_policy: Option<(firewalld::Subnets, usize)>,
+    /// Input chains that could not be changed, and have been logged.
+    closed_inputs: BTreeSet<String>,
     /// Why the rules could not be put right, of which people have been told.
     trouble: Option<String>,
 }
 
 impl Firewall {
     pub(super) fn new(config: &Config) -> Self {
+        // Not the name alone: that could be a keyword of nft.
+        let table = format!("{}-agent", config.name);
+        let (bridge, tasks) = (config.bridge(), Interfaces::of(&config.name).of_tasks());
         Self {
-            // Not the name alone: that could be a keyword of nft.
-            table: format!("{}-agent", config.name),
-            bridge: config.bridge(),
+            metadata_rules: crate::ec2::firewall_rules(config, &table, [&bridge, &tasks]),
+            table,
+            bridge,
             published: config.publish_addresses.clone(),
             network_table: format!("{}-network", config.name),
-            tasks: Interfaces::of(&config.name).of_tasks(),
+            tasks,
             gateway: config.subnet.unwrap_or_default().gateway(),
             state: Mutex::default(),
+            obstacle: parking_lot::Mutex::default(),
         }
+    }
+
+    /// Returns why the host's firewall blocks containers, and how to fix that.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        self.obstacle.lock().clone()
     }
 
     /// Makes the table be there with exactly these ports, in one transaction, and then lets tasks through the chains of
@@ -105,7 +127,11 @@ impl Firewall {
     }
 
     /// Makes the table of the task network be this one, in one transaction.
-    pub(super) async fn set_network(&self, table: Table) -> Result<(), NetworkError> {
+    pub(super) async fn set_network(
+        &self,
+        table: Table,
+        subnet: Ipv4Net,
+    ) -> Result<(), NetworkError> {
         let mut state = self.state.lock().await;
         if state.network.as_ref() == Some(&table) {
             return Ok(());
@@ -125,6 +151,7 @@ impl Firewall {
         if !changed {
             self.apply(&table.whole(name)).await?;
         }
+        state.task_subnet = Some(subnet);
         if state.network.replace(table).is_none() {
             self.mend(&mut state).await;
         }
@@ -183,24 +210,7 @@ impl Firewall {
     /// Removes the tables, and the agent's rules in those of others as far as they allow it.
     pub(super) async fn remove(&self) -> Result<(), NetworkError> {
         let _turn = self.state.lock().await;
-        match self.look().await {
-            Ok(seen) => {
-                for rule in seen.iter().flat_map(|seen| &seen.rules) {
-                    if let Err(error) = self.apply(&deletion(rule)).await {
-                        let place = format!("{} {} {}", rule.family, rule.table, rule.chain);
-                        warn!(
-                            chain = place,
-                            error = with_causes(&error),
-                            "a rule stays behind"
-                        );
-                    }
-                }
-            }
-            Err(error) => warn!(
-                error = with_causes(&error),
-                "cannot read the firewall of this host; rules in chains of others may stay behind"
-            ),
-        }
+        self.remove_foreign_rules().await;
         self.apply(&(table::removal(&self.table) + &table::removal(&self.network_table)))
             .await
     }
@@ -211,7 +221,8 @@ impl Firewall {
     /// Fails when the kernel does not tell of changes.
     pub(super) async fn keep(&self) -> Result<(), NetworkError> {
         let mut changes = Changes::listen().map_err(NetworkError::Socket)?;
-        let mut is_right = true;
+        // The first pass, in `restore`, may fail without causing a change.
+        let mut is_right = false;
         loop {
             tokio::select! {
                 change = changes.next() => change.map_err(NetworkError::Socket)?,
@@ -231,7 +242,12 @@ impl Firewall {
             self.bring_back(state).await?;
             self.let_through(state).await
         };
-        let trouble = mended.await.err().map(|error| with_causes(&error));
+        let (obstacle, error) = match mended.await {
+            Ok(obstacles) => (obstacles.into_iter().next(), None),
+            Err(error) => (None, Some(with_causes(&error))),
+        };
+        self.obstacle.lock().clone_from(&obstacle);
+        let trouble = obstacle.or(error);
         if let Some(error) = trouble.as_ref().filter(|_| trouble != state.trouble) {
             warn!(
                 error,
@@ -262,62 +278,6 @@ impl Firewall {
         Ok(())
     }
 
-    /// Lets tasks through the chains of others that drop what is forwarded: each in a transaction of its own, because one
-    /// that refuses says nothing about the next.
-    async fn let_through(&self, state: &mut State) -> Result<(), NetworkError> {
-        let [seen, of_tasks] = self.look().await?;
-        let any = !seen.closed.is_empty() || !seen.rules.is_empty();
-        let for_tasks = of_tasks.closed.iter().filter(|_| state.network.is_some());
-        let is_new = |chain: &ruleset::Chain| !state.refused.contains(&chain.to_string());
-        // A guard from before the task network does not know its interfaces.
-        if any && (!seen.guarded || for_tasks.clone().any(is_new)) {
-            self.apply(&guard(&self.table, &self.bridge, &self.tasks))
-                .await?;
-        }
-        let for_tasks =
-            for_tasks.map(|chain| (chain, passage(&self.network_table, &self.tasks, chain)));
-        let for_bridge = seen
-            .closed
-            .iter()
-            .map(|chain| (chain, passage(&self.table, &self.bridge, chain)));
-        let passages: Vec<_> = for_bridge.chain(for_tasks).collect();
-        let known = std::mem::take(&mut state.refused);
-        for (closed, passage) in passages {
-            let name = closed.to_string();
-            match self.apply(&passage).await {
-                Ok(()) => info!(
-                    chain = name,
-                    "the host drops what it forwards; letting in what is for tasks"
-                ),
-                Err(error) => {
-                    if state.refused.insert(name.clone()) && !known.contains(&name) {
-                        warn!(
-                            chain = name,
-                            bridge = self.bridge,
-                            tasks = self.tasks,
-                            error = with_causes(&error),
-                            "a chain drops what is forwarded and cannot be changed; unless it lets these interfaces through, \
-                             tasks may not be reached and may not reach others"
-                        );
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns what the host's rules mean for the bridge, and for the interfaces of the task network.
-    async fn look(&self) -> Result<[ruleset::Seen; 2], NetworkError> {
-        let listing = program::run("nft", &["--terse", "--json", "list", "ruleset"], "").await?;
-        let read = |table, interface| {
-            ruleset::read(&listing, table, interface).map_err(NetworkError::NftListing)
-        };
-        Ok([
-            read(&self.table, &self.bridge)?,
-            read(&self.network_table, &self.tasks)?,
-        ])
-    }
-
     async fn apply(&self, script: &str) -> Result<(), NetworkError> {
         program::run("nft", &["--file", "-"], script)
             .await
@@ -330,6 +290,7 @@ impl Firewall {
         let ports = state.ports.iter().map(|ports| opening(table, ports));
         rules(table, bridge, subnets, self.gateway, &self.published)
             + &names(table, bridge, subnets, state.name_server)
+            + &self.metadata_rules
             + &ports.collect::<String>()
     }
 }

@@ -103,6 +103,7 @@ impl TaskNetwork {
             let trouble = outcome
                 .err()
                 .map(|error| with_causes(&error))
+                .or_else(|| self.network.firewall.obstacle())
                 .unwrap_or_default();
             self.network.views.report(|report| {
                 if report.trouble != trouble && !trouble.is_empty() {
@@ -134,7 +135,10 @@ impl TaskNetwork {
                 network.subnet,
                 &network.dynamic_ports,
             );
-            network.firewall.set_network(table).await?;
+            network
+                .firewall
+                .set_network(table, topology.own.subnet)
+                .await?;
             let named = silence::avoiding(view, &topology, &self.silent.borrow());
             let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;

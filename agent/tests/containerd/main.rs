@@ -9,6 +9,7 @@ mod adoption;
 mod awsvpc;
 mod control_plane;
 mod docker;
+mod firewall;
 mod health;
 mod image;
 mod instance;

@@ -8,6 +8,8 @@ use std::fmt;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::firewalld;
+
 /// Both ways through a bridge, as nft calls them: a chain that drops needs a rule for each.
 pub(super) const WAYS: [&str; 2] = ["iifname", "oifname"];
 
@@ -19,6 +21,19 @@ pub(super) struct Seen {
     /// Chains of others that drop what is forwarded and have no rule of the agent.
     pub(super) closed: Vec<Chain>,
     /// The agent's rules in chains of others.
+    pub(super) rules: Vec<Rule>,
+    /// Input chains, except firewalld's: that accepts translated connections, which is all that containers need.
+    pub(super) inputs: Vec<InputChain>,
+    /// The number of rules in firewalld's table.
+    pub(super) firewalld_rules: usize,
+}
+
+/// A chain that filters packets addressed to the host.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct InputChain {
+    pub(super) chain: Chain,
+    /// Whether it drops packets that no rule accepts.
+    pub(super) drops: bool,
     pub(super) rules: Vec<Rule>,
 }
 
@@ -42,7 +57,7 @@ pub(super) struct Rule {
     pub(super) chain: String,
     pub(super) handle: u64,
     #[serde(default)]
-    comment: String,
+    pub(super) comment: String,
     #[serde(default)]
     expr: Vec<Value>,
 }
@@ -68,9 +83,22 @@ pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serd
     let (mut seen, mut chains, mut rules) = (Seen::default(), Vec::new(), Vec::new());
     for object in nftables {
         let chain = object.chain;
-        chains.extend(chain.filter(|chain| chain.table != own && chain.sees_forwarded()));
+        chains.extend(chain.filter(|chain| chain.table != own));
         rules.extend(object.rule);
     }
+    for chain in &chains {
+        if chain.filters("input") && chain.table != firewalld::TABLE {
+            let within: Vec<&Rule> = rules.iter().filter(|rule| rule.is_in(chain)).collect();
+            seen.inputs.push(InputChain {
+                chain: chain.clone(),
+                drops: chain.drops(&within),
+                rules: within.into_iter().cloned().collect(),
+            });
+        }
+    }
+    chains.retain(|chain| chain.filters("forward"));
+    let of_firewalld = rules.iter().filter(|rule| rule.table == firewalld::TABLE);
+    seen.firewalld_rules = of_firewalld.count();
     let named = |rule: &Rule| rule.comment == own;
     seen.guarded = rules.iter().any(|rule| named(rule) && rule.table == own);
     for chain in &chains {
@@ -125,9 +153,9 @@ impl fmt::Display for Chain {
 }
 
 impl Chain {
-    /// Tells whether it decides on forwarded packets of IPv4.
-    fn sees_forwarded(&self) -> bool {
-        self.kind == "filter" && self.hook == "forward" && matches!(&*self.family, "ip" | "inet")
+    /// Tells whether it filters IPv4 packets at a hook.
+    fn filters(&self, hook: &str) -> bool {
+        self.kind == "filter" && self.hook == hook && matches!(&*self.family, "ip" | "inet")
     }
 
     /// Tells whether it drops what no rule speaks of: by its policy, or by its last rule.

@@ -139,13 +139,19 @@ pub(super) fn opening(table: &str, ports: &Ports) -> String {
 
 /// Where others' chains let everything through to the bridge, only what came for a host port is meant. The chain runs
 /// before theirs, and what it accepts they still see. nft before 0.9.9 cannot say `ct status ! dnat`, hence two rules.
-pub(super) fn guard(table: &str, bridge: &str, tasks: &str) -> String {
+///
+/// The firewalld policy trusts the bridge's source addresses, so those must come from the bridge.
+pub(super) fn guard(table: &str, bridge: &str, tasks: &str, subnets: &[Subnet]) -> String {
+    let spoofed = subnets.iter().map(|subnet| {
+        format!("add rule ip {table} forwarded iifname != \"{bridge}\" ip saddr {subnet} fib saddr . iif oif missing drop\n")
+    });
+    let spoofed: String = spoofed.collect();
     format!(
         "add chain ip {table} forwarded {{ type filter hook forward priority filter - 1; }}
 flush chain ip {table} forwarded
 add rule ip {table} forwarded ct status dnat accept comment \"{table}\"
 add rule ip {table} forwarded iifname != \"{bridge}\" iifname != \"{tasks}\" oifname \"{bridge}\" ct state new drop comment \"{table}\"
-"
+{spoofed}"
     )
 }
 

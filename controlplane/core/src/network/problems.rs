@@ -73,6 +73,10 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
     if !one.instance.agent_connected || !other.instance.agent_connected {
         return None;
     }
+    // The host's own report names the cause, which need not be the tunnel's port.
+    if one.facts.trouble.is_some() || other.facts.trouble.is_some() {
+        return None;
+    }
     let Link::Down { dropped_at } = state.link(one, other)? else {
         return None;
     };

@@ -356,6 +356,23 @@ fn the_tasks_of_a_silent_host_are_named_only_when_no_other_is_left() {
 }
 
 #[test]
+fn the_tunnel_port_is_not_blamed_when_a_host_reports_another_cause() {
+    let mut fleet = Fleet::of_two();
+    fleet.apply(Command::ChangeNetwork(NetworkChange::ReportHost {
+        id: id("b"),
+        facts: Some(HostFacts {
+            trouble: Some("firewalld blocks containers".to_owned()),
+            ..HostFacts::default()
+        }),
+    }));
+    fleet.probe(30, &[], &[]);
+    assert_eq!(
+        fleet.problems(),
+        "Host b (10.0.0.2) cannot set up its part of the task network: firewalld blocks containers."
+    );
+}
+
+#[test]
 fn a_host_that_is_down_is_not_blamed_for_dropping_packets() {
     let mut fleet = Fleet::of_two();
     fleet.probe(30, &[], &[]);
