@@ -15,6 +15,7 @@ mod image;
 mod launch;
 mod lease;
 mod own;
+mod platform;
 mod probe;
 mod process;
 mod shims;
@@ -62,6 +63,9 @@ const NOT_SENT: &str = "the control plane has not sent the secrets of this conta
 #[derive(Debug)]
 pub struct Containerd {
     client: Client,
+    socket: PathBuf,
+    /// Absent if the operator runs containerd.
+    own: Option<Own>,
     images: Arc<Images>,
     network: Arc<Network>,
     cgroups: Cgroups,
@@ -74,6 +78,8 @@ pub struct Containerd {
     commands: PathBuf,
     oci_runtime: Option<PathBuf>,
     secrets: Secrets,
+    denies_host_network: bool,
+    cdi_spec_dirs: Vec<PathBuf>,
     logger: PathBuf,
 }
 
@@ -96,6 +102,8 @@ impl Containerd {
         }
         Ok(Self {
             client,
+            socket: socket(config),
+            own: (config.containerd == config::Containerd::Own).then(|| Own::of(config)),
             images: Arc::new(images),
             network,
             cgroups,
@@ -105,6 +113,8 @@ impl Containerd {
             commands: config.run_dir().join("commands"),
             oci_runtime: config.oci_runtime.clone(),
             secrets: Secrets::new(config),
+            denies_host_network: config.metadata_access == crate::MetadataAccess::None,
+            cdi_spec_dirs: config.cdi_spec_dirs.clone(),
             logger: config.logger.clone(),
         })
     }
@@ -116,6 +126,36 @@ impl Containerd {
     /// Removes the agent's control group, when all tasks are gone.
     pub(crate) fn remove_cgroups(&self) {
         self.cgroups.remove_all();
+    }
+
+    /// Postpones a launch while containerd is about to be restarted.
+    async fn check_daemon(&self) -> Result<(), RuntimeError> {
+        if let Some(own) = &self.own
+            && let Some(reason) = own.restart_reason().await
+        {
+            let cause = format!("containerd is restarting because {reason}");
+            return Err(RuntimeError::Unavailable(cause.into()));
+        }
+        Ok(())
+    }
+
+    async fn check_capabilities(&self, launch: &Launch) -> Result<(), RuntimeError> {
+        let required = capability::required(&launch.container.definition);
+        if required.is_empty() {
+            return Ok(());
+        }
+        let daemon = own::listener(&self.socket).await;
+        let Some(available) = daemon.and_then(capability::of_process) else {
+            return Ok(());
+        };
+        let unit = match self.own {
+            Some(_) => "roadstead-agent",
+            None => "containerd",
+        };
+        capability::check(required, &available, unit).map_err(|cause| RuntimeError::Create {
+            container: launch.id.clone(),
+            cause: cause.into(),
+        })
     }
 
     async fn states(&self) -> Result<BTreeMap<ContainerId, Status>, ContainerdError> {
@@ -144,6 +184,7 @@ fn registries(config: &Config) -> Registries {
     Registries {
         credentials: config.registry_auth.clone(),
         insecure: config.insecure_registries.clone(),
+        ecr: roadstead_aws::ecr::Logins::new(roadstead_aws::Client::new(config.aws.clone())),
     }
 }
 
@@ -205,13 +246,23 @@ impl Runtime for Containerd {
         if definition.repository_credentials.is_some() && login.is_none() {
             return Err(RuntimeError::Unavailable(NOT_SENT.into()));
         }
-        match self.images.pull(image, login.as_ref(), asked.into()).await {
+        let pulled = async {
+            let ready = self
+                .images
+                .pull(image, login.as_ref(), asked.into())
+                .await?;
+            Box::pin(self.check_platform(&ready, definition))
+                .await
+                .map(|()| ready)
+        };
+        match pulled.await {
             Ok(ready) => {
                 let config = ready.config.config().as_ref();
                 let signal = config.and_then(|config| config.stop_signal().clone());
                 let volumes = config.and_then(|config| config.volumes().as_deref());
                 Ok(Image {
                     digest: ready.digest.clone(),
+                    pull_error: ready.pull_error.clone(),
                     stop_signal: image::stop_signal(signal.as_deref()),
                     volumes: volume::declared(volumes.unwrap_or_default()),
                 })
@@ -225,8 +276,15 @@ impl Runtime for Containerd {
     }
 
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
+        self.check_daemon().await?;
+        self.check_capabilities(launch).await?;
         // Boxed: it is large, and many of them wait at the same time.
-        Box::pin(self.launch_container(launch)).await
+        let launched = Box::pin(self.launch_container(launch)).await;
+        if launched.is_err() {
+            // The shim may have been upgraded during the launch.
+            self.check_daemon().await?;
+        }
+        launched
     }
 
     async fn wait(&self, id: &ContainerId) -> crate::runtime::Exit {

@@ -81,6 +81,32 @@ async fn containers_outlive_a_killed_containerd() {
 }
 
 #[tokio::test]
+async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
+    let instance = Instance::start().await;
+    let old_daemon = instance.containerd_pid();
+    instance.install_containerd("exit 1");
+    let first = task(1, vec![web()]);
+    instance.control_plane.desire(vec![first.clone()]);
+    instance.control_plane.status(&id(1), "RUNNING").await;
+    assert_eq!(instance.containerd_pid(), old_daemon);
+    let name = format!("{}-0", id(1));
+    let pid = instance.pids(&name)[0].clone();
+
+    instance.install_containerd(r#"PATH=${PATH#*:}; exec containerd "$@""#);
+    let second = task(2, vec![web()]);
+    let tasks = vec![first.clone(), second.clone()];
+    instance.control_plane.desire(tasks);
+    instance.control_plane.status(&id(2), "RUNNING").await;
+    assert_ne!(instance.containerd_pid(), old_daemon);
+    assert_eq!(instance.pids(&name)[0], pid);
+
+    instance.control_plane.desire(vec![stopped(&first), second]);
+    let ended = instance.control_plane.status(&id(1), "STOPPED").await;
+    assert_eq!(ended.containers[0].exit_code, Some(143));
+    instance.remove().await;
+}
+
+#[tokio::test]
 async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);

@@ -1,6 +1,7 @@
 //! One container instance: an agent process with a containerd of its own and a control plane.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -96,6 +97,14 @@ impl Instance {
                 self.config.subnet.unwrap().to_string(),
                 self.first_port.to_string(),
             ])
+            .env(
+                "PATH",
+                format!(
+                    "{}:{}",
+                    self.directory.path().display(),
+                    std::env::var("PATH").unwrap()
+                ),
+            )
             .env("RUST_LOG", "warn,roadstead_agent=info")
             .env("INSECURE_REGISTRY", &self.insecure_registry)
             .stdin(Stdio::null());
@@ -126,10 +135,21 @@ impl Instance {
         }
     }
 
-    pub(crate) fn kill_containerd(&self) {
+    /// Installs a shell script as `containerd`, in the first directory of the agent's `PATH`.
+    pub(crate) fn install_containerd(&self, script: &str) {
+        let draft = self.directory.path().join("containerd.new");
+        std::fs::write(&draft, format!("#!/bin/sh\n{script}\n")).unwrap();
+        std::fs::set_permissions(&draft, std::fs::Permissions::from_mode(0o755)).unwrap();
+        std::fs::rename(&draft, draft.with_extension("")).unwrap();
+    }
+
+    pub(crate) fn containerd_pid(&self) -> i32 {
         let path = self.config.data_dir.join("containerd/pid");
-        let pid: i32 = std::fs::read_to_string(path).unwrap().parse().unwrap();
-        let pid = nix::unistd::Pid::from_raw(pid);
+        std::fs::read_to_string(path).unwrap().parse().unwrap()
+    }
+
+    pub(crate) fn kill_containerd(&self) {
+        let pid = nix::unistd::Pid::from_raw(self.containerd_pid());
         nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGKILL).unwrap();
     }
 

@@ -2,6 +2,11 @@
 //!
 //! It is a daemon, not a child: it leads a session of its own and outlives the agent, which finds it
 //! again by its socket. Its root lies in the data directory, its state and socket in `/run`.
+//!
+//! No package script restarts it, and an old daemon may be unable to start a new shim. The agent therefore restarts it after an
+//! upgrade. Containers belong to their shims, and keep running.
+
+mod binary;
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -22,12 +27,14 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use super::capability;
 use super::client::{Client, ContainerdError};
 use crate::config::Config;
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
+const UPGRADE_POLL: Duration = Duration::from_secs(1);
 
 /// A containerd of the agent's own cannot be had, or not be stopped.
 #[derive(Debug, thiserror::Error)]
@@ -81,6 +88,49 @@ impl Own {
     /// # Errors
     /// Fails when it cannot be started or does not answer in time.
     pub async fn ensure(&self) -> Result<(), OwnError> {
+        let _lock = self.lock().await?;
+        if self.answers().await.is_ok() {
+            return Ok(());
+        }
+        self.restart().await
+    }
+
+    /// Like `ensure`, but also replaces an outdated daemon. Only the agent does this: other commands have another environment.
+    async fn ensure_current(&self) -> Result<(), OwnError> {
+        let Some(reason) = self.restart_reason().await else {
+            return self.ensure().await;
+        };
+        let _lock = self.lock().await?;
+        info!(reason, "restarting containerd; containers keep running");
+        self.restart().await
+    }
+
+    /// Returns why the running daemon must be replaced. It is kept while the installed binary does not run.
+    pub(super) async fn restart_reason(&self) -> Option<&'static str> {
+        let pid = self.started()?;
+        let recorded = fs::read_to_string(self.fingerprint_file()).ok();
+        // Agents up to 0.2.0 record no fingerprint.
+        let changed = recorded.is_some() && recorded != binary::fingerprint();
+        let reason = if changed || binary::is_deleted(pid) {
+            "its binary has changed"
+        } else if capability::has_fewer_than_agent(pid) {
+            "the agent has gained capabilities"
+        } else {
+            return None;
+        };
+        binary::runs().await.then_some(reason)
+    }
+
+    async fn until_outdated(&self) {
+        loop {
+            sleep(UPGRADE_POLL).await;
+            if self.restart_reason().await.is_some() {
+                return;
+            }
+        }
+    }
+
+    async fn lock(&self) -> Result<Flock<fs::File>, OwnError> {
         for directory in [&self.directory, &self.run_dir] {
             fs::create_dir_all(directory).map_err(failed("create", directory))?;
         }
@@ -89,13 +139,14 @@ impl Own {
         let file = fs::File::create(&path).map_err(failed("create", &path))?;
         let locked =
             tokio::task::spawn_blocking(move || Flock::lock(file, FlockArg::LockExclusive));
-        let _lock = locked
+        locked
             .await
             .map_err(|error| failed("lock", &path)(error.into()))?
-            .map_err(|(_, errno)| failed("lock", &path)(errno.into()))?;
-        if self.answers().await.is_ok() {
-            return Ok(());
-        }
+            .map_err(|(_, errno)| failed("lock", &path)(errno.into()))
+    }
+
+    /// The caller holds the lock.
+    async fn restart(&self) -> Result<(), OwnError> {
         // One that is there and hangs would keep a new one from its root.
         self.stop().await?;
         self.spawn()?;
@@ -111,16 +162,18 @@ impl Own {
         Ok(())
     }
 
-    /// Starts it again whenever it dies, until it is told to stop.
+    /// Starts it again whenever it dies or is outdated, until it is told to stop.
     pub async fn keep_running(&self, stop: &CancellationToken) {
         let keep = async {
             let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
             loop {
-                match self.ensure().await {
+                match self.ensure_current().await {
                     Ok(()) => {
-                        self.until_death().await;
+                        tokio::select! {
+                            () = self.until_death() => warn!("containerd died"),
+                            () = self.until_outdated() => {}
+                        }
                         backoff.reset();
-                        warn!("containerd died");
                     }
                     Err(error) => warn!(error = with_causes(&error), "containerd does not start"),
                 }
@@ -161,11 +214,7 @@ impl Own {
     /// Returns the process: the one that listens on the socket, which the kernel knows best, or the
     /// one that was started last and does not listen.
     async fn running(&self) -> Option<Pid> {
-        let listener = match UnixStream::connect(self.socket()).await {
-            Ok(stream) => stream.peer_cred().ok().and_then(|peer| peer.pid()),
-            Err(_) => None,
-        };
-        listener.map(Pid::from_raw).or_else(|| self.started())
+        listener(&self.socket()).await.or_else(|| self.started())
     }
 
     /// Returns the process on record, if it is still ours: its number may be another's by now.
@@ -195,6 +244,10 @@ impl Own {
             .open(&log)
             .map_err(failed("open", &log))?;
         let for_errors = log_file.try_clone().map_err(failed("open", &log))?;
+        if let Some(fingerprint) = binary::fingerprint() {
+            let path = self.fingerprint_file();
+            fs::write(&path, fingerprint).map_err(failed("write", &path))?;
+        }
         let mut command = Command::new("containerd");
         command
             .arg("--config")
@@ -268,6 +321,10 @@ level = "warn"
         self.directory.join("config.toml")
     }
 
+    fn fingerprint_file(&self) -> PathBuf {
+        self.run_dir.join("containerd.fingerprint")
+    }
+
     fn pid_file(&self) -> PathBuf {
         self.directory.join("pid")
     }
@@ -275,6 +332,13 @@ level = "warn"
     fn log(&self) -> PathBuf {
         self.directory.join("log")
     }
+}
+
+/// Returns the process that listens on a socket, unless it is in another process namespace.
+pub(super) async fn listener(socket: &Path) -> Option<Pid> {
+    let stream = UnixStream::connect(socket).await.ok()?;
+    let pid = stream.peer_cred().ok()?.pid()?;
+    (pid != 0).then(|| Pid::from_raw(pid))
 }
 
 /// Returns how a process was started; empty when it has ended, also when nobody has reaped it.
