@@ -21,6 +21,7 @@ mod incumbent;
 mod monitor;
 mod pass;
 pub mod prefetch;
+pub(crate) mod provisioning;
 mod rebalance;
 mod resting;
 mod sides;
@@ -155,13 +156,16 @@ fn start_and_stop(
     outside: &mut impl Outside,
 ) -> (Vec<Command>, Option<String>) {
     let (mut commands, mut unplaced, mut problem) = (Vec::new(), 0, None);
+    let mut waiting = None;
     for start in pass.may_start() {
-        let (tasks, trouble) = place(state, scratch, service, start, outside);
+        let (mut tasks, trouble) = place(state, scratch, service, start, outside);
         if trouble.is_some() && start.deployment.id == pass.service.primary().id {
             unplaced += start.count - tasks.len();
         }
         problem = problem.or(trouble);
         if !tasks.is_empty() {
+            let waiting = waiting.get_or_insert_with(|| state.provisioning_tasks());
+            provisioning::adopt(waiting, start.deployment.id, &mut tasks);
             commands.push(Command::StartTasks {
                 tasks,
                 at: pass.now,

@@ -2,7 +2,9 @@
 
 use crate::ClusterState;
 use crate::document::acme::{KEY_ALGORITHM, Order};
+use crate::document::capacity_provider::{CapacityProvider, ManagedScaling};
 use crate::document::code_deploy::DeploymentGroup;
+use crate::document::host_group::HostGroup;
 use crate::document::monitoring::ExecLogging;
 use crate::document::repository::Repository;
 use crate::document::security_group::{Peer, SecurityGroup};
@@ -40,6 +42,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
         .into_iter()
         .chain(document_settings(state))
         .chain(unused_keys(state))
+        .chain(capacity_providers(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }
@@ -89,6 +92,36 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
             "CloudWatch dashboards",
             "They are not displayed. Use the console or Grafana.",
             names(&[Kind::Dashboard]),
+        ),
+    ]
+}
+
+fn capacity_providers(state: &ClusterState) -> Vec<Note> {
+    let groups = readable::<HostGroup>(state);
+    let (mut driven, mut manual): (Vec<_>, Vec<_>) = readable::<CapacityProvider>(state)
+        .into_iter()
+        .partition(|provider| groups.iter().any(|group| group.provider == provider.name));
+    manual.retain(|provider| {
+        provider
+            .group
+            .managed_scaling
+            .as_ref()
+            .is_some_and(ManagedScaling::is_enabled)
+    });
+    driven.retain(|provider| {
+        provider.group.managed_termination_protection.as_deref() == Some("ENABLED")
+            || provider.group.managed_draining.as_deref() == Some("DISABLED")
+    });
+    vec![
+        note(
+            "managed scaling of capacity providers without a driver",
+            "No hosts are added or removed. Configure a driver on the servers: see docs/guides/host-scaling.md.",
+            manual.into_iter().map(|provider| provider.name),
+        ),
+        note(
+            "managedTerminationProtection and managedDraining of capacity providers",
+            "Roadstead always drains a host before it removes it. To stop EC2 from terminating hosts, enable scale-in protection on the group.",
+            driven.into_iter().map(|provider| provider.name),
         ),
     ]
 }
@@ -239,6 +272,15 @@ fn other_settings(state: &ClusterState) -> Vec<Note> {
             "role of services",
             "Targets are registered without a role.",
             services(&|service| service.spec.settings.role.is_some()),
+        ),
+        note(
+            "algorithm, slow start, zone preference and capacity of UDP target groups",
+            "New UDP flows are assigned to all healthy targets in turn, and never wait in a queue.",
+            state
+                .target_groups
+                .values()
+                .filter(|group| group.spec.has_settings_that_udp_ignores())
+                .map(|group| group.name.to_string()),
         ),
         note(
             "load balancer attributes",

@@ -7,6 +7,7 @@
 //! task requires, breaks a constraint, waits for a critical daemon, is in no capacity provider of the task, or another one has the task's
 //! volume. `scheduler/filter.rs` has these reasons, and the events of the service say it.
 
+pub mod architecture;
 pub mod capacity;
 mod constraint;
 pub(crate) mod daemon;
@@ -187,7 +188,7 @@ impl<'a> Demand<'a> {
             cluster,
             kind: Kind::Deployment(&service.id, deployment),
             needed: definition.reservation(),
-            required: definition.requirements(),
+            required: service.requirements(deployment, definition),
             volumes: definition.shared_volumes(cluster),
             strategy: &service.spec.placement_strategy,
             capacity: capacity::groups(
@@ -202,21 +203,29 @@ impl<'a> Demand<'a> {
         }
     }
 
-    /// Returns what another task like this one would need. The constraints of a request to run a task are not kept.
+    /// Returns what another task like this one would need. The placement rules of a `RunTask` request are known only while the task waits.
     pub(crate) fn of_task(state: &'a ClusterState, task: &'a Task) -> Option<Self> {
         let definition = state.task_definitions.get(&task.task_definition)?;
         if let Some((service, of)) = state.service_of(task).zip(task.service.as_ref()) {
             return Some(Self::of_service(state, service, of.deployment, definition));
         }
+        let placement = task.settings.placement.as_deref();
         Some(Self {
             cluster: &task.cluster,
             kind: Kind::Group(&task.group),
-            needed: task.reserved.clone(),
+            needed: Resources {
+                gpu_ids: BTreeSet::new(),
+                ..task.reserved.clone()
+            },
             required: definition.requirements(),
             volumes: definition.shared_volumes(&task.cluster),
-            strategy: &[],
-            capacity: Vec::new(),
-            constraints: definition.constraints_with(&[]),
+            strategy: placement.map_or(&[], |rules| rules.strategy.as_slice()),
+            capacity: placement
+                .into_iter()
+                .flat_map(|rules| &rules.capacity_providers)
+                .collect(),
+            constraints: definition
+                .constraints_with(placement.map_or(&[], |rules| rules.constraints.as_slice())),
             subnets: &task.settings.subnets,
             instance: None,
         })

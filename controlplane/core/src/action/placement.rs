@@ -31,6 +31,12 @@ impl<'a> Placements<'a> {
 
     /// Returns sentences about a new task, the first without its subject.
     pub(super) fn explain(&mut self, task: &'a Task) -> String {
+        if task.is_provisioning() {
+            return format!(
+                "of {} fits on no host, and waits for a new one.",
+                task.task_definition
+            );
+        }
         let state = self.before;
         let reasons = self.reasons.entry((&task.group, &task.task_definition));
         let reasons = reasons.or_insert_with(|| {

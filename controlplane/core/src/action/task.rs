@@ -9,7 +9,7 @@ pub(super) fn about(origin: &Action, task: &Task) -> Action {
         service: task.service.as_ref().map(|of| of.name.clone()),
         deployment: task.service.as_ref().map(|of| of.deployment),
         task: Some(task.id.clone()),
-        instance: Some(task.container_instance.clone()),
+        instance: Some(task.container_instance.clone()).filter(|id| !id.is_unplaced()),
         ..origin.clone()
     }
 }
@@ -17,7 +17,12 @@ pub(super) fn about(origin: &Action, task: &Task) -> Action {
 /// Returns the steps between two versions of a task, as sentences without their subject.
 pub(super) fn changed(old: &Task, new: &Task) -> Vec<(Kind, String)> {
     let mut steps = Vec::new();
+    if old.container_instance != new.container_instance && !old.container_instance.is_unplaced() {
+        let step = "moved to another host, because its image does not support the first host's CPU architecture.";
+        steps.push((Kind::Pull, step.to_owned()));
+    }
     steps.extend(pull(old, new).map(|step| (Kind::Pull, step)));
+    steps.extend(cached_images(old, new).map(|step| (Kind::Pull, step)));
     if old.times.started.is_none() && new.times.started.is_some() {
         steps.push((Kind::Start, "started its containers.".to_owned()));
     }
@@ -36,6 +41,27 @@ fn pull(old: &Task, new: &Task) -> Option<String> {
         None if old.times.pull_started.is_none() => Some("began to pull its images.".to_owned()),
         Some(_) | None => None,
     }
+}
+
+/// The agent reports a failed pull as the reason of a container that has started from a cached image.
+fn cached_images(old: &Task, new: &Task) -> impl Iterator<Item = String> {
+    new.containers.iter().filter_map(move |container| {
+        let error = container
+            .reason
+            .as_ref()?
+            .strip_prefix("CachedImageWarning: ")?;
+        let is_known = old
+            .containers
+            .iter()
+            .any(|former| former.name == container.name && former.reason == container.reason);
+        (!is_known).then(|| {
+            format!(
+                "started container {} from a cached image that may be out of date{}",
+                container.name,
+                because(Some(error))
+            )
+        })
+    })
 }
 
 fn checks(old: &Task, new: &Task) -> Vec<String> {

@@ -53,6 +53,17 @@ impl Subject {
             Self::Task(id) => state.tasks.get(id).map(|task| {
                 let on = instance::name_in(state, &task.container_instance);
                 let why = task::because_stopped(task);
+                if task.container_instance.is_unplaced() {
+                    let status = if task.stopped() {
+                        "STOPPED"
+                    } else {
+                        "PROVISIONING"
+                    };
+                    return format!(
+                        "Task {id} of {} is {status} without a host{why}",
+                        task.task_definition
+                    );
+                }
                 format!(
                     "Task {id} of {} is {} on {on}{why}",
                     task.task_definition,

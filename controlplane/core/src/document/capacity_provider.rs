@@ -1,8 +1,11 @@
 //! Capacity providers: named groups of hosts.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
+use crate::Rejection;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -19,7 +22,70 @@ pub struct ManagedScaling {
     pub instance_warmup_period: Option<i32>,
 }
 
-/// What Amazon ECS says of the group's machines. It is kept: here hosts come and go by themselves.
+/// Older versions stored any value, so the accessors ignore values that `check` rejects.
+impl ManagedScaling {
+    /// Checks the ranges that ECS documents.
+    ///
+    /// # Errors
+    /// Names the first invalid field.
+    pub fn check(&self) -> Result<(), Rejection> {
+        if !matches!(self.status.as_deref(), None | Some("ENABLED" | "DISABLED")) {
+            return Err(Rejection::invalid(
+                "managedScaling.status must be ENABLED or DISABLED.",
+            ));
+        }
+        let min_step = self.minimum_scaling_step_size;
+        for (field, value, min, max) in [
+            ("targetCapacity", self.target_capacity, 1, 100),
+            ("minimumScalingStepSize", min_step, 1, 10_000),
+            (
+                "maximumScalingStepSize",
+                self.maximum_scaling_step_size,
+                min_step.unwrap_or(1),
+                10_000,
+            ),
+            (
+                "instanceWarmupPeriod",
+                self.instance_warmup_period,
+                0,
+                10_000,
+            ),
+        ] {
+            if value.is_some_and(|value| !(min..=max).contains(&value)) {
+                return Err(Rejection::invalid(format!(
+                    "managedScaling.{field} must be {min} to {max}."
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.status.as_deref() != Some("DISABLED")
+    }
+
+    pub(crate) fn target_percent(&self) -> usize {
+        positive(self.target_capacity).unwrap_or(100).min(100)
+    }
+
+    /// Returns how many hosts to request at once when `missing` are needed.
+    pub(crate) fn step(&self, missing: usize) -> usize {
+        let min = positive(self.minimum_scaling_step_size).unwrap_or(1);
+        missing
+            .max(min)
+            .min(positive(self.maximum_scaling_step_size).unwrap_or(usize::MAX))
+    }
+
+    pub(crate) fn warmup(&self) -> Duration {
+        Duration::from_secs(positive(self.instance_warmup_period).unwrap_or(0) as u64)
+    }
+}
+
+fn positive(value: Option<i32>) -> Option<usize> {
+    usize::try_from(value?).ok().filter(|value| *value > 0)
+}
+
+/// ECS's settings for the group's machines. `managed_scaling` applies if the servers have a driver for the provider.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AutoScalingGroupProvider {

@@ -1,6 +1,7 @@
 //! The health of what all clusters share: servers, load balancers, certificates, alarms, the task network and the registry.
 
-use crate::document::{self, acme::Order};
+use crate::document::{self, acme::Order, host_group::HostGroup};
+use crate::host_scaling::report;
 use crate::state::alarm::AlarmState;
 use crate::state::certificate::Certificate;
 use crate::{ClusterState, Timestamp};
@@ -29,7 +30,18 @@ pub(super) fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) ->
         )
         .chain(observed.alarms.iter().map(|name| alarm(state, name)))
         .chain(problems)
+        .chain(
+            document::readable(state)
+                .iter()
+                .filter_map(capacity_provider),
+        )
         .collect()
+}
+
+fn capacity_provider(group: &HostGroup) -> Option<Row> {
+    let name = format!("capacity provider {}", group.provider);
+    let row = Row::healthy(Kind::ControlPlane, None, &name, report::counts(group));
+    Some(row.unless(Health::Degraded, Some(report::problems(group)?)))
 }
 
 fn servers(observed: &Observed) -> impl Iterator<Item = Row> {

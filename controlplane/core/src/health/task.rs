@@ -27,7 +27,12 @@ pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
         (Health::Healthy, None)
     };
     let host = state.container_instances.get(&task.container_instance);
-    let host = host.map_or("a host that is gone", |host| &host.host_name);
+    let absent = if task.container_instance.is_unplaced() {
+        "no host"
+    } else {
+        "a host that is gone"
+    };
+    let host = host.map_or(absent, |host| &host.host_name);
     Row {
         name: format!("{:.8}", task.id.as_str()),
         health,
@@ -117,6 +122,7 @@ fn awaited(state: &ClusterState, task: &Task) -> Option<String> {
         task.times.pull_started,
         task.times.pull_stopped,
     ) {
+        _ if task.is_provisioning() => "It is waiting for a new host.",
         (LastStatus::Pending, Some(_), None) => "It pulls its images.",
         (LastStatus::Pending, ..) => "Its host starts its containers.",
         _ if passes_checks(state, state.service_of(task)?, task) => return None,

@@ -97,6 +97,11 @@ impl ClusterState {
                 }
             }
         }
+        counts.pending_tasks += self
+            .provisioning_tasks()
+            .iter()
+            .filter(|task| task.cluster == *cluster)
+            .count();
         counts.active_services = self
             .services
             .values()

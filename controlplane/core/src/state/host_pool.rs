@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::ClusterState;
 use super::container_instance::{ContainerInstance, InstanceStatus};
 use super::service::ServiceStatus;
+use crate::document::host_group::HostGroup;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::{Event, Rejection};
 
@@ -25,6 +26,7 @@ impl ClusterState {
         let has_own_hosts = || {
             let mut hosts = self.container_instances.values();
             hosts.any(|host| host.cluster == *cluster && host.status != InstanceStatus::Inactive)
+                || HostGroup::providers(self, cluster).next().is_some()
         };
         self.pool_of(cluster)
             .filter(|_| !has_own_hosts())

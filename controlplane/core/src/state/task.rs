@@ -11,6 +11,8 @@
 
 mod index;
 mod protection;
+mod provisioning;
+mod relocate;
 mod settings;
 mod size;
 mod start;
@@ -30,6 +32,7 @@ use crate::id::{
 use crate::resources::{Protocol, Resources};
 
 pub(super) use index::TaskIndex;
+pub use provisioning::{MAX_PROVISIONING, Placement};
 pub use settings::{ClientToken, TaskSettings};
 pub use size::Size;
 pub use status::TaskStateChange;
@@ -149,7 +152,7 @@ pub struct TaskTimes {
     pub stopped: Option<Timestamp>,
 }
 
-/// A task to be started, already placed.
+/// A task to be started. It is already placed, unless it is to wait in PROVISIONING.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTask {
     pub id: TaskId,

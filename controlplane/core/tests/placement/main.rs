@@ -1,8 +1,11 @@
 //! Where tasks go, in stories of a few hosts.
 
+mod architectures;
+mod cloud;
 mod constraints;
 mod daemons;
 mod fleet;
+mod gpus;
 mod host_pool;
 mod network;
 mod plans;
@@ -10,6 +13,8 @@ mod prefetch;
 mod rebalancing;
 mod releases;
 mod running;
+mod scale_in;
+mod scale_out;
 mod stateful;
 mod stories;
 mod subnets;

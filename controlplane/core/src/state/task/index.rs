@@ -12,7 +12,7 @@ use crate::state::ClusterState;
 pub(in crate::state) struct TaskIndex {
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
-    /// Invariant: the service tasks that have not stopped, by their service.
+    /// Invariant: the service tasks that are placed and have not stopped, by their service.
     live_by_service: OrdSet<(ServiceId, TaskId)>,
     /// Invariant: the standalone tasks that have not stopped, by their group.
     live_by_group: OrdSet<((ClusterName, String), TaskId)>,
@@ -60,7 +60,7 @@ impl ClusterState {
         under(&self.task_index.live_by_instance, instance.clone()).count()
     }
 
-    /// Returns the tasks of `service` that have not stopped.
+    /// Returns the tasks of `service` that are placed and have not stopped.
     pub fn live_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
         self.found(under(&self.task_index.live_by_service, service.clone()))
     }
@@ -116,7 +116,10 @@ fn by_instance(task: &Task) -> (ContainerInstanceId, TaskId) {
 }
 
 fn by_service(task: &Task) -> Option<(ServiceId, TaskId)> {
-    Some((task.service_id()?, task.id.clone()))
+    let service = task
+        .service_id()
+        .filter(|_| !task.container_instance.is_unplaced())?;
+    Some((service, task.id.clone()))
 }
 
 fn by_group(task: &Task) -> Option<((ClusterName, String), TaskId)> {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NewTask, Size, Task};
-use crate::id::{ClusterName, TaskId};
+use super::{NewTask, Placement, Size, Task};
+use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::service::LaunchType;
 use crate::{Rejection, Timestamp};
@@ -45,6 +45,16 @@ pub struct TaskSettings {
     pub security_groups: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub subnets: Vec<String>,
+    /// Instances of the other CPU architecture that satisfied the request too. `apply` never reads this hint, so an older
+    /// server may drop it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fallback_instances: Vec<ContainerInstanceId>,
+    /// When the task got its host, if it had to wait for one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placed_at: Option<Timestamp>,
+    /// Set while a standalone task waits for a host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Box<Placement>>,
 }
 
 impl TaskSettings {
@@ -77,7 +87,10 @@ impl ClusterState {
 
     /// Refuses tasks of a request that another server has carried out meanwhile.
     pub(super) fn check_token(&self, tasks: &[NewTask], at: Timestamp) -> Result<(), Rejection> {
-        let first = tasks.first();
+        // A task that has waited for a host passed this check when it was created.
+        let first = tasks
+            .first()
+            .filter(|task| !self.tasks.contains_key(&task.id));
         let Some((task, token)) =
             first.and_then(|task| Some((task, task.settings.client_token.as_ref()?)))
         else {

@@ -23,13 +23,12 @@ impl NewTask {
 }
 
 impl ClusterState {
-    pub(in crate::state) fn start_tasks(
+    pub(super) fn start_placed_tasks(
         &mut self,
         tasks: Vec<NewTask>,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let definitions = self.check_start(&tasks)?;
-        self.check_token(&tasks, at)?;
         self.check_distinct(&tasks)?;
         crate::deployment::check_ceiling(self, &tasks)?;
         let addresses = self.assign_addresses(&tasks, &definitions, at)?;
@@ -45,7 +44,7 @@ impl ClusterState {
         for ((new, definition), assigned_address) in
             tasks.into_iter().zip(definitions).zip(addresses)
         {
-            let reserved = new.reservation(&definition);
+            let mut reserved = new.reservation(&definition);
             let volumes = definition.shared_volumes(&new.cluster);
             self.place_volumes(volumes, &new.container_instance, at);
             let instance = self
@@ -53,16 +52,24 @@ impl ClusterState {
                 .get_mut(&new.container_instance)
                 .map(Arc::make_mut)
                 .expect("check_start has found the instance");
+            reserved.gpu_ids = instance
+                .reserved
+                .pick_gpus(&instance.registered, reserved.gpus);
             instance.reserved.reserve(&reserved);
             instance.desired_version = self.version;
             events.push(Event::TaskStarted(
                 new.id.clone(),
                 new.container_instance.clone(),
             ));
-            let task = Task {
+            let mut task = Task {
                 assigned_address,
                 ..Task::placed(new, reserved, at, self.version)
             };
+            if let Some(waiting) = self.tasks.get(&task.id) {
+                self.task_index.end(waiting);
+                task.created_at = waiting.created_at;
+                task.settings.placed_at = Some(at);
+            }
             self.task_index.add(&task);
             self.tasks.insert(task.id.clone(), Arc::new(task));
         }
@@ -79,7 +86,12 @@ impl ClusterState {
         let mut ids = BTreeSet::new();
         let mut volumes_here: BTreeMap<VolumeId, &ContainerInstanceId> = BTreeMap::new();
         for new in tasks {
-            if self.tasks.contains_key(&new.id) || !ids.insert(&new.id) {
+            if self
+                .tasks
+                .get(&new.id)
+                .is_some_and(|task| !task.is_provisioning())
+                || !ids.insert(&new.id)
+            {
                 return Err(Rejection::stale(format!("task {} exists already", new.id)));
             }
             let Some(definition) = self.task_definitions.get(&new.task_definition) else {
@@ -127,6 +139,7 @@ impl ClusterState {
                 .or_insert_with(|| instance.reserved.clone());
             if let Some(lack) = reserved.lack(&instance.registered, &needed) {
                 let resource = match lack {
+                    Lack::Gpu => "GPU",
                     Lack::Cpu => "CPU",
                     Lack::Memory => "MEMORY",
                     Lack::Ports => "PORTS",
@@ -174,7 +187,7 @@ impl ClusterState {
         service.is_some_and(|one| one.spec.settings.is_daemon())
     }
 
-    fn check_start_of_service(&self, new: &NewTask) -> Result<(), Rejection> {
+    pub(super) fn check_start_of_service(&self, new: &NewTask) -> Result<(), Rejection> {
         let Some(of) = &new.service else {
             return self.active_cluster(&new.cluster).map(|_| ());
         };

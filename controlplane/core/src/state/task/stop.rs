@@ -33,10 +33,14 @@ impl ClusterState {
         if code == StopCode::ServiceSchedulerInitiated {
             crate::deployment::check_floor(self, tasks, at)?;
         }
-        let mut stopped = Vec::new();
+        let (mut stopped, mut cancelled) = (Vec::new(), Vec::new());
         for id in tasks {
             let failed = code == StopCode::ServiceSchedulerInitiated && self.fails_checks(id, at);
             if self.request_stop(id, code, reason, at) {
+                if self.end_provisioning(id, at) {
+                    cancelled.push(id.clone());
+                    continue;
+                }
                 stopped.push(id.clone());
                 if failed {
                     self.note_failed_checks(id, reason, at);
@@ -46,7 +50,11 @@ impl ClusterState {
         if code == StopCode::ServiceSchedulerInitiated {
             self.note_stopped(&stopped, at);
         }
-        Ok(stopped.into_iter().map(Event::TaskStopRequested).collect())
+        Ok(stopped
+            .into_iter()
+            .chain(cancelled)
+            .map(Event::TaskStopRequested)
+            .collect())
     }
 
     fn fails_checks(&self, id: &TaskId, at: Timestamp) -> bool {

@@ -1,0 +1,114 @@
+//! Keeps one PROVISIONING task for each task that a service cannot place, if a capacity provider could add a host for it.
+
+use std::collections::BTreeMap;
+
+use super::{Outside, Pass, new_task, sides, stop};
+use crate::host_scaling::can_wait;
+use crate::id::{ContainerInstanceId, DeploymentId};
+use crate::scheduler::{Demand, Scratch};
+use crate::state::service::{Deployment, Service, ServiceStatus};
+use crate::state::task::{MAX_PROVISIONING, NewTask, Task};
+use crate::{ClusterState, Command, Timestamp};
+
+/// Leaves room in the queue for other services.
+const MAX_PER_DEPLOYMENT: usize = 100;
+
+/// Creates the waiting tasks that services lack, and stops those that they no longer need.
+pub(crate) fn reconcile(
+    state: &ClusterState,
+    scratch: &mut Scratch<'_>,
+    now: Timestamp,
+    outside: &mut impl Outside,
+) -> Vec<Command> {
+    let all = state.provisioning_tasks();
+    let mut room = MAX_PROVISIONING.saturating_sub(all.len());
+    let mut surplus: Vec<&Task> = all
+        .into_iter()
+        .filter(|task| task.service.is_some())
+        .collect();
+    let mut commands = Vec::new();
+    for service in state.services.values() {
+        let is_replicated =
+            service.status == ServiceStatus::Active && !service.spec.settings.is_daemon();
+        if !is_replicated || (service.steady && service.problem.is_none()) {
+            continue;
+        }
+        for (deployment, count) in missing(state, service, now).into_values() {
+            let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
+                continue;
+            };
+            let demand = Demand::of_service(state, service, deployment.id, definition);
+            if !can_wait(state, &demand) {
+                continue;
+            }
+            let waiting = surplus
+                .extract_if(.., |task| belongs_to(task, deployment.id))
+                .take(count)
+                .count();
+            let mut places = scratch.places(&demand);
+            let placed = (0..count).take_while(|_| places.take().is_ok()).count();
+            let more = (count - placed)
+                .min(MAX_PER_DEPLOYMENT)
+                .saturating_sub(waiting)
+                .min(room);
+            room -= more;
+            if more > 0 {
+                let task = |_| {
+                    new_task(
+                        outside.task_id(),
+                        service,
+                        &deployment,
+                        definition,
+                        ContainerInstanceId::unplaced(),
+                    )
+                };
+                commands.push(Command::StartTasks {
+                    tasks: (0..more).map(task).collect(),
+                    at: now,
+                });
+            }
+        }
+    }
+    if !surplus.is_empty() {
+        let tasks = surplus.iter().map(|task| task.id.clone()).collect();
+        commands.push(stop(
+            "The service no longer waits for a new host".to_owned(),
+            tasks,
+            now,
+        ));
+    }
+    commands
+}
+
+/// Counts the tasks that each deployment would start now if there were room.
+fn missing(
+    state: &ClusterState,
+    service: &Service,
+    now: Timestamp,
+) -> BTreeMap<DeploymentId, (Deployment, usize)> {
+    let mut counts = BTreeMap::new();
+    let old_side = sides::old_side(state, service);
+    for side in old_side.iter().chain([service]) {
+        for start in Pass::new(state, side, now).may_start() {
+            counts
+                .entry(start.deployment.id)
+                .or_insert_with(|| (start.deployment.clone(), 0))
+                .1 += start.count;
+        }
+    }
+    counts
+}
+
+/// Gives newly placed tasks the ids of tasks that wait, which ends their wait.
+pub(super) fn adopt(waiting: &mut Vec<&Task>, deployment: DeploymentId, placed: &mut [NewTask]) {
+    let own = waiting.extract_if(.., |task| belongs_to(task, deployment));
+    for (new, task) in placed.iter_mut().zip(own) {
+        new.id = task.id.clone();
+    }
+}
+
+fn belongs_to(task: &Task, deployment: DeploymentId) -> bool {
+    task.service
+        .as_ref()
+        .is_some_and(|service| service.deployment == deployment)
+}

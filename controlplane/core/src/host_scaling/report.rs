@@ -1,0 +1,160 @@
+//! Explains host scaling in `ctl status`, `ctl why` and the action log.
+
+use super::{managed_scaling, shrink};
+use crate::action::why::Subject;
+use crate::action::{Action, Kind};
+use crate::document::host_group::{GroupEvent, HostGroup, Phase};
+use crate::id::ClusterName;
+use crate::scheduler::Demand;
+use crate::state::document::DocumentKind;
+use crate::{ClusterState, Event, Timestamp, document};
+
+/// Returns the provider's current problems as sentences.
+#[must_use]
+pub fn problems(group: &HostGroup) -> Option<String> {
+    let add = group.add_failure.as_ref().map(|failure| &failure.message);
+    let all: Vec<&str> = group
+        .problems
+        .iter()
+        .chain(add)
+        .chain(&group.remove_failure)
+        .map(String::as_str)
+        .collect();
+    (!all.is_empty()).then(|| all.join(" "))
+}
+
+pub(crate) fn counts(group: &HostGroup) -> String {
+    format!(
+        "{} joined, {} starting, {} leaving, at most {}",
+        group.count(&[Phase::Joined]),
+        group.count(&[Phase::Requested, Phase::Booting]),
+        group.count(&[Phase::Draining, Phase::Removing]),
+        group.max_hosts
+    )
+}
+
+fn summary(state: &ClusterState, group: &HostGroup) -> String {
+    let mut sentences = vec![format!(
+        "Hosts of capacity provider {}: {}.",
+        group.provider,
+        counts(group)
+    )];
+    if !managed_scaling(state, &group.provider).is_enabled() {
+        sentences.push("Managed scaling is disabled.".to_owned());
+    }
+    sentences.extend(problems(group));
+    sentences.join(" ")
+}
+
+/// Explains a capacity provider, or one of its machines, with its recent events.
+#[must_use]
+pub fn explain(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    name: &str,
+) -> Option<(String, Vec<Action>)> {
+    let name = name.strip_prefix("capacity-provider/").unwrap_or(name);
+    let groups = document::readable::<HostGroup>(state);
+    groups
+        .iter()
+        .filter(|group| group.cluster == *cluster)
+        .find_map(|group| {
+            let events = group
+                .events
+                .iter()
+                .filter(|event| group.provider == name || event.host == name);
+            let actions: Vec<_> = events
+                .map(|event| {
+                    action(
+                        &Action {
+                            at: event.at,
+                            ..Action::default()
+                        },
+                        group,
+                        event,
+                    )
+                })
+                .collect();
+            let is_known =
+                group.provider == name || group.machines.iter().any(|machine| machine.id == name);
+            (is_known || !actions.is_empty()).then(|| (summary(state, group), actions))
+        })
+}
+
+/// Returns sentences about the providers that a service or task waits for, or about why a host is not removed.
+#[must_use]
+pub fn context(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    subject: &Subject,
+    now: Timestamp,
+) -> Vec<String> {
+    let groups = document::readable::<HostGroup>(state);
+    let mut waiting = state.provisioning_tasks();
+    match subject {
+        Subject::Task(id) => waiting.retain(|task| task.id == *id),
+        Subject::Service(name) => waiting.retain(|task| {
+            task.cluster == *cluster
+                && task
+                    .service
+                    .as_ref()
+                    .is_some_and(|service| service.name == *name)
+        }),
+        Subject::Instance(id) => {
+            let kept = groups.iter().filter_map(|group| {
+                let machine = group
+                    .machines
+                    .iter()
+                    .find(|machine| machine.instance.as_ref() == Some(id))?;
+                let reason = shrink::workload(state, machine.host(state)?, now)?;
+                Some(format!(
+                    "Capacity provider {} will not remove it because {reason}.",
+                    group.provider
+                ))
+            });
+            return kept.collect();
+        }
+    }
+    let Some(demand) = waiting
+        .first()
+        .and_then(|task| Demand::of_task(state, task))
+    else {
+        return Vec::new();
+    };
+    let count = matches!(subject, Subject::Service(_))
+        .then(|| format!("Tasks in PROVISIONING: {}.", waiting.len()));
+    let serving = groups.iter().filter(|group| group.serves(state, &demand));
+    count
+        .into_iter()
+        .chain(serving.map(|group| summary(state, group)))
+        .collect()
+}
+
+/// Returns the events that a command has added to a provider's record.
+pub(crate) fn actions(
+    origin: &Action,
+    before: &ClusterState,
+    after: &ClusterState,
+    events: &[Event],
+) -> Vec<Action> {
+    let [Event::DocumentChanged(id)] = events else {
+        return Vec::new();
+    };
+    let read = |state: &ClusterState| document::find::<HostGroup>(state, &id.name).ok().flatten();
+    let Some(group) = read(after).filter(|_| id.kind == DocumentKind::HostGroup) else {
+        return Vec::new();
+    };
+    let known = read(before).map_or_else(Vec::new, |group| group.events);
+    let new = group.events.iter().filter(|event| !known.contains(event));
+    new.map(|event| action(origin, &group, event)).collect()
+}
+
+fn action(origin: &Action, group: &HostGroup, event: &GroupEvent) -> Action {
+    Action {
+        kind: Kind::Instance,
+        cluster: Some(group.cluster.clone()),
+        instance: event.instance.clone(),
+        message: event.message.clone(),
+        ..origin.clone()
+    }
+}
