@@ -1,9 +1,9 @@
-//! Finds out that the host is about to end: from a file, a program, or EC2's notice to a spot instance.
+//! Finds out that the host is about to end: from a file, a program, or EC2's instance metadata.
 //!
 //! Each heartbeat carries the notice for as long as it stands, and the control plane drains the instance. A source that fails keeps
 //! its last answer, so a broken source never drains a host.
 
-mod spot;
+mod ec2;
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,6 +12,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use roadstead_aws::Metadata;
 use roadstead_client::with_causes;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
@@ -31,8 +32,10 @@ pub enum EndNotice {
     File(PathBuf),
     /// The notice stands while this program prints something and succeeds.
     Command(PathBuf),
-    /// The instance metadata service of EC2 is asked at this address.
+    /// The EC2 metadata service at this address announces a spot interruption or an Auto Scaling termination.
     Spot(SocketAddr),
+    /// The same service recommends rebalancing. The instance may keep running indefinitely.
+    Rebalance(SocketAddr),
 }
 
 /// Asks the sources again and again, and publishes the first notice, or an empty text. Without sources it returns at once.
@@ -75,7 +78,8 @@ impl Watched<'_> {
             match self.source {
                 EndNotice::File(path) => read(path).await,
                 EndNotice::Command(program) => run(program).await,
-                EndNotice::Spot(address) => spot::ask(*address).await,
+                EndNotice::Spot(address) => ec2::termination(Metadata(*address)).await,
+                EndNotice::Rebalance(address) => ec2::rebalance(Metadata(*address)).await,
             }
         };
         match timeout(DEADLINE, asked)
