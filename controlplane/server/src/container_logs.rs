@@ -408,7 +408,10 @@ impl ContainerLogs {
 
 /// Returns the logs by a name of tasks that the state has.
 fn named(state: &ClusterState, cluster: &ClusterName, name: &str) -> Vec<LogStream> {
-    let tasks = state.tasks.values().filter(|task| task.cluster == *cluster);
+    let tasks = state
+        .tasks
+        .values()
+        .filter(|task| task.cluster == *cluster && !task.container_instance.is_unplaced());
     let containers = tasks.flat_map(|task| {
         let definition = state.task_definitions.get(&task.task_definition);
         definition.into_iter().flat_map(move |definition| {

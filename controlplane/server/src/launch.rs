@@ -4,14 +4,20 @@ mod chosen;
 pub(crate) mod scheduled;
 
 use prost::Message;
+use roadstead_core::document::host_group::HostGroup;
+use roadstead_core::host_scaling;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId};
-use roadstead_core::scheduler::{Constraint, Demand, Kind, Nowhere, Scratch, Strategy, capacity};
+use roadstead_core::scheduler::{
+    Constraint, Demand, Kind, Nowhere, Scratch, Strategy, architecture, capacity,
+};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{
     CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
 };
-use roadstead_core::state::task::{ClientToken, ContainerOverride, NewTask, TaskSettings};
+use roadstead_core::state::task::{
+    ClientToken, ContainerOverride, MAX_PROVISIONING, NewTask, Placement, TaskSettings,
+};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse};
@@ -169,7 +175,7 @@ impl Wanted {
         }
     }
 
-    /// Places as many as fit; the first that does not tells why for each instance.
+    /// Places as many tasks as fit. The others wait in PROVISIONING if a driver can add a host, and otherwise fail.
     pub(crate) fn place(
         &self,
         state: &ClusterState,
@@ -208,12 +214,38 @@ impl Wanted {
         for _ in 0..self.count {
             match places.take() {
                 Ok(container_instance) => {
-                    tasks.push(self.new_task(definition, container_instance));
+                    let mut task = self.new_task(definition, container_instance);
+                    task.settings.fallback_instances =
+                        architecture::fallbacks(state, &demand, &task.container_instance);
+                    tasks.push(task);
+                }
+                Err(_) if host_scaling::can_wait(state, &demand) => {
+                    if state.provisioning_tasks().len() + tasks.len() >= MAX_PROVISIONING {
+                        let detail = format!(
+                            "at most {MAX_PROVISIONING} tasks can wait for a host; try again later"
+                        );
+                        return (tasks, vec![capacity_failure(detail)]);
+                    }
+                    tasks.push(self.waiting_task(definition, &demand));
+                }
+                Err(nowhere) if nowhere.0.is_empty() => {
+                    let detail = "the cluster has no host, and no capacity provider can add one for this task";
+                    return (tasks, vec![capacity_failure(detail.to_owned())]);
                 }
                 Err(nowhere) => return (tasks, failures(state, &self.cluster, nowhere)),
             }
         }
         (tasks, Vec::new())
+    }
+
+    fn waiting_task(&self, definition: &TaskDefinition, demand: &Demand<'_>) -> NewTask {
+        let mut task = self.new_task(definition, ContainerInstanceId::unplaced());
+        task.settings.placement = Some(Box::new(Placement {
+            strategy: self.strategy.clone(),
+            constraints: self.constraints.clone(),
+            capacity_providers: demand.capacity.iter().copied().cloned().collect(),
+        }));
+        task
     }
 
     fn new_task(&self, definition: &TaskDefinition, on: ContainerInstanceId) -> NewTask {
@@ -328,12 +360,23 @@ pub(crate) fn check_instances(
         state.container_instances.values(),
         state.host_cluster(cluster),
     );
-    if instances.any(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive) {
+    let can_grow = HostGroup::providers(state, cluster).next().is_some();
+    if can_grow
+        || instances.any(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
+    {
         return Ok(());
     }
     Err(Rejection::invalid(
         "No Container Instances were found in your cluster.",
     ))
+}
+
+fn capacity_failure(detail: String) -> Failure {
+    Failure {
+        arn: None,
+        reason: Some("CAPACITY".to_owned()),
+        detail: Some(detail),
+    }
 }
 
 fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: Nowhere) -> Vec<Failure> {

@@ -2,6 +2,7 @@
 //! and the next pass is the retry, so restart, failover and missed events are one path.
 
 mod alarm_calls;
+pub(crate) mod capacity;
 mod hooks;
 mod leadership;
 mod liveness;
@@ -99,6 +100,17 @@ fn spawn<L: Log>(
         Box::new(|state, _| schedules::decide(state)),
     );
     loops.spawn(alarm_calls::run(Arc::clone(log), Arc::clone(reign)));
+    let policies = Vec::from_iter(
+        config
+            .capacity_providers
+            .iter()
+            .map(|provider| provider.policy.clone()),
+    );
+    start(
+        "provisioning",
+        Wakes::Seldom,
+        Box::new(move |state, reign| service::provisioning(state, reign, &policies)),
+    );
     let mut links = Judge::default();
     start(
         "network",

@@ -11,6 +11,7 @@ mod logs;
 mod metric_data;
 mod permission_limits;
 mod permissions;
+mod provisioning;
 mod regions;
 mod route53;
 mod server;

@@ -13,6 +13,7 @@ use super::number::unsigned;
 use super::seconds;
 use super::service::settings::{launch_type_name, tags_to_proto};
 use super::task_definition::amount::{CPU, MEMORY, amount};
+use super::task_definition::gpu;
 
 pub(crate) fn last_status(status: LastStatus) -> &'static str {
     match status {
@@ -71,10 +72,12 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         ),
         connectivity_at: instance
             .map(|instance| seconds(instance.connection_changed_at.max(task.created_at))),
-        container_instance_arn: Some(arns.container_instance(
-            instance.map_or(&task.cluster, |one| &one.cluster),
-            &task.container_instance,
-        )),
+        container_instance_arn: (!task.container_instance.is_unplaced()).then(|| {
+            arns.container_instance(
+                instance.map_or(&task.cluster, |one| &one.cluster),
+                &task.container_instance,
+            )
+        }),
         containers: definition
             .map(|definition| containers(state, task, &task.sized(definition)))
             .unwrap_or_default(),
@@ -84,7 +87,14 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         execution_stopped_at: task.times.execution_stopped.map(seconds),
         group: Some(task.group.clone()),
         health_status: Some(health_status(task.health).to_owned()),
-        last_status: Some(last_status(task.last_status).to_owned()),
+        last_status: Some(
+            if task.is_provisioning() {
+                "PROVISIONING"
+            } else {
+                last_status(task.last_status)
+            }
+            .to_owned(),
+        ),
         launch_type: Some(launch_type_name(task.launch_type()).to_owned()),
         memory: Some(task.reserved.memory_mib.to_string()),
         overrides: Some(overrides(task)),
@@ -134,8 +144,15 @@ fn containers(
 ) -> Vec<ecs::Container> {
     let observed = |name: &str| task.containers.iter().find(|one| one.name == name);
     let each = definition.content.containers.iter();
-    each.map(|container| self::container(state, task, container, observed(&container.name)))
-        .collect()
+    each.map(|container| ecs::Container {
+        gpu_ids: task
+            .gpus(definition)
+            .filter(|(_, owner)| **owner == container.name)
+            .map(|(id, _)| id.clone())
+            .collect(),
+        ..self::container(state, task, container, observed(&container.name))
+    })
+    .collect()
 }
 
 fn container(
@@ -159,7 +176,12 @@ fn container(
         attachment_id: Some(task.id.to_string()),
         private_ipv4_address: Some(address.to_string()),
     };
-    let status = observed.map_or(LastStatus::Pending, |one| one.last_status);
+    let unreported = if task.container_instance.is_unplaced() {
+        task.last_status
+    } else {
+        LastStatus::Pending
+    };
+    let status = observed.map_or(unreported, |one| one.last_status);
     ecs::Container {
         container_arn: Some(arns.container(&task.cluster, &task.id, &definition.name)),
         task_arn: Some(arns.task(&task.cluster, &task.id)),
@@ -178,6 +200,7 @@ fn container(
         memory: definition.memory_mib.map(|mib| mib.to_string()),
         memory_reservation: definition.memory_reservation_mib.map(|mib| mib.to_string()),
         network_interfaces: task.address.into_iter().map(interface).collect(),
+        gpu_ids: Vec::new(),
     }
 }
 
@@ -193,6 +216,7 @@ fn overrides(task: &Task) -> ecs::TaskOverride {
         cpu: signed(one.size.cpu_units),
         memory: signed(one.size.memory_mib),
         memory_reservation: signed(one.size.memory_reservation_mib),
+        resource_requirements: gpu::to_proto(one.size.gpus),
     };
     let size = task.settings.size;
     ecs::TaskOverride {
@@ -219,6 +243,7 @@ pub(crate) fn override_from_proto(
         )
     };
     let size = Size {
+        gpus: gpu::from_proto(&given.resource_requirements)?,
         cpu_units: unsigned(given.cpu, "overrides.containerOverrides.cpu")?,
         memory_mib: unsigned(given.memory, "overrides.containerOverrides.memory")?,
         memory_reservation_mib: unsigned(
@@ -240,5 +265,6 @@ pub(crate) fn size_from_proto(given: &ecs::TaskOverride) -> Result<Size, Rejecti
         cpu_units: amount(given.cpu.as_deref(), "cpu", CPU)?,
         memory_mib: amount(given.memory.as_deref(), "memory", MEMORY)?,
         memory_reservation_mib: None,
+        gpus: None,
     })
 }

@@ -6,6 +6,7 @@
 
 use roadstead_core::deployment::analysis::Comparison;
 use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting, Turns};
+use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
@@ -50,6 +51,18 @@ pub(super) fn monitor(state: &ClusterState, reign: &Reign) -> Vec<Command> {
     services
         .flat_map(|service| deployment::monitor(state, service, now, &mut Edge(reign)))
         .collect()
+}
+
+/// Updates the tasks that wait for a host, and retires the capacity providers that have lost their driver.
+pub(super) fn provisioning(
+    state: &ClusterState,
+    reign: &Reign,
+    policies: &[Policy],
+) -> Vec<Command> {
+    let now = clock::now();
+    let mut commands = host_scaling::queue::decide(state, now, &mut Edge(reign));
+    commands.extend(host_scaling::retire_groups(state, policies, now));
+    commands
 }
 
 /// Many tasks come of age one shortly after the other: one look for those of a tick.

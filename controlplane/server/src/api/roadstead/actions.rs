@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use roadstead_core::action::why::{self, Name, Query, Subject};
 use roadstead_core::action::{Action, name_of};
+use roadstead_core::host_scaling::report;
 use roadstead_core::id::ClusterName;
 use roadstead_core::{Rejection, Timestamp, arn};
 use roadstead_proto::console::actions_client::ActionsClient;
@@ -23,7 +24,7 @@ use crate::actions::Found;
 use crate::api::{Api, operations};
 use crate::network;
 use crate::raft::{Node, decode, encode};
-use crate::{convert, error};
+use crate::{clock, convert, error};
 
 operations! {
     [grpc(console::actions_rpc), servers] {
@@ -89,6 +90,19 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
         request.name(),
         request.max_results,
     )?;
+    let state = api.newest();
+    if let Some((summary, actions)) = report::explain(&state, &query.cluster, request.name())
+        && Name::new(request.name())
+            .in_state(&state, &query.cluster)
+            .is_empty()
+    {
+        let older = actions.len().saturating_sub(query.most);
+        return Ok(ExplainResponse {
+            summary: Some(summary),
+            actions: actions.into_iter().skip(older).map(to_proto).collect(),
+            unreachable_servers: Vec::new(),
+        });
+    }
     let subject = search.subject(&query.cluster, request.name()).await?;
     let query = query.about(&subject);
     let mut actions = search.find(&query).await?.actions;
@@ -103,6 +117,12 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
     let state = api.node.newest();
     let mut summary = vec![subject.summary(&state, &query.cluster)];
     summary.extend(network::problems_of(&state, &query.cluster, &subject));
+    summary.extend(report::context(
+        &state,
+        &query.cluster,
+        &subject,
+        clock::now(),
+    ));
     Ok(ExplainResponse {
         summary: Some(summary.join(" ")),
         actions: actions.into_iter().map(to_proto).collect(),

@@ -191,6 +191,9 @@ async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<One
         group: request.auto_scaling_group_provider.unwrap_or_default(),
         tags: convert::tags(&request.tags),
     };
+    if let Some(scaling) = &provider.group.managed_scaling {
+        scaling.check()?;
+    }
     let created = document::change(
         api,
         name,
@@ -268,6 +271,9 @@ struct UpdateCapacityProviderRequest {
 async fn update(api: &Api, request: UpdateCapacityProviderRequest) -> Result<OneProvider, Refusal> {
     let name = short(given(request.name.as_deref(), "name")?).to_owned();
     let given = request.auto_scaling_group_provider.unwrap_or_default();
+    if let Some(scaling) = &given.managed_scaling {
+        scaling.check()?;
+    }
     let state = document::change(api, &name, |_, known: Option<CapacityProvider>| {
         let mut provider = known.ok_or_else(|| unknown(&name))?;
         let (group, given) = (&mut provider.group, given.clone());
