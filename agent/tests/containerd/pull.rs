@@ -82,6 +82,50 @@ async fn a_registry_may_fail_twice_and_each_task_runs_what_was_pushed_before_it(
 }
 
 #[tokio::test]
+async fn a_cached_image_costs_no_download_and_is_never_silently_out_of_date() {
+    let directory = tempfile::tempdir().unwrap();
+    let archive = directory.path().join("remote.tar");
+    image::archive(&archive, "first:v1");
+    let registry = Registry::start(&archive).await;
+    registry.add_index();
+    let address = &registry.address;
+    let credentials = format!(r#"{{"auths":{{"{address}":{{"auth":"{CREDENTIALS}"}}}}}}"#);
+    let instance = Instance::start_with(Some(&credentials)).await;
+    let run = async |instance: &Instance, number| {
+        let mut job = container("job", "true");
+        job.image = Some(format!("{address}/box:v1"));
+        instance.control_plane.desire(vec![task(number, vec![job])]);
+        let mut stopped = instance.control_plane.status(&id(number), "STOPPED").await;
+        stopped.containers.remove(0)
+    };
+    let first = run(&instance, 1).await;
+    assert_eq!(run(&instance, 2).await.reason, "");
+    assert_eq!(
+        registry.manifests_served.load(Ordering::Relaxed),
+        2,
+        "the index and the manifest"
+    );
+
+    image::archive(&archive, "second:v1");
+    registry.push(&archive);
+    registry.token_faults.store(1, Ordering::Relaxed);
+    let retried = run(&instance, 3).await;
+    assert_eq!(retried.reason, "");
+    assert_ne!(retried.image_digest, first.image_digest);
+
+    instance.log_in("{}");
+    let cached = run(&instance, 4).await;
+    assert_eq!(cached.image_digest, retried.image_digest);
+    assert_eq!(
+        cached.reason,
+        format!(
+            "CachedImageWarning: cannot pull {address}/box:v1: the token service returned 401 Unauthorized"
+        )
+    );
+    instance.remove().await;
+}
+
+#[tokio::test]
 async fn images_that_share_an_absent_layer_are_pulled_at_the_same_time() {
     let directory = tempfile::tempdir().unwrap();
     let archive = directory.path().join("remote.tar");

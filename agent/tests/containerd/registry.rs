@@ -12,6 +12,8 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
+use crate::image::digest;
+
 /// `user:secret`.
 pub(crate) const CREDENTIALS: &str = "dXNlcjpzZWNyZXQ=";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
@@ -22,6 +24,8 @@ pub(crate) struct Registry {
     pub(crate) manifests_served: AtomicUsize,
     /// So many of the next requests for the manifest fail: by turns with a 503 and a broken connection.
     pub(crate) faults: AtomicUsize,
+    /// The number of token requests that will fail with a 503.
+    pub(crate) token_faults: AtomicUsize,
     content: Mutex<Content>,
 }
 
@@ -79,6 +83,7 @@ impl Registry {
             tls,
             manifests_served: AtomicUsize::new(0),
             faults: AtomicUsize::new(0),
+            token_faults: AtomicUsize::new(0),
             content: Mutex::new(Content::read(archive)),
         });
         let server = Arc::clone(&this);
@@ -105,17 +110,25 @@ impl Registry {
         *self.content.lock() = Content::read(archive);
     }
 
+    /// Makes the tag refer to an index that lists the image.
+    pub(crate) fn add_index(&self) {
+        let mut content = self.content.lock();
+        let entry = serde_json::json!({"mediaType": MANIFEST, "digest": digest(&content.manifest), "size": content.manifest.len()});
+        content.manifest = format!(r#"{{"schemaVersion":2,"manifests":[{entry}]}}"#).into_bytes();
+    }
+
     /// Answers one request, and hangs up.
     async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin) {
         let mut stream = BufReader::new(stream);
         let (mut path, mut authorization) = (String::new(), String::new());
-        let mut line = String::new();
+        let (mut line, mut is_head) = (String::new(), false);
         // What a client of TLS sends is no text.
         while let Ok(length) = stream.read_line(&mut line).await
             && length > 2
         {
             let text = line.trim();
             if path.is_empty() {
+                is_head = text.starts_with("HEAD ");
                 path = text.split(' ').nth(1).unwrap_or("?").to_owned();
             } else if let Some((name, value)) = text.split_once(": ")
                 && name.eq_ignore_ascii_case("authorization")
@@ -136,13 +149,18 @@ impl Registry {
         let Some((status, headers, body)) = self.answer(&path, &authorization) else {
             return;
         };
+        if !is_head && status == "200 OK" && path.contains("/manifests/") {
+            self.manifests_served.fetch_add(1, Ordering::Relaxed);
+        }
         let head = format!(
             "HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n{headers}\r\n",
             body.len()
         );
         stream.write_all(head.as_bytes()).await.unwrap();
         // Who has what it wanted may hang up.
-        stream.write_all(&body).await.ok();
+        if !is_head {
+            stream.write_all(&body).await.ok();
+        }
         stream.shutdown().await.ok();
     }
 
@@ -153,7 +171,12 @@ impl Registry {
             "www-authenticate: Bearer realm=\"{scheme}://{}/token\",service=\"test\"\r\n",
             self.address
         );
+        let fault = |left: usize| left.checked_sub(1);
+        let order = Ordering::Relaxed;
         if path.starts_with("/token") {
+            if self.token_faults.fetch_update(order, order, fault).is_ok() {
+                return Some(("503 Service Unavailable", String::new(), Vec::new()));
+            }
             return Some(match authorization.strip_prefix("Basic ") {
                 Some(CREDENTIALS) => (
                     "200 OK",
@@ -168,8 +191,6 @@ impl Registry {
         }
         let content = self.content.lock();
         if path == "/v2/box/manifests/v1" {
-            let fault = |left: usize| left.checked_sub(1);
-            let order = Ordering::Relaxed;
             match self.faults.fetch_update(order, order, fault) {
                 Ok(left) if left % 2 == 0 => {
                     return Some(("503 Service Unavailable", String::new(), Vec::new()));
@@ -177,11 +198,13 @@ impl Registry {
                 Ok(_) => return None,
                 Err(_) => {}
             }
-            self.manifests_served.fetch_add(1, order);
-            let kind = format!("content-type: {MANIFEST}\r\n");
+            let kind = format!(
+                "content-type: {MANIFEST}\r\ndocker-content-digest: {}\r\n",
+                digest(&content.manifest)
+            );
             return Some(("200 OK", kind, content.manifest.clone()));
         }
-        let blob = path.strip_prefix("/v2/box/blobs/");
+        let blob = path.rsplit('/').next();
         Some(match blob.and_then(|digest| content.blobs.get(digest)) {
             Some(blob) => ("200 OK", String::new(), blob.clone()),
             None => ("404 Not Found", String::new(), Vec::new()),

@@ -3,6 +3,8 @@
 //! `Endpoint` says where a server listens, `Credentials` who a process is, `ControlPlane` keeps a channel to a server
 //! that answers and follows the leader when a server names another, and `Backoff` spaces retries. `join` turns a
 //! token into credentials, `renewal` keeps them young, `accept` takes connections with them, and `durable` keeps what must outlast a crash. `with_causes` says all of an error.
+//!
+//! The roles also share clients for other systems: `http` for any URL, `oauth` for identity providers, and `registry` for pulls from OCI registries.
 
 pub mod accept;
 pub mod announcement;
@@ -12,8 +14,11 @@ mod control_plane;
 mod credentials;
 pub mod durable;
 mod endpoint;
+pub mod http;
 pub mod join;
 mod network_namespace;
+pub mod oauth;
+pub mod registry;
 pub mod renewal;
 
 pub use backoff::Backoff;

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use reqwest::Url;
+use roadstead_client::http::Trust;
 use roadstead_client::with_causes;
 
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -37,27 +38,25 @@ pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>,
 }
 
 /// Begins a client that reaches the host of this URL at its checked addresses.
-pub(crate) async fn client(url: &Url) -> Result<reqwest::ClientBuilder, String> {
+pub(crate) async fn client(url: &Url, trust: Trust) -> Result<reqwest::ClientBuilder, String> {
     let addresses = resolve(url).await?;
-    // It may be there already: one provider serves the whole process.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut client = reqwest::Client::builder()
+    Ok(roadstead_client::http::builder(trust)
         .no_proxy()
         .redirect(reqwest::redirect::Policy::none())
-        .resolve_to_addrs(host(url), &addresses);
-    if url.scheme() == "http" {
-        // A host without certificate authorities can still make this call.
-        client = client.tls_certs_only([]);
-    }
-    Ok(client)
+        .resolve_to_addrs(host(url), &addresses))
 }
 
 pub(crate) fn failed(error: reqwest::Error) -> String {
     with_causes(&error.without_url())
 }
 
-async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
-    let request = client(&url).await?.build().map_err(failed)?.post(url);
+/// Like [`post`], for a caller that has checked the URL and sets its own timeout.
+pub(crate) async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
+    let request = client(&url, Trust::Host)
+        .await?
+        .build()
+        .map_err(failed)?
+        .post(url);
     let request = request.header(http::header::CONTENT_TYPE, "application/json");
     let response = request
         .body(body.to_string())

@@ -6,6 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use http::header::CONTENT_TYPE;
 use reqwest::{Client, Url, redirect};
+use roadstead_client::http::Trust;
 use roadstead_client::with_causes;
 use serde::Serialize;
 use serde_json::json;
@@ -47,16 +48,10 @@ impl Exporter {
         queue: Receiver<(Context, Outcome)>,
         lost: Arc<AtomicU64>,
     ) -> reqwest::Result<Self> {
-        // It may be there already: one provider serves the whole process.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut client = Client::builder()
+        let client = roadstead_client::http::builder(Trust::Host)
             .timeout(DEADLINE)
             .no_proxy()
             .redirect(redirect::Policy::none());
-        if endpoint.scheme() == "http" {
-            // The host then needs no root certificates.
-            client = client.tls_certs_only([]);
-        }
         let stop = CancellationToken::new();
         let task = tokio::spawn(export(client.build()?, endpoint, queue, lost, stop.clone()));
         Ok(Self {

@@ -9,8 +9,8 @@ mod attempts;
 mod cluster;
 mod credentials;
 mod fetch;
-mod identity_token;
 mod manifest;
+mod manifest_cache;
 mod name;
 mod registry;
 mod signal;
@@ -34,7 +34,7 @@ use super::client::{Client, ContainerdError};
 use crate::cluster_registry::ClusterRegistry;
 use crate::secrets::Login;
 use attempts::patiently;
-pub(super) use manifest::{size, to_containerd};
+pub(super) use manifest::{size, to_containerd, wrong_platform};
 pub(crate) use name::is_registry;
 pub(super) use name::{ImageName, NameError};
 pub(super) use registry::Registries;
@@ -53,10 +53,9 @@ pub enum ImageError {
     Name(#[from] NameError),
     #[error(transparent)]
     Containerd(#[from] ContainerdError),
-    #[error("registry {registry} does not give {what}")]
+    #[error("cannot pull {image}")]
     Registry {
-        registry: String,
-        what: String,
+        image: String,
         #[source]
         cause: Box<dyn Error + Send + Sync>,
     },
@@ -71,6 +70,8 @@ pub enum ImageError {
     },
     #[error("{}", .0.message())]
     Cluster(Box<Status>),
+    #[error("the agent cannot log in to ECR")]
+    EcrLogin(#[from] roadstead_aws::Error),
     #[error("cannot read registry credentials from {path}")]
     Credentials {
         path: PathBuf,
@@ -143,13 +144,15 @@ impl ImageError {
 }
 
 /// An image that is unpacked and ready to be launched.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Ready {
     /// Of the manifest for this platform.
     pub(super) digest: String,
     /// The snapshot that containers are based on; empty for an image without layers.
     pub(super) chain_id: String,
     pub(super) config: ImageConfiguration,
+    /// Why the pull failed, if this is a cached image that may be out of date.
+    pub(super) pull_error: Option<String>,
 }
 
 /// What came of the last pull of a name.
@@ -316,10 +319,18 @@ impl Images {
                 Ok(ready)
             }
             Err(error) if error.is_absence() => Err(error),
+            // The tag now belongs on other hosts, so a cached image would be an outdated one.
+            Err(error @ ImageError::Platform(_)) => Err(error),
             Err(error) => match local {
                 Some(local) => {
-                    warn!(image = %name, error = with_causes(&error), "pull failed; using what is here");
-                    self.unpacked(&local.digest).await
+                    warn!(image = %name, error = with_causes(&error), "pull failed; using the cached image");
+                    let mut cached = self.unpacked(&local.digest).await?;
+                    // A digest cannot be out of date.
+                    if name.digest().is_none() {
+                        Arc::make_mut(&mut cached).pull_error =
+                            Some(format!("{:.500}", with_causes(&error)));
+                    }
+                    Ok(cached)
                 }
                 None => Err(error),
             },

@@ -8,6 +8,7 @@ use http::header::{CONTENT_TYPE, LOCATION};
 use reqwest::{Response, StatusCode, Url};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
+use roadstead_client::http::Trust;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -80,13 +81,17 @@ impl Client {
         if directory_url.scheme() != "https" {
             return Err("the URL of a directory must begin with https://".to_owned());
         }
-        let mut http = webhook::client(&directory_url).await?;
-        if let Some(pem) = ca_bundle {
-            let roots = reqwest::Certificate::from_pem_bundle(pem.as_bytes()).ok();
-            let roots = roots.filter(|roots| !roots.is_empty());
-            http = http.tls_certs_only(roots.ok_or("the CA bundle is not PEM with certificates")?);
-        }
-        let http = http.user_agent("roadstead").timeout(DEADLINE);
+        let trust = match ca_bundle {
+            Some(pem) => {
+                let roots = reqwest::Certificate::from_pem_bundle(pem.as_bytes()).ok();
+                let roots = roots.filter(|roots| !roots.is_empty());
+                Trust::Only(roots.ok_or("the CA bundle is not PEM with certificates")?)
+            }
+            None => Trust::Host,
+        };
+        let http = webhook::client(&directory_url, trust)
+            .await?
+            .timeout(DEADLINE);
         let http = http.build().map_err(failed)?;
         let response = http.get(directory_url.clone()).send().await;
         let response = response.and_then(Response::error_for_status);

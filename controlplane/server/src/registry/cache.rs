@@ -8,11 +8,9 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Shared};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
-use oci_client::Client;
-use oci_client::client::{ClientConfig, ClientProtocol};
-use oci_client::errors::{OciDistributionError, OciErrorCode};
 use oci_client::secrets::RegistryAuth;
 use parking_lot::Mutex;
+use roadstead_client::registry::{PullError, RemoteRepository, Transport};
 use roadstead_client::with_causes;
 use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{Digest, ImageName, Reference};
@@ -23,7 +21,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::manifest::{MEDIA_TYPES, Manifest};
+use super::manifest::Manifest;
 use super::{Registry, unavailable};
 use crate::clock;
 use crate::error::Refusal;
@@ -31,7 +29,6 @@ use crate::store::document;
 
 /// For a question about a manifest, with its token. Then the cached image is served.
 const MANIFEST_DEADLINE: Duration = Duration::from_secs(10);
-const SILENCE: Duration = Duration::from_secs(30);
 const BLOBS_AT_ONCE: usize = 3;
 const IMPORTS_AT_ONCE: usize = 64;
 
@@ -41,10 +38,9 @@ pub(super) type Imports =
 
 /// One repository of an upstream registry.
 struct Upstream {
-    client: Client,
-    auth: RegistryAuth,
-    address: String,
-    path: String,
+    repository: RemoteRepository,
+    /// `HOST/PATH`
+    name: String,
 }
 
 #[derive(Deserialize)]
@@ -146,7 +142,8 @@ impl Registry {
             self.node.newest(),
             Repository::new(&name.repository, clock::now())?,
         );
-        let upstream = Upstream::new(rule, self.upstream_login(&state, rule).await?, path)?;
+        let upstream =
+            Upstream::connect(rule, self.upstream_login(&state, rule).await?, path).await?;
         let digest = upstream.resolve(&name.reference).await?;
         if cached(&state, name).as_ref() == Some(&digest) {
             return Ok(());
@@ -205,19 +202,9 @@ impl Registry {
             .linked_blob(&state.repository(repository)?, &digest)
             .is_err()
         {
-            let opened = upstream
-                .client
-                .pull_blob_stream(
-                    &upstream.name(&digest.clone().into()),
-                    digest.to_string().as_str(),
-                )
-                .await;
-            let draft = self
-                .receive(
-                    size,
-                    opened.map_err(|error| upstream.failed(&error))?.stream,
-                )
-                .await?;
+            let opened = upstream.repository.blob(&digest.to_string()).await;
+            let chunks = opened.map_err(|error| failure(&upstream.name, &error))?;
+            let draft = self.receive(size, chunks).await?;
             let draft = self.verified(draft, &digest).await?;
             self.keep(draft).await?;
         }
@@ -244,101 +231,53 @@ fn cached(state: &ClusterState, name: &ImageName) -> Option<Digest> {
 }
 
 impl Upstream {
-    fn new(rule: &CacheRule, auth: RegistryAuth, path: String) -> Result<Self, Refusal> {
-        let protocol = if rule.upstream.starts_with("http://") {
-            ClientProtocol::Http
+    async fn connect(rule: &CacheRule, auth: RegistryAuth, path: String) -> Result<Self, Refusal> {
+        let transport = if rule.upstream.starts_with("http://") {
+            Transport::Http
         } else {
-            ClientProtocol::Https
+            Transport::Https
         };
-        let config = ClientConfig {
-            protocol,
-            connect_timeout: Some(SILENCE),
-            read_timeout: Some(SILENCE),
-            ..ClientConfig::default()
-        };
-        let client = Client::try_from(config).map_err(|error| {
-            unavailable(format!(
-                "{} cannot be asked: {}",
-                rule.address(),
-                with_causes(&error)
-            ))
-        })?;
-        Ok(Self {
-            client,
-            auth,
-            address: rule.address().to_owned(),
-            path,
-        })
+        let name = format!("{}/{path}", rule.address());
+        let image = oci_client::Reference::with_tag(rule.address().to_owned(), path, String::new());
+        let repository = request(&name, RemoteRepository::connect(&image, auth, transport)).await?;
+        Ok(Self { repository, name })
     }
 
     async fn resolve(&self, reference: &Reference) -> Result<Digest, Refusal> {
-        match reference {
-            Reference::Digest(digest) => Ok(digest.clone()),
-            Reference::Tag(_) => Ok(self
-                .ask(
-                    self.client
-                        .fetch_manifest_digest(&self.name(reference), &self.auth),
-                )
-                .await?
-                .parse()?),
-        }
+        let tag = match reference {
+            Reference::Digest(digest) => return Ok(digest.clone()),
+            Reference::Tag(tag) => tag,
+        };
+        let digest = match request(&self.name, self.repository.digest(tag)).await? {
+            Some(digest) => digest,
+            None => request(&self.name, self.repository.manifest(tag)).await?.1,
+        };
+        Ok(digest.parse()?)
     }
 
     async fn manifest(&self, digest: &Digest) -> Result<Manifest, Refusal> {
-        let (bytes, _) = self
-            .ask(self.client.pull_manifest_raw(
-                &self.name(&digest.clone().into()),
-                &self.auth,
-                &MEDIA_TYPES,
-            ))
-            .await?;
-        let mut manifest = Manifest::parse(bytes, None)?.with_algorithm_of(digest)?;
+        let (bytes, _) = request(&self.name, self.repository.manifest(&digest.to_string())).await?;
+        let mut manifest = Manifest::parse(bytes.into(), None)?.with_algorithm_of(digest)?;
         manifest.image.is_cached = true;
         Ok(manifest)
     }
+}
 
-    async fn ask<T>(
-        &self,
-        question: impl Future<Output = Result<T, OciDistributionError>>,
-    ) -> Result<T, Refusal> {
-        let answer = timeout(MANIFEST_DEADLINE, Box::pin(question)).await;
-        answer
-            .map_err(|_| unavailable(format!("{} does not answer", self.address)))?
-            .map_err(|error| self.failed(&error))
-    }
+async fn request<T>(
+    name: &str,
+    request: impl Future<Output = Result<T, PullError>>,
+) -> Result<T, Refusal> {
+    timeout(MANIFEST_DEADLINE, Box::pin(request))
+        .await
+        .map_err(|_| unavailable(format!("cannot pull {name}: the request timed out")))?
+        .map_err(|error| failure(name, &error))
+}
 
-    fn name(&self, reference: &Reference) -> oci_client::Reference {
-        let (address, path) = (self.address.clone(), self.path.clone());
-        match reference {
-            Reference::Tag(tag) => oci_client::Reference::with_tag(address, path, tag.clone()),
-            Reference::Digest(digest) => {
-                oci_client::Reference::with_digest(address, path, digest.to_string())
-            }
-        }
-    }
-
-    fn failed(&self, error: &OciDistributionError) -> Refusal {
-        let message = format!(
-            "{} does not give {}: {:.500}",
-            self.address,
-            self.path,
-            with_causes(error)
-        );
-        let is_final = match error {
-            OciDistributionError::RegistryError { envelope, .. } => envelope
-                .errors
-                .iter()
-                .all(|one| one.code != OciErrorCode::Toomanyrequests),
-            OciDistributionError::UnauthorizedError { .. }
-            | OciDistributionError::ServerError {
-                code: 403 | 404, ..
-            } => true,
-            _ => false,
-        };
-        if is_final {
-            Rejection::new(Exception::ImageNotFoundException, message).into()
-        } else {
-            unavailable(message)
-        }
+fn failure(name: &str, error: &PullError) -> Refusal {
+    let message = format!("cannot pull {name}: {:.500}", with_causes(error));
+    if error.is_rejection() {
+        Rejection::new(Exception::ImageNotFoundException, message).into()
+    } else {
+        unavailable(message)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use oci_client::errors::{OciDistributionError, OciEnvelope, OciErrorCode};
+use roadstead_client::registry::PullError;
 use roadstead_client::{Backoff, with_causes};
 use tokio::time::Instant;
 use tracing::warn;
@@ -58,14 +58,15 @@ fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> 
 
 fn may_pass(error: &ImageError) -> bool {
     match error {
-        ImageError::Registry { cause, .. } => match cause.downcast_ref::<OciDistributionError>() {
-            Some(error) => registry_may_recover(error),
+        ImageError::Registry { cause, .. } => match cause.downcast_ref::<PullError>() {
+            Some(error) => !error.is_rejection() && error.handshake_error().is_none(),
             // It took too long, or broke off in the middle.
             None => true,
         },
         // One that is away is waited for elsewhere. What it refuses may be a blob that arrived damaged.
         ImageError::Containerd(error) => !error.is_absence(),
         ImageError::Cluster(status) => !cluster_registry::is_final(status),
+        ImageError::EcrLogin(error) => error.is_transient(),
         ImageError::Shared(error) => may_pass(error),
         ImageError::Retried { cause, .. } => may_pass(cause),
         ImageError::Name(_)
@@ -83,99 +84,31 @@ fn may_pass(error: &ImageError) -> bool {
     }
 }
 
-fn registry_may_recover(error: &OciDistributionError) -> bool {
-    match error {
-        OciDistributionError::UnauthorizedError { .. }
-        | OciDistributionError::ImageManifestNotFoundError(_)
-        | OciDistributionError::UrlParseError(_)
-        | OciDistributionError::UnsupportedMediaTypeError(_)
-        | OciDistributionError::UnsupportedSchemaVersionError(_) => false,
-        OciDistributionError::AuthenticationFailure(answer) => is_outage(answer),
-        OciDistributionError::RegistryError { envelope, .. } => is_throttled(envelope),
-        // 408 and 429 ask for another attempt (RFC 9110, RFC 6585).
-        OciDistributionError::ServerError { code, .. } => {
-            !(400..500).contains(code) || matches!(code, 408 | 429)
-        }
-        // A broken connection, or an answer that is not what it should be.
-        _ => true,
-    }
-}
-
-fn is_throttled(envelope: &OciEnvelope) -> bool {
-    let mut errors = envelope.errors.iter();
-    errors.any(|error| error.code == OciErrorCode::Toomanyrequests)
-}
-
-/// The client gives the text of a token service's refusal but not its status. Whatever stands before a
-/// service that is down says so in the words of HTTP.
-fn is_outage(answer: &str) -> bool {
-    let answer = answer.to_lowercase();
-    let phrases = [
-        "internal server error",
-        "bad gateway",
-        "unavailable",
-        "timeout",
-        "too many requests",
-        "upstream",
-    ];
-    phrases.iter().any(|phrase| answer.contains(phrase))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn registry(cause: OciDistributionError) -> ImageError {
-        ImageError::Registry {
-            registry: "r".into(),
-            what: "r/x:1".into(),
-            cause: cause.into(),
-        }
+    fn registry(cause: impl std::error::Error + Send + Sync + 'static) -> ImageError {
+        super::super::registry::failure(&"x:1".parse().unwrap(), cause)
     }
 
     fn status(code: u16) -> ImageError {
-        registry(OciDistributionError::ServerError {
-            code,
-            url: String::new(),
+        registry(PullError::Status {
+            status: code.try_into().unwrap(),
             message: String::new(),
         })
     }
 
-    fn refused(envelope: &str) -> ImageError {
-        registry(OciDistributionError::RegistryError {
-            envelope: serde_json::from_str(envelope).unwrap(),
-            url: String::new(),
-        })
-    }
-
-    fn token(answer: &str) -> ImageError {
-        registry(OciDistributionError::AuthenticationFailure(
-            answer.to_owned(),
-        ))
-    }
-
     #[test]
     fn an_outage_is_waited_for_and_an_answer_is_not() {
-        let unauthorized = OciDistributionError::UnauthorizedError { url: String::new() };
         let reset = std::io::Error::from(std::io::ErrorKind::ConnectionReset);
         for (error, expected) in [
             (status(503), true),
             (status(429), true),
             (status(404), false),
             (status(403), false),
-            (registry(unauthorized), false),
-            (registry(reset.into()), true),
-            (refused(r#"{"errors":[{"code":"TOOMANYREQUESTS"}]}"#), true),
-            (
-                refused(r#"{"errors":[{"code":"MANIFEST_UNKNOWN"}]}"#),
-                false,
-            ),
-            (token("<h1>503 Service Temporarily Unavailable</h1>"), true),
-            (
-                token(r#"{"details":"incorrect username or password"}"#),
-                false,
-            ),
-            (token(""), false),
+            (status(401), false),
+            (registry(reset), true),
             (ImageError::Platform("linux/arm64".into()), false),
         ] {
             assert_eq!(may_pass(&error), expected, "{error:?}");

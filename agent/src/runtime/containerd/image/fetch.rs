@@ -9,14 +9,17 @@ use containerd_client::services::v1::{
 use futures_util::stream::{self, Stream, TryStreamExt};
 use oci_spec::image::{Descriptor, ImageConfiguration, ImageManifest};
 use prost_types::FieldMask;
+use roadstead_client::registry::verify;
+use roadstead_client::with_causes;
 use tonic::Code;
+use tracing::warn;
 
 use super::super::client::{ContainerdError, Lease, answer};
 use super::super::content::LARGEST_DOCUMENT;
 use super::manifest::{
     Document, chain_ids, config_labels, for_this_machine, manifest_labels, pointer, to_containerd,
 };
-use super::registry::Registry;
+use super::registry::{Registry, failure};
 use super::{ImageError, ImageName, Images, Ready};
 use crate::secrets::Login;
 
@@ -101,13 +104,22 @@ impl Images {
         name: &ImageName,
         login: Option<&Login>,
     ) -> Result<Arc<Ready>, ImageError> {
-        let mut registry = Registry::of(name, login, &self.registries).await?;
-        let (mut bytes, mut digest) = registry.resolve().await?;
+        let registry = Registry::of(name, login, &self.registries).await?;
+        let image = name.reference();
+        let reference = image
+            .digest()
+            .or(image.tag())
+            .expect("a name has a digest or a tag");
+        let (mut bytes, mut digest) = self.fetch_manifest(&registry, reference).await?;
+        let mut index_bytes = None;
         let manifest = match Document::parse(&digest, &bytes)? {
             Document::Manifest(manifest) => manifest,
             Document::Index(index) => {
                 let chosen = for_this_machine(&index)?;
-                (bytes, digest) = registry.choose(chosen.digest().as_ref()).await?;
+                index_bytes = Some(bytes);
+                (bytes, digest) = self
+                    .fetch_manifest(&registry, chosen.digest().as_ref())
+                    .await?;
                 match Document::parse(&digest, &bytes)? {
                     Document::Manifest(manifest) => manifest,
                     Document::Index(_) => return Err(ImageError::Platform(digest)),
@@ -118,6 +130,11 @@ impl Images {
         let fetched = self
             .fetch_parts(name, &registry, &manifest, &bytes, &lease)
             .await;
+        if let (Ok(_), Some(index)) = (&fetched, index_bytes)
+            && let Err(error) = self.store_index(name, index, &lease).await
+        {
+            warn!(image = %name, error = with_causes(&error), "cannot store the image index");
+        }
         self.client.end_lease(lease).await;
         fetched
     }
@@ -130,6 +147,15 @@ impl Images {
         bytes: &[u8],
         lease: &Lease,
     ) -> Result<Arc<Ready>, ImageError> {
+        let config = manifest.config().digest();
+        let config = if self.client.has_blob(config.as_ref()).await? {
+            self.client.read_document(config.as_ref()).await?
+        } else {
+            let chunks = registry.blob(manifest.config()).await?;
+            let bytes = document(config.as_ref(), chunks).await?;
+            verify(&bytes, config.as_ref()).map_err(|cause| failure(name, cause))?;
+            bytes
+        };
         stream::iter(manifest.layers().iter().map(Ok))
             .try_for_each_concurrent(CONCURRENT_LAYERS, |layer| async move {
                 if self.client.has_blob(layer.digest().as_ref()).await? {
@@ -140,13 +166,6 @@ impl Images {
                 self.client.write_blob(lease, layer, labels, chunks).await
             })
             .await?;
-        let config = manifest.config().digest();
-        let config = if self.client.has_blob(config.as_ref()).await? {
-            self.client.read_document(config.as_ref()).await?
-        } else {
-            let chunks = registry.blob(manifest.config()).await?;
-            document(config.as_ref(), chunks).await?
-        };
         let documents = Documents {
             manifest,
             bytes,
@@ -306,6 +325,7 @@ fn ready(digest: &str, manifest: &ImageManifest, config: &[u8]) -> Result<Ready,
         digest: digest.to_owned(),
         chain_id: chain_ids(diff_ids).pop().unwrap_or_default(),
         config,
+        pull_error: None,
     })
 }
 

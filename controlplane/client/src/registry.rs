@@ -1,0 +1,218 @@
+//! Pulls manifests and blobs from an OCI registry, for agents and the pull-through cache.
+//!
+//! `oci_client::Client` (0.18) cannot do this job: it panics on a host without CA certificates, and it reports every failure of a
+//! token service as "not authorized".
+
+mod error;
+#[cfg(test)]
+mod tests;
+mod token;
+
+use std::fmt::{self, Write as _};
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
+use oci_client::Reference;
+use oci_client::manifest::{
+    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE,
+    OCI_IMAGE_MEDIA_TYPE,
+};
+use oci_client::secrets::RegistryAuth;
+use parking_lot::Mutex;
+use reqwest::header::ACCEPT;
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
+use sha2::{Digest as _, Sha256, Sha384, Sha512};
+
+use crate::http::{self, Trust};
+pub use error::PullError;
+pub use token::IDENTITY_TOKEN;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// For every response except a blob. Registries limit manifests to this size.
+const MAX_BODY_BYTES: usize = 4 << 20;
+const MEDIA_TYPES: [&str; 4] = [
+    OCI_IMAGE_MEDIA_TYPE,
+    OCI_IMAGE_INDEX_MEDIA_TYPE,
+    IMAGE_MANIFEST_MEDIA_TYPE,
+    IMAGE_MANIFEST_LIST_MEDIA_TYPE,
+];
+const REGISTRY: &str = "the registry";
+
+/// How a registry is reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Transport {
+    Https,
+    Http,
+    /// HTTPS with any certificate, or else plain HTTP, like Docker's insecure registries.
+    Insecure,
+}
+
+/// A session with one repository of a registry.
+pub struct RemoteRepository {
+    client: Client,
+    /// `SCHEME://HOST/v2/`
+    base: String,
+    name: String,
+    credentials: RegistryAuth,
+    /// The answer to the registry's latest challenge.
+    authorization: Mutex<RegistryAuth>,
+}
+
+impl fmt::Debug for RemoteRepository {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}{}", self.base, self.name)
+    }
+}
+
+impl RemoteRepository {
+    /// Connects to the repository of `image`, and logs in if the registry asks for it.
+    pub async fn connect(
+        image: &Reference,
+        credentials: RegistryAuth,
+        transport: Transport,
+    ) -> Result<Self, PullError> {
+        let (scheme, trust) = match transport {
+            Transport::Https => ("https", Trust::Host),
+            Transport::Http => ("http", Trust::Host),
+            Transport::Insecure => ("https", Trust::Unverified),
+        };
+        let client = http::builder(trust)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .read_timeout(READ_TIMEOUT)
+            .build()?;
+        let host = image.resolve_registry();
+        let mut base = format!("{scheme}://{host}/v2/");
+        let response = match client.get(&base).send().await {
+            Err(error) if error.is_connect() && transport == Transport::Insecure => {
+                base = format!("http://{host}/v2/");
+                client.get(&base).send().await?
+            }
+            response => response?,
+        };
+        let repository = Self {
+            client,
+            base,
+            name: image.repository().to_owned(),
+            credentials,
+            authorization: Mutex::new(RegistryAuth::Anonymous),
+        };
+        repository.answer_challenge(response.headers()).await?;
+        Ok(repository)
+    }
+
+    /// Resolves a tag with a HEAD request, which Docker Hub does not count as a pull.
+    ///
+    /// Returns `None` if the response has no digest. [`Self::manifest`] then finds the digest or the error message.
+    pub async fn digest(&self, tag: &str) -> Result<Option<String>, PullError> {
+        let response = self.send(Method::HEAD, "manifests", tag).await?;
+        let digest = announced_digest(&response);
+        Ok(digest.filter(|_| response.status().is_success()))
+    }
+
+    /// Downloads a manifest or an index by tag or digest, and returns it with its verified digest.
+    pub async fn manifest(&self, reference: &str) -> Result<(Vec<u8>, String), PullError> {
+        let response = self.send(Method::GET, "manifests", reference).await?;
+        let response = error::check(REGISTRY, response).await?;
+        let requested = reference.contains(':').then(|| reference.to_owned());
+        let expected = requested.or_else(|| announced_digest(&response));
+        let bytes = read_body(response).await?;
+        let digest = expected.unwrap_or_else(|| format_digest("sha256", &Sha256::digest(&bytes)));
+        verify(&bytes, &digest)?;
+        Ok((bytes, digest))
+    }
+
+    /// Opens a blob. The caller must verify its size and digest.
+    pub async fn blob(
+        &self,
+        digest: &str,
+    ) -> Result<BoxStream<'static, io::Result<Bytes>>, PullError> {
+        let response = self.send(Method::GET, "blobs", digest).await?;
+        let chunks = error::check(REGISTRY, response).await?.bytes_stream();
+        Ok(chunks
+            .map_err(|error| io::Error::other(PullError::from(error)))
+            .boxed())
+    }
+
+    /// Logs in again after a 401, because a token can expire during a long pull.
+    async fn send(
+        &self,
+        method: Method,
+        kind: &str,
+        reference: &str,
+    ) -> Result<Response, PullError> {
+        let url = format!("{}{}/{kind}/{reference}", self.base, self.name);
+        let request = || {
+            let request = self
+                .client
+                .request(method.clone(), &url)
+                .header(ACCEPT, MEDIA_TYPES.join(", "));
+            authorize(request, &self.authorization.lock())
+        };
+        let first = request().build()?;
+        let origin = first.url().origin();
+        let response = self.client.execute(first).await?;
+        // The target of a redirect must not choose where the credentials are sent.
+        if response.status() != StatusCode::UNAUTHORIZED || response.url().origin() != origin {
+            return Ok(response);
+        }
+        self.answer_challenge(response.headers()).await?;
+        Ok(request().send().await?)
+    }
+}
+
+/// Checks that `bytes` have this digest.
+pub fn verify(bytes: &[u8], digest: &str) -> Result<(), PullError> {
+    let actual = match digest.split_once(':') {
+        Some(("sha512", _)) => format_digest("sha512", &Sha512::digest(bytes)),
+        Some(("sha384", _)) => format_digest("sha384", &Sha384::digest(bytes)),
+        _ => format_digest("sha256", &Sha256::digest(bytes)),
+    };
+    if actual == digest {
+        return Ok(());
+    }
+    Err(PullError::InvalidResponse(format!(
+        "the content has the digest {actual}, not {digest:.140}"
+    )))
+}
+
+fn format_digest(algorithm: &str, hash: &[u8]) -> String {
+    let mut text = format!("{algorithm}:");
+    for byte in hash {
+        // Writing to a string cannot fail.
+        let _ = write!(text, "{byte:02x}");
+    }
+    text
+}
+
+fn announced_digest(response: &Response) -> Option<String> {
+    let digest = response
+        .headers()
+        .get("docker-content-digest")?
+        .to_str()
+        .ok()?;
+    (!digest.is_empty()).then(|| digest.to_owned())
+}
+
+fn authorize(request: RequestBuilder, auth: &RegistryAuth) -> RequestBuilder {
+    match auth {
+        RegistryAuth::Anonymous => request,
+        RegistryAuth::Basic(user, password) => request.basic_auth(user, Some(password)),
+        RegistryAuth::Bearer(token) => request.bearer_auth(token),
+    }
+}
+
+async fn read_body(mut response: Response) -> Result<Vec<u8>, PullError> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > MAX_BODY_BYTES {
+            return Err(PullError::InvalidResponse(format!(
+                "the response is larger than {MAX_BODY_BYTES} bytes"
+            )));
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(body)
+}
