@@ -34,9 +34,18 @@ Examples:
     #[command(after_help = "\
 Examples:
   ctl operator grant alice@example.com --role admin
-  ctl operator grant alice --role none --cluster prod")]
-    Grant(Grant),
-    /// List users and their roles.
+  ctl operator grant alice --role none --cluster prod
+  ctl operator grant --group platform --role operator")]
+    Grant {
+        #[command(flatten)]
+        grant: Grant,
+        /// Treat NAME as a group of the OpenID Connect provider.
+        ///
+        /// Members of the group get the role when they run `ctl login`.
+        #[arg(long)]
+        group: bool,
+    },
+    /// List users, groups and their roles.
     List,
     /// Remove a user and revoke their access immediately.
     ///
@@ -61,6 +70,7 @@ Examples:
 }
 
 #[derive(Debug, clap::Args)]
+#[group(skip)]
 pub(crate) struct Grant {
     /// Name of the user; for `ctl login`, normally their email address.
     name: String,
@@ -86,9 +96,15 @@ pub(crate) struct Provider {
     /// Claim to use as the user name [default: email].
     #[arg(long, requires = "issuer")]
     claim: Option<String>,
-    /// Disable `ctl login`.
+    /// Claim that lists a user's groups [default: groups].
+    #[arg(long, value_name = "CLAIM", requires = "issuer")]
+    groups_claim: Option<String>,
+    /// Scope to request in addition to openid, email and profile (repeatable).
+    #[arg(long, requires = "issuer")]
+    scope: Vec<String>,
+    /// Disable `ctl login`, and remove the roles of all groups.
     ///
-    /// Users who are already logged in keep their access for up to 12 hours.
+    /// Users who are already logged in keep their own roles for up to 12 hours.
     #[arg(long, conflicts_with = "issuer")]
     off: bool,
 }
@@ -97,14 +113,19 @@ pub(crate) struct Provider {
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Create { grant, valid } => {
-            put(
-                connection,
-                grant,
-                Some(config::whole_seconds("valid", &valid)?),
-            )
-            .await
+            let request = PutOperatorRequest {
+                token_valid_seconds: Some(config::whole_seconds("valid", &valid)?),
+                ..grant_request(connection, grant)
+            };
+            put(connection, request).await
         }
-        Command::Grant(grant) => put(connection, grant, None).await,
+        Command::Grant { grant, group } => {
+            let mut request = grant_request(connection, grant);
+            if group {
+                request.group = request.name.take();
+            }
+            put(connection, request).await
+        }
         Command::List => {
             let listed = connection
                 .call(async |to| {
@@ -143,17 +164,16 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
 }
 
-async fn put(
-    connection: &Connection,
-    grant: Grant,
-    token_valid_seconds: Option<i32>,
-) -> Result<(), Error> {
-    let request = PutOperatorRequest {
+fn grant_request(connection: &Connection, grant: Grant) -> PutOperatorRequest {
+    PutOperatorRequest {
         name: Some(grant.name),
         role: Some(grant.role),
         cluster: connection.cluster.clone(),
-        token_valid_seconds,
-    };
+        ..PutOperatorRequest::default()
+    }
+}
+
+async fn put(connection: &Connection, request: PutOperatorRequest) -> Result<(), Error> {
     let put = connection
         .call(async |to| OperatorsClient::new(to).put_operator(request.clone()).await)
         .await?;
@@ -184,6 +204,8 @@ async fn name_provider(connection: &Connection, provider: Provider) -> Result<()
             client_id: provider.client_id,
             client_secret: secret.map(|text| text.trim().to_owned()),
             claim: provider.claim,
+            groups_claim: provider.groups_claim,
+            scopes: provider.scope,
         };
         connection
             .call(async |to| {

@@ -42,8 +42,13 @@ pub(crate) fn operators(operators: &[Operator]) -> String {
     let rows = operators.iter().flat_map(|operator| {
         let grants = operator.grants.iter();
         grants.map(|grant| {
+            let name = match &grant.group {
+                Some(group) => format!("{} (in {group})", operator.name()),
+                None if operator.is_group() => format!("group {}", operator.name()),
+                None => operator.name().to_owned(),
+            };
             [
-                operator.name(),
+                name.as_str(),
                 grant.role(),
                 grant.cluster.as_deref().unwrap_or("(all)"),
             ]
@@ -62,6 +67,8 @@ pub(crate) fn provider(provider: &LoginProvider) -> String {
         ("Issuer", plain(provider.issuer())),
         ("Client", plain(provider.client_id())),
         ("Claim", plain(provider.claim())),
+        ("Groups claim", plain(provider.groups_claim())),
+        ("Extra scopes", joined(&provider.scopes)),
         (
             "People run",
             format!(

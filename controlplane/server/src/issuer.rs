@@ -1,17 +1,20 @@
 //! Tokens by which others say who somebody is (OpenID Connect), checked with the keys that their issuer publishes.
 
+mod signature;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
+use jsonwebtoken::{DecodingKey, Header, Validation};
 use parking_lot::Mutex;
-use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents, UnparsedPublicKey,
-};
-use roadstead_client::with_causes;
+use roadstead_client::http::Trust;
+use roadstead_client::{oauth, with_causes};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -34,11 +37,28 @@ pub(crate) enum TokenError {
     #[error("Couldn't retrieve verification key from your identity provider: {0}")]
     Unreachable(String),
     #[error("The token is not valid: {0}")]
-    Invalid(&'static str),
+    Invalid(String),
+}
+
+impl From<jsonwebtoken::errors::Error> for TokenError {
+    fn from(error: jsonwebtoken::errors::Error) -> Self {
+        Self::Invalid(match error.kind() {
+            ErrorKind::ExpiredSignature => return Self::Expired,
+            ErrorKind::InvalidToken => "it is not a JSON Web Token".to_owned(),
+            ErrorKind::InvalidIssuer => "it names another issuer".to_owned(),
+            ErrorKind::ImmatureSignature => {
+                "its start time is in the future; check the clocks".to_owned()
+            }
+            ErrorKind::UnsupportedAlgorithm => {
+                "its algorithm is not supported; use RS256 or ES256".to_owned()
+            }
+            _ => format!("{:.200}", error.to_string()),
+        })
+    }
 }
 
 /// What a token says, and its issuer has signed.
-#[derive(Debug)]
+#[derive(Debug, Deserialize)]
 pub(crate) struct Claims(BTreeMap<String, Value>);
 
 impl Claims {
@@ -59,31 +79,58 @@ impl Claims {
             .is_some_and(|value| *value == false || value == "false")
     }
 
-    fn time(&self, name: &str) -> Option<u64> {
-        self.0.get(name)?.as_u64()
+    pub(crate) fn contains(&self, name: &str) -> bool {
+        self.0.contains_key(name)
     }
-}
 
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
-    kid: Option<String>,
-}
-
-/// A key as RFC 7517 has it.
-#[derive(Debug, Deserialize)]
-struct Key {
-    kty: String,
-    kid: Option<String>,
-    n: Option<String>,
-    e: Option<String>,
-    x: Option<String>,
-    y: Option<String>,
+    /// Adds the claims that the ID token lacks (OpenID Connect Core 5.3.2).
+    pub(crate) fn add_user_info(&mut self, user_info: Self) -> Result<(), TokenError> {
+        if !self.contains("sub") || self.0.get("sub") != user_info.0.get("sub") {
+            return Err(TokenError::Invalid(
+                "the UserInfo response is about another subject".to_owned(),
+            ));
+        }
+        if user_info.is_false("email_verified") {
+            self.0.remove("email_verified");
+        }
+        for (name, value) in user_info.0 {
+            self.0.entry(name).or_insert(value);
+        }
+        Ok(())
+    }
 }
 
 #[derive(Debug, Deserialize)]
 struct KeySet {
-    keys: Vec<Key>,
+    /// Parsed one by one, so that an unsupported key does not invalidate the others.
+    keys: Vec<Value>,
+}
+
+impl KeySet {
+    /// Returns `None` if none of these keys has signed the token.
+    fn decode(
+        &self,
+        token: &str,
+        header: &Header,
+        validation: &Validation,
+    ) -> Result<Option<Claims>, TokenError> {
+        signature::install();
+        let keys = self
+            .keys
+            .iter()
+            .filter_map(|key| Jwk::deserialize(key).ok())
+            .filter(|key| header.kid.is_none() || key.common.key_id == header.kid)
+            .filter(|key| key.common.public_key_use != Some(PublicKeyUse::Encryption))
+            .filter_map(|key| DecodingKey::from_jwk(&key).ok());
+        for key in keys {
+            match jsonwebtoken::decode(token, &key, validation) {
+                Ok(token) => return Ok(Some(token.claims)),
+                Err(error) if matches!(error.kind(), ErrorKind::InvalidSignature) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(None)
+    }
 }
 
 #[derive(Deserialize)]
@@ -97,62 +144,45 @@ pub(crate) struct Issuers {
     kept: Mutex<BTreeMap<String, (Instant, Arc<KeySet>)>>,
 }
 
-fn decoded<T: DeserializeOwned>(part: &str) -> Option<T> {
-    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
-}
-
 /// Returns who a token says that it is from, which nobody has checked yet.
 pub(crate) fn claimed(token: &str) -> Option<String> {
-    let claims: BTreeMap<String, Value> = decoded(token.split('.').nth(1)?)?;
+    let claims: BTreeMap<String, Value> =
+        jsonwebtoken::dangerous::insecure_decode_claims(token).ok()?;
     claims.get("iss")?.as_str().map(str::to_owned)
 }
 
 impl Issuers {
-    /// Returns what a token of this issuer says, whose URL has no `https://`.
+    /// Returns what a token of this issuer says, whose URL has no `https://`. The caller must check the audience.
     ///
     /// # Errors
     /// Fails when the issuer has not signed it, or it is over.
-    pub(crate) async fn verify(
-        &self,
-        issuer: &str,
-        token: &str,
-        now: SystemTime,
-    ) -> Result<Claims, TokenError> {
-        let parts: Vec<&str> = token.split('.').collect();
-        let [head, claims, signature] = parts[..] else {
-            return Err(TokenError::Invalid("it has not three parts"));
-        };
-        let header: Header = decoded(head).ok_or(TokenError::Invalid("its head is no JSON"))?;
-        let signature = URL_SAFE_NO_PAD.decode(signature);
-        let signature = signature.map_err(|_| TokenError::Invalid("its signature is no base64"))?;
-        let signed = &token[..head.len() + 1 + claims.len()];
-        let is_signed = |keys: &KeySet| {
-            let named = |key: &&Key| header.kid.is_none() || key.kid == header.kid;
-            let mut keys = keys.keys.iter().filter(named);
-            keys.any(|key| key.has_signed(&header.alg, signed.as_bytes(), &signature))
-        };
-        // The issuer may have a new key.
-        if !is_signed(&*self.keys(issuer, KEPT_FOR).await?)
-            && !is_signed(&*self.keys(issuer, PAUSE).await?)
-        {
-            return Err(TokenError::Invalid("its issuer has not signed it"));
+    pub(crate) async fn verify(&self, issuer: &str, token: &str) -> Result<Claims, TokenError> {
+        let header = jsonwebtoken::decode_header(token)?;
+        // `signature` accepts only public-key algorithms, each with its own type of key.
+        let mut validation = Validation::new(header.alg);
+        validation.leeway = SKEW;
+        validation.validate_nbf = true;
+        validation.validate_aud = false;
+        validation.set_required_spec_claims(&["exp", "iss"]);
+        // Some issuers add a slash, and some omit the scheme.
+        validation.set_issuer(&[
+            format!("https://{issuer}"),
+            format!("https://{issuer}/"),
+            issuer.to_owned(),
+        ]);
+        // The second attempt finds a key that the issuer has just added.
+        for max_age in [KEPT_FOR, PAUSE] {
+            if let Some(claims) =
+                self.keys(issuer, max_age)
+                    .await?
+                    .decode(token, &header, &validation)?
+            {
+                return Ok(claims);
+            }
         }
-        let claims = decoded(claims).ok_or(TokenError::Invalid("what it says is no JSON"))?;
-        let claims = Claims(claims);
-        let own = claims.texts("iss");
-        let own = own.first().map_or("", String::as_str);
-        // Each issuer has a habit of its own.
-        if own.trim_start_matches("https://").trim_end_matches('/') != issuer {
-            return Err(TokenError::Invalid("it is from somebody else"));
-        }
-        let now = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        if claims.time("exp").is_none_or(|until| until + SKEW < now) {
-            return Err(TokenError::Expired);
-        }
-        if claims.time("nbf").is_some_and(|from| from > now + SKEW) {
-            return Err(TokenError::Invalid("it does not hold yet"));
-        }
-        Ok(claims)
+        Err(TokenError::Invalid(
+            "its issuer has not signed it".to_owned(),
+        ))
     }
 
     /// Returns the keys of an issuer that are no older than that.
@@ -197,22 +227,54 @@ pub(crate) async fn configuration<T: DeserializeOwned>(issuer: &str) -> Result<T
     asked.await.map_err(|error: Failure| with_causes(&*error))
 }
 
+/// Reads a user's claims from a UserInfo endpoint.
+pub(crate) async fn user_info(url: &str, access_token: &str) -> Result<Claims, String> {
+    let claims = async {
+        read(
+            client()?
+                .get(url)
+                .bearer_auth(access_token)
+                .send()
+                .await?
+                .error_for_status()?,
+        )
+        .await
+    };
+    claims.await.map_err(|error: Failure| with_causes(&*error))
+}
+
 /// Posts a form to an issuer. A refusal is JSON too.
-pub(crate) async fn post<T: DeserializeOwned>(url: &str, form: String) -> Result<T, String> {
+pub(crate) async fn post<T: DeserializeOwned>(
+    url: &str,
+    form: &[(&str, &str)],
+    client_id: &str,
+    secret: Option<&str>,
+) -> Result<T, String> {
     let asked = async {
-        let request = client()?.post(url).header(
-            http::header::CONTENT_TYPE,
-            "application/x-www-form-urlencoded",
-        );
-        read(request.body(form).send().await?).await
+        let client = client()?;
+        let mut body: Value = read(
+            oauth::with_secret_in_form(client.post(url), form, client_id, secret)
+                .send()
+                .await?,
+        )
+        .await?;
+        if let Some(secret) = secret
+            && body["error"] == oauth::INVALID_CLIENT
+        {
+            body = read(
+                oauth::with_secret_in_header(client.post(url), form, client_id, secret)
+                    .send()
+                    .await?,
+            )
+            .await?;
+        }
+        Ok(serde_json::from_value(body)?)
     };
     asked.await.map_err(|error: Failure| with_causes(&*error))
 }
 
 fn client() -> reqwest::Result<reqwest::Client> {
-    // It may be there already: one provider serves the whole process.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = reqwest::Client::builder()
+    let client = roadstead_client::http::builder(Trust::Host)
         .https_only(true)
         .timeout(DEADLINE);
     client.redirect(reqwest::redirect::Policy::none()).build()
@@ -231,101 +293,4 @@ async fn read<T: DeserializeOwned>(mut response: reqwest::Response) -> Result<T,
         }
     }
     Ok(serde_json::from_slice(&body)?)
-}
-
-impl Key {
-    fn has_signed(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
-        let number = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_ref()?).ok();
-        match (algorithm, self.kty.as_str()) {
-            ("RS256", "RSA") => {
-                let (Some(n), Some(e)) = (number(&self.n), number(&self.e)) else {
-                    return false;
-                };
-                let key = RsaPublicKeyComponents { n, e };
-                let done = key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature);
-                done.is_ok()
-            }
-            ("ES256", "EC") => {
-                let (Some(x), Some(y)) = (number(&self.x), number(&self.y)) else {
-                    return false;
-                };
-                let point = [&[4][..], &x, &y].concat();
-                let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point);
-                key.verify(message, signature).is_ok()
-            }
-            _ => false,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ring::rand::SystemRandom;
-    use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
-    use serde_json::json;
-
-    use super::*;
-
-    const ISSUER: &str = "issuer.example";
-    const CLAIMED: &str = "https://issuer.example/";
-    const NOW: u64 = 1_800_000_000;
-
-    fn encoded(value: &Value) -> String {
-        URL_SAFE_NO_PAD.encode(value.to_string())
-    }
-
-    /// An issuer whose keys are known, and what signs as it does.
-    fn issuer() -> (Issuers, impl Fn(Value) -> String) {
-        let random = SystemRandom::new();
-        let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
-        let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
-        let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
-        let (x, y) = key.public_key().as_ref()[1..].split_at(32);
-        let public = Key {
-            kty: "EC".into(),
-            kid: Some("1".into()),
-            n: None,
-            e: None,
-            x: Some(URL_SAFE_NO_PAD.encode(x)),
-            y: Some(URL_SAFE_NO_PAD.encode(y)),
-        };
-        let keys = Arc::new(KeySet { keys: vec![public] });
-        let issuers = Issuers::default();
-        let kept = (Instant::now(), keys);
-        issuers.kept.lock().insert(ISSUER.into(), kept);
-        let sign = move |claims: Value| {
-            let head = encoded(&json!({"alg": "ES256", "kid": "1"}));
-            let signed = format!("{head}.{}", encoded(&claims));
-            let signature = key.sign(&random, signed.as_bytes()).unwrap();
-            format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
-        };
-        (issuers, sign)
-    }
-
-    #[tokio::test]
-    async fn a_token_says_what_its_issuer_has_signed_while_it_holds() {
-        let (issuers, sign) = issuer();
-        let now = UNIX_EPOCH + Duration::from_secs(NOW);
-        let claims =
-            |until: u64| json!({"iss": CLAIMED, "sub": "repo:a", "aud": ["x"], "exp": until});
-        let token = sign(claims(NOW + 60));
-        assert_eq!(claimed(&token).as_deref(), Some(CLAIMED));
-        let found = issuers.verify(ISSUER, &token, now).await.unwrap();
-        assert_eq!(
-            (found.texts("sub"), found.texts("aud")),
-            (vec!["repo:a".into()], vec!["x".into()])
-        );
-        let old = issuers.verify(ISSUER, &sign(claims(NOW - 120)), now).await;
-        assert!(matches!(old, Err(TokenError::Expired)));
-        let parts: Vec<&str> = token.split('.').collect();
-        let forged = json!({"iss": CLAIMED, "sub": "repo:b", "aud": "x", "exp": NOW + 60});
-        for other in [
-            format!("{}.{}.{}", parts[0], encoded(&forged), parts[2]),
-            format!("{}.{}.", encoded(&json!({"alg": "none"})), parts[1]),
-            "a.b".to_owned(),
-        ] {
-            let refused = issuers.verify(ISSUER, &other, now).await;
-            assert!(matches!(refused, Err(TokenError::Invalid(_))), "{other}");
-        }
-    }
 }

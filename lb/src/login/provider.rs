@@ -4,9 +4,10 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
-use http::header::{ACCEPT, CONTENT_TYPE};
-use reqwest::{Client, RequestBuilder, redirect};
-use roadstead_client::with_causes;
+use http::header::ACCEPT;
+use reqwest::{Client, RequestBuilder, StatusCode, redirect};
+use roadstead_client::http::Trust;
+use roadstead_client::{oauth, with_causes};
 use roadstead_proto::lb;
 use serde_json::Value;
 
@@ -63,19 +64,24 @@ pub(super) async fn refresh(
 }
 
 async fn request_tokens(config: &lb::Login, grant: &[(&str, &str)]) -> Result<Value, LoginError> {
-    let form = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(grant)
-        .append_pair("client_id", &config.client_id)
-        .append_pair("client_secret", &config.client_secret)
-        .finish();
-    call(
+    let (url, id, secret) = (
+        &config.token_endpoint,
+        &config.client_id,
+        config.client_secret.as_str(),
+    );
+    let (mut status, mut body) = send(
         "token",
-        client()?
-            .post(&config.token_endpoint)
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(form),
+        oauth::with_secret_in_form(client()?.post(url), grant, id, Some(secret)),
     )
-    .await
+    .await?;
+    if body["error"] == oauth::INVALID_CLIENT {
+        (status, body) = send(
+            "token",
+            oauth::with_secret_in_header(client()?.post(url), grant, id, secret),
+        )
+        .await?;
+    }
+    check("token", status, body)
 }
 
 async fn new_session(
@@ -84,14 +90,14 @@ async fn new_session(
     subject: String,
 ) -> Result<Session, LoginError> {
     let access_token = text(tokens, "access_token")?.to_owned();
-    let claims = match call(
+    let (status, body) = send(
         "user info",
         client()?
             .get(&config.user_info_endpoint)
             .bearer_auth(&access_token),
     )
-    .await?
-    {
+    .await?;
+    let claims = match check("user info", status, body)? {
         Value::Object(claims) if claims.get("sub").is_some_and(|sub| *sub == subject) => claims,
         _ => {
             return Err(Provider(
@@ -169,7 +175,7 @@ fn text<'v>(object: &'v Value, field: &str) -> Result<&'v str, LoginError> {
         .ok_or_else(|| Provider(format!("the token response has no {field}")))
 }
 
-async fn call(endpoint: &str, request: RequestBuilder) -> Result<Value, LoginError> {
+async fn send(endpoint: &str, request: RequestBuilder) -> Result<(StatusCode, Value), LoginError> {
     let failed = |error: reqwest::Error| {
         Provider(format!(
             "cannot call the {endpoint} endpoint: {}",
@@ -191,18 +197,26 @@ async fn call(endpoint: &str, request: RequestBuilder) -> Result<Value, LoginErr
         }
     }
     let status = response.status();
-    match serde_json::from_slice::<Value>(&body) {
-        Ok(body) if status.is_success() => Ok(body),
-        Ok(body) if body["error"] == "invalid_grant" => Err(LoginError::Unauthorized(
+    let body = serde_json::from_slice(&body).map_err(|_| {
+        Provider(format!(
+            "the {endpoint} endpoint answered {status} without JSON"
+        ))
+    })?;
+    Ok((status, body))
+}
+
+fn check(endpoint: &str, status: StatusCode, body: Value) -> Result<Value, LoginError> {
+    if status.is_success() {
+        Ok(body)
+    } else if body["error"] == "invalid_grant" {
+        Err(LoginError::Unauthorized(
             "the login code has expired or was already used; open the page again",
-        )),
-        Ok(body) => Err(Provider(format!(
+        ))
+    } else {
+        Err(Provider(format!(
             "the {endpoint} endpoint answered {status} with the error {:.100}",
             body["error"].to_string()
-        ))),
-        Err(_) => Err(Provider(format!(
-            "the {endpoint} endpoint answered {status} without JSON"
-        ))),
+        )))
     }
 }
 
@@ -212,13 +226,10 @@ fn client() -> Result<&'static Client, LoginError> {
     if let Some(client) = CLIENT.get() {
         return Ok(client);
     }
-    // Fails if the process already has one.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = Client::builder()
+    let client = roadstead_client::http::builder(Trust::Host)
         .timeout(TIMEOUT)
         .redirect(redirect::Policy::none())
         .pool_max_idle_per_host(0)
-        .user_agent("roadstead")
         .build();
     let client = client.map_err(|error| {
         Provider(format!(

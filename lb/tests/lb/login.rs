@@ -21,12 +21,21 @@ async fn provider() -> Backend {
         if request.uri().path() == "/user" {
             return text(json!({"sub": "user-1", "groups": "g".repeat(5000)}).to_string());
         }
+        let authorization = request.headers().get("authorization").cloned();
         let form = parameters(&body_of(request).await);
-        assert_eq!(form["client_secret"], "s&cret");
+        match (authorization, form.get("client_secret")) {
+            (None, Some(secret)) => assert_eq!(secret, "s&cret"),
+            // shop:s%26cret
+            (Some(header), None) => assert_eq!(header, "Basic c2hvcDpzJTI2Y3JldA=="),
+            other => panic!("expected exactly one secret: {other:?}"),
+        }
         let Some(code) = form.get("code") else {
             return text(if form["refresh_token"] == "valid" { r#"{"access_token": "second"}"# } else { "{}" });
         };
         let claims: Value = serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(code).unwrap()).unwrap();
+        if claims["basic_only"] == true && form.contains_key("client_secret") {
+            return text(r#"{"error": "invalid_client"}"#);
+        }
         assert_eq!(claims["challenge"], BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&form["code_verifier"])));
         text(json!({"access_token": "first", "id_token": format!("h.{code}.s"), "refresh_token": claims["refresh"], "expires_in": 0}).to_string())
     }).await
@@ -236,4 +245,14 @@ async fn an_anonymous_client_cannot_supply_an_identity() {
             answer.text()
         );
     }
+}
+
+#[tokio::test]
+async fn a_provider_can_require_basic_authentication() {
+    let site = Site::start().await;
+    let response = site.log_in(("basic_only", json!(true))).await;
+    assert_eq!(
+        response.header("location"),
+        Some("https://shop/private?a=1")
+    );
 }

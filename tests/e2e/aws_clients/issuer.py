@@ -33,7 +33,7 @@ class Issuer:
         modulus = openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().strip().split("=")[1]
         public = {"kty": "RSA", "kid": "1", "n": encoded(bytes.fromhex(modulus)), "e": "AQAB"}
         documents, issuer = {}, self
-        self.tokens = []
+        self.tokens, self.user_info = [], {}
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
@@ -42,7 +42,8 @@ class Issuer:
                 self.answer(documents.get(self.path) or issuer.tokens.pop(0))
 
             def do_GET(self):
-                self.answer(documents[self.path])
+                is_user_info = (self.path, self.headers["authorization"]) == ("/user", "Bearer access")
+                self.answer(issuer.user_info if is_user_info else documents[self.path])
 
             def answer(self, document):
                 body = json.dumps(document).encode()
@@ -60,7 +61,7 @@ class Issuer:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         self.url = f"https://localhost:{server.server_port}"
         documents["/.well-known/openid-configuration"] = {
-            "issuer": self.url, "jwks_uri": f"{self.url}/keys",
+            "issuer": self.url, "jwks_uri": f"{self.url}/keys", "userinfo_endpoint": f"{self.url}/user",
             "device_authorization_endpoint": f"{self.url}/device", "token_endpoint": f"{self.url}/token",
         }
         documents["/device"] = {"device_code": "device code", "user_code": "ABCD", "verification_uri": self.url, "interval": 1}

@@ -103,6 +103,34 @@ def logins():
         assert "as lea@example.com" in ctl(line, **person("lea"))
     ctl("service list", **person("lea"))
     refused("cluster create leas", "is not authorized", **person("lea"))
+    groups(issuer, first)
+
+
+def groups(issuer, login):
+    """The name and the groups come from UserInfo."""
+    def member(email, *names):
+        issuer.tokens = [{"id_token": issuer.token(aud="ctl", sub="1"), "access_token": "access"}]
+        issuer.user_info = {"sub": "1", "email": email, "groups": names}
+
+    gus = person("gus")
+    ctl("operator grant --group platform --role admin")
+    ctl(f"operator provider --issuer {issuer.url} --client-id ctl --scope groups")
+    member("gus@example.com", "sales", "platform")
+    ctl(login, **gus)
+    assert "gus@example.com (in platform)" in ctl("operator list", **gus)
+    ctl("operator grant --group platform --role viewer")
+    refused("operator list", "is not authorized", **gus)
+    ctl("service list", **gus)
+    member("gus@example.com", "sales")
+    refused(login, "has no role here", **gus)
+    refused("service list", "is not authorized", **gus)
+    # An existing IAM user without a role may be a program's.
+    ctl("operator grant robot --role none")
+    member("robot", "platform")
+    refused(login, "has no role here", **gus)
+    issuer.tokens = [{"id_token": issuer.token(aud="ctl", email="lea@example.com"), "access_token": "access"}]
+    issuer.user_info = {"error": "invalid_token"}
+    assert "as lea@example.com" in ctl(login, **person("lea"))
 
 
 def who_retires_an_authority_stays_in():

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::login_provider::Membership;
 use super::{Document, DocumentKind};
 use crate::id::ClusterName;
 use crate::{ClusterState, Timestamp};
@@ -24,6 +25,9 @@ pub struct User {
     /// The ARN of the managed policy that limits all its permissions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions_boundary: Option<String>,
+    /// Present once the user has logged in through a group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<Membership>,
 }
 
 impl Document for User {

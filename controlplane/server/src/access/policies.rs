@@ -2,6 +2,7 @@
 
 pub(crate) mod of_aws;
 
+use roadstead_core::document::login_provider::group_grants;
 use roadstead_core::document::managed_policy::{ManagedPolicy, arn_of, short};
 use roadstead_core::document::user::{Grant, User};
 use roadstead_core::id::RoleName;
@@ -9,6 +10,8 @@ use roadstead_core::policy::Policy;
 use roadstead_core::principal::Principal;
 use roadstead_core::state::role::Role;
 use roadstead_core::{ClusterState, arn, document};
+
+use crate::clock;
 
 /// Everything that gives or denies permissions to one principal.
 #[derive(Debug, Default, PartialEq)]
@@ -33,7 +36,11 @@ pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Righ
                     user.inline_policies.values(),
                     user.attached_policies.iter(),
                 ),
-                grants: user.grants,
+                grants: group_grants(state, &user, clock::now())
+                    .into_iter()
+                    .map(|(_, grant)| grant)
+                    .chain(user.grants)
+                    .collect(),
                 boundary: user.permissions_boundary.as_ref().map(boundary),
                 session_policies: None,
             })

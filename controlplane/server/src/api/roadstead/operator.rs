@@ -1,17 +1,20 @@
 //! People with a role. Each is a user of Identity and Access Management, so one set of policies holds for `ctl`, the console and AWS's tools.
 
+mod group;
 pub(in crate::api) mod login;
 
+use roadstead_core::document::login_provider::group_grants;
 use roadstead_core::document::user::{Grant, OperatorRole};
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::join::Role;
 use roadstead_core::state::trust::TrustChange;
-use roadstead_core::{Command, Rejection};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 
 use crate::api::aws::iam::user::{self, User};
 use crate::api::roadstead::{authority, membership};
 use crate::api::{Api, operations};
+use crate::clock;
 use crate::convert::count;
 use crate::convert::given;
 use crate::error::Refusal;
@@ -34,39 +37,21 @@ async fn put(
     api: &Api,
     request: wire::PutOperatorRequest,
 ) -> Result<wire::PutOperatorResponse, Refusal> {
-    let name = given(request.name.as_deref(), "name")?;
-    let role = OperatorRole::ALL
-        .into_iter()
-        .find(|role| role.name().eq_ignore_ascii_case(request.role()));
-    if role.is_none() && !request.role().eq_ignore_ascii_case("none") {
-        return Err(Rejection::invalid("The role must be admin, operator, viewer or none.").into());
+    if let Some(group) = &request.group {
+        return group::put(api, group, &request).await;
     }
-    let cluster = request.cluster.as_deref().map(ClusterName::new);
+    let name = given(request.name.as_deref(), "name")?;
     let valid = request
         .token_valid_seconds
         .map(|seconds| membership::validity(Some(seconds)))
         .transpose()?;
     let state = document::change(api, name, |state, known: Option<User>| {
         let mut user = known.map_or_else(|| user::new_user(state, name), Ok)?;
-        user.grants.retain(|grant| grant.cluster != cluster);
-        if let Some(role) = role {
-            cluster
-                .iter()
-                .try_for_each(|name| state.active_cluster(name).map(drop))?;
-            user.grants.push(Grant {
-                role,
-                cluster: cluster.clone(),
-            });
-        }
-        if user.grants.len() > MOST_GRANTS {
-            return Err(Rejection::client(format!(
-                "An operator has a role in {MOST_GRANTS} clusters at most."
-            ))
-            .into());
-        }
+        set_role(state, &mut user.grants, &request)?;
         Ok(Some(user))
     });
-    let user = user::found(&*state.await?, name)?;
+    let state = state.await?;
+    let user = user::found(&state, name)?;
     let token = match valid {
         Some(valid) => {
             let of_user = Some((user.name.clone(), user.id.clone()));
@@ -77,20 +62,49 @@ async fn put(
         None => None,
     };
     Ok(wire::PutOperatorResponse {
-        operator: Some(described(user)),
+        operator: Some(describe_user(&state, user)),
         token,
     })
+}
+
+/// Replaces the role in the request's cluster, or the global role.
+fn set_role(
+    state: &ClusterState,
+    grants: &mut Vec<Grant>,
+    request: &wire::PutOperatorRequest,
+) -> Result<(), Rejection> {
+    let cluster = request.cluster.as_deref().map(ClusterName::new);
+    grants.retain(|grant| grant.cluster != cluster);
+    if request.role().eq_ignore_ascii_case("none") {
+        return Ok(());
+    }
+    let role = OperatorRole::ALL
+        .into_iter()
+        .find(|role| role.name().eq_ignore_ascii_case(request.role()))
+        .ok_or_else(|| Rejection::invalid("The role must be admin, operator, viewer or none."))?;
+    if let Some(cluster) = &cluster {
+        state.active_cluster(cluster)?;
+    }
+    if grants.len() >= MOST_GRANTS {
+        return Err(Rejection::client(format!(
+            "An operator has a role in {MOST_GRANTS} clusters at most."
+        )));
+    }
+    grants.push(Grant { role, cluster });
+    Ok(())
 }
 
 async fn list(
     api: &Api,
     _: wire::ListOperatorsRequest,
 ) -> Result<wire::ListOperatorsResponse, Refusal> {
-    let users = document::all::<User>(&*api.read().await?)?.into_iter();
+    let state = api.read().await?;
+    let users = document::all::<User>(&state)?.into_iter();
     Ok(wire::ListOperatorsResponse {
         operators: users
+            .map(|user| describe_user(&state, user))
             .filter(|user| !user.grants.is_empty())
-            .map(described)
+            .chain(group::list(&state)?)
             .collect(),
     })
 }
@@ -135,13 +149,29 @@ async fn delete(
     })
 }
 
-fn described(user: User) -> wire::Operator {
-    let grant = |grant: Grant| wire::Grant {
-        role: Some(grant.role.name().to_owned()),
-        cluster: grant.cluster.map(|name| name.to_string()),
-    };
+fn describe_user(state: &ClusterState, user: User) -> wire::Operator {
+    let inherited = group_grants(state, &user, clock::now())
+        .into_iter()
+        .map(|(group, grant)| wire::Grant {
+            group: Some(group),
+            ..describe_grant(grant)
+        });
     wire::Operator {
         name: Some(user.name),
-        grants: user.grants.into_iter().map(grant).collect(),
+        grants: user
+            .grants
+            .into_iter()
+            .map(describe_grant)
+            .chain(inherited)
+            .collect(),
+        is_group: None,
+    }
+}
+
+fn describe_grant(grant: Grant) -> wire::Grant {
+    wire::Grant {
+        role: Some(grant.role.name().to_owned()),
+        cluster: grant.cluster.map(|name| name.to_string()),
+        group: None,
     }
 }

@@ -56,11 +56,7 @@ pub(in crate::api) async fn identify(
         let text = format!("No OpenIDConnect provider found in your account for {issuer}");
         invalid(&text)
     })?;
-    let claims = api
-        .services
-        .issuers
-        .verify(&provider.url, token, clock::system_time())
-        .await;
+    let claims = api.services.issuers.verify(&provider.url, token).await;
     let claims: Claims = claims.map_err(|error| match error {
         TokenError::Expired => {
             Refusal::from(Fault::new("ExpiredTokenException", error.to_string()))

@@ -325,6 +325,7 @@ pub(in crate::api) fn new_user(state: &ClusterState, name: &str) -> Result<User,
         inline_policies: BTreeMap::new(),
         attached_policies: BTreeSet::new(),
         grants: Vec::new(),
+        membership: None,
         permissions_boundary: None,
     })
 }

@@ -1,31 +1,36 @@
 //! Logins by OpenID Connect, with the device flow (RFC 8628): it works in a terminal on any host.
 //!
-//! The server speaks with the provider, so the client's secret stays here. The provider says who somebody is, and only an operator of that
-//! name gets in.
+//! The server speaks with the provider, so the client's secret stays here. The provider says who somebody is, and they get in if their name
+//! or one of their groups has a role.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_client::join::written_digest;
-use roadstead_core::document::login_provider::Provider;
+use roadstead_core::document::login_provider::{NAME, Provider, group_grants};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 use roadstead_proto::join::BeginLoginResponse;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tonic::Status;
+use tracing::warn;
 
+use super::group;
 use crate::api::Api;
 use crate::api::aws::iam::user::User;
 use crate::convert::given;
 use crate::error::Refusal;
+use crate::issuer::Claims;
 use crate::pki::{self, Holder};
 use crate::store::document::{self};
 use crate::{clock, issuer};
 
 /// So long the certificate of a login lasts.
 pub(in crate::api) const LIFETIME: Duration = Duration::from_hours(12);
-/// There is one.
-const NAME: &str = "login-provider";
+const DEFAULT_SCOPES: [&str; 3] = ["openid", "email", "profile"];
+const MAX_SCOPES: usize = 20;
+const MAX_NAME_BYTES: usize = 256;
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// RFC 8628 3.2 and 3.5.
 const INTERVAL_SECONDS: u64 = 5;
@@ -34,6 +39,7 @@ const INTERVAL_SECONDS: u64 = 5;
 struct Discovered {
     device_authorization_endpoint: Option<String>,
     token_endpoint: String,
+    userinfo_endpoint: Option<String>,
 }
 
 pub(super) async fn put_provider(
@@ -44,7 +50,17 @@ pub(super) async fn put_provider(
         Some(url) => Some(discover(api, url, &request).await?),
         None => None,
     };
-    let state = document::change(api, NAME, |_, _| Ok(provider.clone())).await?;
+    let state = document::change(api, NAME, |_, old: Option<Provider>| {
+        let mut provider = provider.clone();
+        // At another issuer, the same group names mean other people.
+        if let (Some(new), Some(old)) = (&mut provider, old)
+            && new.issuer == old.issuer
+        {
+            new.groups = old.groups;
+        }
+        Ok(provider)
+    })
+    .await?;
     described(api, &state)
 }
 
@@ -58,6 +74,21 @@ async fn discover(
         .ok_or_else(|| Rejection::invalid("The issuer must begin with https://."))?;
     let issuer = issuer.trim_end_matches('/');
     let client_id = given(request.client_id.as_deref(), "clientId")?;
+    let is_name = |name: &String| {
+        (1..=MAX_NAME_BYTES).contains(&name.len())
+            && name.bytes().all(|byte| byte.is_ascii_graphic())
+    };
+    if request.scopes.len() > MAX_SCOPES
+        || !request
+            .scopes
+            .iter()
+            .chain(&request.groups_claim)
+            .all(is_name)
+    {
+        return Err(Rejection::invalid(format!(
+            "The groups claim, and each of up to {MAX_SCOPES} scopes, must have 1 to {MAX_NAME_BYTES} ASCII characters without spaces."
+        )).into());
+    }
     let found: Result<Discovered, _> = issuer::configuration(issuer).await;
     let found = found.map_err(|why| {
         Rejection::client(format!(
@@ -80,6 +111,9 @@ async fn discover(
         claim: request.claim.clone().unwrap_or_else(|| "email".to_owned()),
         device_endpoint,
         token_endpoint: found.token_endpoint,
+        scopes: request.scopes.clone(),
+        groups_claim: request.groups_claim.clone(),
+        groups: BTreeMap::new(),
     })
 }
 
@@ -96,6 +130,8 @@ fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, Ref
     };
     Ok(wire::LoginProvider {
         issuer: Some(format!("https://{}", provider.issuer)),
+        groups_claim: Some(provider.groups_claim().to_owned()),
+        scopes: provider.scopes,
         client_id: Some(provider.client_id),
         claim: Some(provider.claim),
         server: api
@@ -113,6 +149,7 @@ fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, Ref
 #[serde(default)]
 struct Answer {
     error: Option<String>,
+    error_description: Option<String>,
     device_code: String,
     user_code: String,
     /// Google has another name for it.
@@ -120,6 +157,7 @@ struct Answer {
     verification_uri: String,
     interval: Option<u64>,
     id_token: String,
+    access_token: String,
 }
 
 /// What has become of a login.
@@ -133,15 +171,17 @@ pub(in crate::api) enum Login {
 
 pub(in crate::api) async fn begin(api: &Api) -> Result<BeginLoginResponse, Status> {
     let provider = provider(&api.newest())?;
+    let mut scopes = DEFAULT_SCOPES.to_vec();
+    scopes.extend(provider.scopes.iter().map(String::as_str));
     let answer: Answer = post(
         &provider,
         api,
         &provider.device_endpoint,
-        &[("scope", "openid email profile")],
+        &[("scope", scopes.join(" ").as_str())],
     )
     .await?;
     if let Some(error) = answer.error {
-        return Err(refused(&error));
+        return Err(refused(&error, answer.error_description.as_deref()));
     }
     Ok(BeginLoginResponse {
         device_code: answer.device_code,
@@ -158,43 +198,89 @@ pub(in crate::api) async fn finish(api: &Api, device_code: &str) -> Result<Login
     match answer.error.as_deref() {
         Some("authorization_pending") => return Ok(Login::Pending(0)),
         Some("slow_down") => return Ok(Login::Pending(INTERVAL_SECONDS)),
-        Some(error) => return Err(refused(error)),
+        Some(error) => return Err(refused(error, answer.error_description.as_deref())),
         None => {}
     }
-    let claims = api
-        .services
-        .issuers
-        .verify(&provider.issuer, &answer.id_token, clock::system_time())
-        .await;
-    let claims = claims.map_err(|error| Status::permission_denied(error.to_string()))?;
-    if !claims.texts("aud").contains(&provider.client_id) {
-        return Err(Status::permission_denied(
-            "the provider's token is for another client",
-        ));
-    }
+    let claims = Box::pin(claims(api, &provider, &answer)).await?;
     if provider.claim == "email" && claims.is_false("email_verified") {
         return Err(Status::permission_denied(
             "the provider has not verified this email address",
         ));
     }
-    let name = claims.texts(&provider.claim).pop();
+    let name = claims
+        .texts(&provider.claim)
+        .pop()
+        .filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| {
         Status::permission_denied(format!(
-            "the provider's token has no claim {}",
+            "the provider returned no claim {}; an admin can set --scope or --claim with `ctl operator provider`",
             provider.claim
         ))
     })?;
+    group::record(
+        api,
+        &provider,
+        &name,
+        &claims.texts(provider.groups_claim()),
+    )
+    .await?;
     let state = api.read().await?;
     // A user without a role is a program's, and nobody logs in as it.
     let user = document::find::<User>(&state, &name)
         .map_err(Refusal::from)?
-        .filter(|user| !user.grants.is_empty());
+        .filter(|user| {
+            !user.grants.is_empty() || !group_grants(&state, user, clock::now()).is_empty()
+        });
     Ok(user.map_or(Login::Stranger(name), |user| {
         Login::Known(Holder {
             has_logged_in: true,
             ..Holder::of_user(&state, &user.name, &user.id)
         })
     }))
+}
+
+/// Returns the ID token's claims. Many providers return the name or the groups only from their UserInfo endpoint.
+async fn claims(api: &Api, provider: &Provider, tokens: &Answer) -> Result<Claims, Status> {
+    let denied = |error: issuer::TokenError| Status::permission_denied(error.to_string());
+    let mut claims = api
+        .services
+        .issuers
+        .verify(&provider.issuer, &tokens.id_token)
+        .await
+        .map_err(denied)?;
+    if !claims.texts("aud").contains(&provider.client_id) {
+        return Err(Status::permission_denied(
+            "the provider's token is for another client",
+        ));
+    }
+    if claims.contains(&provider.claim)
+        && (provider.groups.is_empty() || claims.contains(provider.groups_claim()))
+    {
+        return Ok(claims);
+    }
+    match user_info(provider, &tokens.access_token).await {
+        Ok(Some(user_info)) => claims.add_user_info(user_info).map_err(denied)?,
+        Ok(None) => {}
+        // Users with a role of their own must not be locked out.
+        Err(error) if claims.contains(&provider.claim) => warn!(
+            error,
+            "cannot read UserInfo; the login continues without groups"
+        ),
+        Err(error) => {
+            return Err(Status::failed_precondition(format!(
+                "cannot read the user's name from the identity provider: {error}"
+            )));
+        }
+    }
+    Ok(claims)
+}
+
+async fn user_info(provider: &Provider, access_token: &str) -> Result<Option<Claims>, String> {
+    let endpoints: Discovered = issuer::configuration(&provider.issuer).await?;
+    match endpoints.userinfo_endpoint {
+        Some(url) => issuer::user_info(&url, access_token).await.map(Some),
+        None => Ok(None),
+    }
 }
 
 fn provider(state: &ClusterState) -> Result<Provider, Status> {
@@ -206,8 +292,11 @@ fn provider(state: &ClusterState) -> Result<Provider, Status> {
     })
 }
 
-fn refused(error: &str) -> Status {
-    Status::permission_denied(format!("the identity provider says {error:.100}"))
+fn refused(error: &str, description: Option<&str>) -> Status {
+    Status::permission_denied(match description {
+        Some(description) => format!("the identity provider says {error:.100}: {description:.300}"),
+        None => format!("the identity provider says {error:.100}"),
+    })
 }
 
 async fn post<T: DeserializeOwned>(
@@ -222,18 +311,7 @@ async fn post<T: DeserializeOwned>(
         ),
         None => None,
     };
-    let client = [
-        ("client_id", Some(&provider.client_id)),
-        ("client_secret", secret.as_ref()),
-    ];
-    let client = client
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, value?)));
-    let body = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(form)
-        .extend_pairs(client)
-        .finish();
-    let answer = issuer::post(url, body).await;
+    let answer = issuer::post(url, form, &provider.client_id, secret.as_deref()).await;
     answer.map_err(|why| {
         Status::failed_precondition(format!("the identity provider does not answer: {why}"))
     })
