@@ -4,6 +4,7 @@
 //! services and instances is told, and so is every service event that it adds. No action is a part of the state, and no decision reads one.
 //! Only the name of a command is used, never its content, which may have secrets.
 
+mod document;
 mod instance;
 mod placement;
 mod service;
@@ -90,6 +91,9 @@ pub fn of(
 ) -> Vec<Action> {
     let triggered = |event| trigger::changed(origin, before, after, event);
     let mut actions: Vec<Action> = events.iter().filter_map(triggered).collect();
+    actions.extend(crate::host_scaling::report::actions(
+        origin, before, after, events,
+    ));
     for (old, new) in changes(&before.container_instances, &after.container_instances) {
         actions.extend(instance::changed(origin, old, new));
     }
@@ -97,8 +101,10 @@ pub fn of(
     for (old, new) in changes(&before.tasks, &after.tasks) {
         let about = task::about(origin, new);
         let steps = match old {
-            Some(old) => task::changed(old, new),
-            None => vec![(Kind::Placement, placements.explain(new))],
+            Some(old) if old.container_instance == new.container_instance => {
+                task::changed(old, new)
+            }
+            Some(_) | None => vec![(Kind::Placement, placements.explain(new))],
         };
         let name = short(new.id.as_str());
         let told = |(kind, step)| about.saying(kind, format!("Task {name} {step}"));
@@ -108,11 +114,14 @@ pub fn of(
         actions.extend(service::changed(origin, old, new));
     }
     if actions.is_empty() && origin.by.is_some() {
-        actions.extend(
-            events
-                .iter()
-                .map(|event| origin.saying(Kind::Other, in_words(event))),
-        );
+        let messages = events.iter().filter_map(|event| {
+            if let Event::DocumentChanged(id) = event {
+                document::changed(before, after, id)
+            } else {
+                Some(in_words(event))
+            }
+        });
+        actions.extend(messages.map(|message| origin.saying(Kind::Other, message)));
     }
     actions
 }
@@ -145,16 +154,22 @@ pub fn name_of(variant: &impl Debug) -> String {
     name.0
 }
 
-/// Turns `SecretChanged(SecretName("db"))` into `Secret changed: db.` An event holds nothing but names.
-fn in_words(event: &Event) -> String {
+/// Turns the variant `SecretChanged` into `Secret changed`.
+fn split_name(variant: &impl Debug) -> String {
     let mut words = String::new();
-    for letter in name_of(event).chars() {
+    for letter in name_of(variant).chars() {
         if letter.is_ascii_uppercase() && !words.is_empty() {
             words.extend([' ', letter.to_ascii_lowercase()]);
         } else {
             words.push(letter);
         }
     }
+    words
+}
+
+/// Turns `SecretChanged(SecretName("db"))` into `Secret changed: db.` An event holds nothing but names.
+fn in_words(event: &Event) -> String {
+    let words = split_name(event);
     if let Event::TaskDefinitionRegistered(id)
     | Event::TaskDefinitionDeregistered(id)
     | Event::TaskDefinitionDeleted(id) = event

@@ -203,6 +203,14 @@ impl ClusterState {
 }
 
 impl TargetGroupSpec {
+    pub(crate) fn has_settings_that_udp_ignores(&self) -> bool {
+        self.protocol.has_udp()
+            && (self.algorithm != Algorithm::RoundRobin
+                || self.slow_start > 0
+                || self.prefers_own_zone
+                || self.capacity != Capacity::default())
+    }
+
     /// Checks what a user says.
     ///
     /// # Errors

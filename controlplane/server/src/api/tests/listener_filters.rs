@@ -173,3 +173,39 @@ async fn a_web_acl_names_what_it_cannot_enforce() {
         server.rejects("wafv2:CreateWebACL", json!({"Name": "web", "Scope": "REGIONAL", "DefaultAction": {"Allow": {}}, "Rules": [rule]}), expected).await;
     }
 }
+
+#[tokio::test]
+async fn settings_that_udp_ignores_are_noted() {
+    let server = Server::start().await;
+    for (name, protocol, key, value) in [
+        (
+            "algorithm",
+            "UDP",
+            "load_balancing.algorithm.type",
+            "least_outstanding_requests",
+        ),
+        (
+            "queue",
+            "TCP_UDP",
+            "roadstead.capacity.waiting_seconds",
+            "5",
+        ),
+        ("slow", "UDP", "slow_start.duration_seconds", "30"),
+        ("zone", "UDP", "load_balancing.cross_zone.enabled", "false"),
+        ("plain", "UDP", "deregistration_delay.timeout_seconds", "5"),
+        ("tcp", "TCP", "slow_start.duration_seconds", "30"),
+    ] {
+        server
+            .ok(
+                "elasticloadbalancing:CreateTargetGroup",
+                json!({"Name": name, "Protocol": protocol, "Port": 53}),
+            )
+            .await;
+        let request = json!({"TargetGroupArn": name, "Attributes": [{"Key": key, "Value": value}]});
+        server
+            .ok("elasticloadbalancing:ModifyTargetGroupAttributes", request)
+            .await;
+    }
+    let notes = roadstead_core::no_effect::notes(&server.api.newest());
+    assert_eq!(notes[0].resources, ["algorithm", "queue", "slow", "zone"]);
+}
