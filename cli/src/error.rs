@@ -43,6 +43,12 @@ pub(crate) enum Error {
     /// A name was not found, but a similar one exists.
     #[error("{error}")]
     Misspelt { error: Box<Error>, meant: String },
+    /// A service was not found, but other clusters have one of that name.
+    #[error("{error}")]
+    WrongCluster {
+        error: Box<Error>,
+        clusters: Vec<String>,
+    },
     /// A name that may be a service's, but belongs to nothing.
     #[error("{message}")]
     UnknownName { name: String, message: String },
@@ -95,6 +101,7 @@ impl Error {
             | Self::Failures(_)
             | Self::Unfit(_)
             | Self::Misspelt { .. }
+            | Self::WrongCluster { .. }
             | Self::UnknownName { .. }
             | Self::Input(_)
             | Self::Output(_)
@@ -161,6 +168,7 @@ impl Error {
                 "check the server with `systemctl status roadstead-controlplane`, start a local one with `ctl dev`, or choose another with --endpoint"
                     .to_owned(),
             ),
+            Self::WrongCluster { clusters, .. } => Some(format!("another cluster has this service; use `--cluster {}`", clusters.join("` or `--cluster "))),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
             Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
                 "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),

@@ -128,5 +128,24 @@ async fn mistakes_say_what_to_do() -> anyhow::Result<()> {
         writeln!(said, "$ ctl {line}\n{}\n", error.trim_end())?;
     }
     expect_file!["mistakes.txt"].assert_eq(&said);
+
+    ensure!(
+        cluster
+            .ctl(&["cluster", "create", "empty"])?
+            .status
+            .success()
+    );
+    for (command, argument, hint) in [
+        ("logs", "web", "use `--cluster default`"),
+        (
+            "service",
+            "list",
+            "run `ctl --cluster default service list`",
+        ),
+    ] {
+        let output = cluster.ctl(&["--cluster", "empty", command, argument])?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(error.contains(hint), "{error}");
+    }
     cluster.finish().await
 }

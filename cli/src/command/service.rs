@@ -218,6 +218,13 @@ async fn list(connection: &Connection) -> Result<(), Error> {
         };
         return output::write_line(&output::json(&all)?);
     }
+    if service_arns.is_empty() {
+        for cluster in super::suggestion::clusters_with_service(connection, |_| true).await {
+            eprintln!(
+                "hint: cluster {cluster} has services; run `ctl --cluster {cluster} service list`"
+            );
+        }
+    }
     let services = describe(connection, &service_arns).await?.services;
     output::write_line(&output::service::services(&services))
 }

@@ -1,10 +1,17 @@
 //! Suggests an existing name after a command failed because a name was not found.
 
+use std::time::Duration;
+
+use roadstead_client::proto::ecs::ListClustersRequest;
+
 use super::{load_balancer, service, target_group, task_definition};
 use crate::connection::Connection;
 use crate::error::{self, Error};
 use crate::output::arn::last_part;
 use crate::spelling;
+
+const MAX_CLUSTERS: usize = 3;
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -24,6 +31,15 @@ pub(super) async fn add(error: Error, connection: &Connection) -> Error {
     if names.iter().any(|name| name == typed) {
         return error;
     }
+    if kind == Kind::Service {
+        let clusters = clusters_with_service(connection, |name| name == typed).await;
+        if !clusters.is_empty() {
+            return Error::WrongCluster {
+                error: Box::new(error),
+                clusters,
+            };
+        }
+    }
     match spelling::closest(typed, names.iter().map(String::as_str)) {
         Some(meant) => Error::Misspelt {
             meant: meant.to_owned(),
@@ -31,6 +47,33 @@ pub(super) async fn add(error: Error, connection: &Connection) -> Error {
         },
         None => error,
     }
+}
+
+/// Returns a few clusters that have a matching service. This is for a hint, so it skips clusters that it cannot read.
+pub(super) async fn clusters_with_service(
+    connection: &Connection,
+    matches: impl Fn(&str) -> bool,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    let search = async {
+        let listed = connection
+            .ecs(async |mut ecs| ecs.list_clusters(ListClustersRequest::default()).await)
+            .await;
+        for arn in listed.into_iter().flat_map(|page| page.cluster_arns) {
+            let cluster = last_part(&arn).to_owned();
+            let services = service::arns(&connection.in_cluster(cluster.clone())).await;
+            if services.iter().flatten().any(|arn| matches(last_part(arn))) {
+                found.push(cluster);
+            }
+            if found.len() == MAX_CLUSTERS {
+                break;
+            }
+        }
+    };
+    tokio::time::timeout(SEARCH_TIMEOUT, Box::pin(search))
+        .await
+        .ok();
+    found
 }
 
 /// Returns what an error says was not found.

@@ -176,6 +176,30 @@ fn a_change_tells_its_fields_and_pruning_takes_what_is_the_projects_own() {
     assert!(!kept.contains("delete"), "{kept}");
 }
 
+#[test]
+fn pruning_does_not_delete_a_rule_with_a_login() {
+    let mut found = found();
+    for rule in found
+        .load_balancers
+        .values_mut()
+        .flatten()
+        .flat_map(|(_, rules)| rules)
+    {
+        rule.actions.push(Target {
+            authenticate_oidc_config: Some(Default::default()),
+            ..Target::default()
+        });
+    }
+    let changes = plan(&project(SHOP), &found, true);
+    let text = super::check(&changes).unwrap_err().to_string();
+    assert!(
+        text.contains(
+            "would remove a login: add the rule to the file, or run `ctl rule delete shop:80:20`"
+        ),
+        "{text}"
+    );
+}
+
 /// Returns what goes with `--prune` when these listeners are there too.
 fn pruned(file: &str, more: impl IntoIterator<Item = (&'static str, Listener)>) -> Vec<String> {
     let mut found = found();

@@ -168,16 +168,7 @@ impl Front<'_> {
         if let Some(known) = rules.iter().find(is_own) {
             return Ok(Some(known.clone()));
         }
-        let mut default_actions = rules
-            .iter()
-            .filter(|rule| rule.is_default())
-            .flat_map(|rule| &rule.actions);
-        if default_actions.any(|action| action.authenticate_oidc_config.is_some()) {
-            return Err(Error::Unfit(format!(
-                "the listener requires a login by default, and a rule for {} would bypass it; create the rule yourself",
-                self.host
-            )));
-        }
+        check_no_default_login(&rules, self.host)?;
         let priorities = rules
             .iter()
             .filter_map(|one| one.priority().parse::<i32>().ok());
@@ -200,9 +191,52 @@ impl Front<'_> {
     }
 }
 
+fn check_no_default_login(rules: &[Rule], host: &str) -> Result<(), Error> {
+    let mut default_actions = rules
+        .iter()
+        .filter(|rule| rule.is_default())
+        .flat_map(|rule| &rule.actions);
+    if default_actions.any(|action| action.authenticate_oidc_config.is_some()) {
+        return Err(Error::Unfit(format!(
+            "the listener requires a login by default, and a rule for {host} would bypass it; create the rule yourself"
+        )));
+    }
+    Ok(())
+}
+
 fn action(kind: &str) -> Action {
     Action {
         r#type: Some(kind.to_owned()),
         ..Action::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_rule_must_not_bypass_the_listeners_default_login() {
+        let rule = |is_default, has_login: bool| Rule {
+            is_default: Some(is_default),
+            actions: vec![
+                Action {
+                    authenticate_oidc_config: has_login.then(Default::default),
+                    ..Action::default()
+                },
+                action("forward"),
+            ],
+            ..Rule::default()
+        };
+        let error = check_no_default_login(&[rule(false, false), rule(true, true)], "shop.example")
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .contains("a rule for shop.example would bypass it"),
+            "{error}"
+        );
+        // A new rule comes after the existing ones, so it cannot bypass their logins.
+        check_no_default_login(&[rule(false, true), rule(true, false)], "shop.example").unwrap();
     }
 }
