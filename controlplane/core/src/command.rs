@@ -254,6 +254,14 @@ pub enum Command {
         tasks: Vec<NewTask>,
         at: Timestamp,
     },
+    /// Takes a pending task off a host whose CPU architecture the image of `container` does not support.
+    AvoidArchitecture {
+        task: TaskId,
+        container: String,
+        /// The new host of a standalone task. A service replaces its task instead.
+        move_to: Option<ContainerInstanceId>,
+        at: Timestamp,
+    },
     /// What an agent observed.
     SubmitTaskStateChanges {
         changes: Vec<TaskStateChange>,

@@ -61,10 +61,6 @@ const MESSAGES: [Message; 13] = [
         "ContainerDefinition",
         &[
             (
-                "resourceRequirements",
-                "not supported: GPUs and other accelerators are not handed out",
-            ),
-            (
                 "credentialSpecs",
                 "not supported: Active Directory's accounts are for Windows",
             ),
@@ -139,13 +135,10 @@ const MESSAGES: [Message; 13] = [
     ),
     (
         "ContainerOverride",
-        &[
-            (
-                "environmentFiles",
-                "not supported yet; environment takes the variables themselves",
-            ),
-            ("resourceRequirements", NOT_YET),
-        ],
+        &[(
+            "environmentFiles",
+            "not supported yet; environment takes the variables themselves",
+        )],
     ),
 ];
 

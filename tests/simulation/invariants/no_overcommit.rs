@@ -26,6 +26,7 @@ pub(crate) fn books(world: &World, state: &ClusterState) {
             cpu_units,
             memory_mib,
             ports: reserved,
+            ..
         } = &instance.reserved;
         let equal =
             cpu == *cpu_units && memory == *memory_mib && distinct == reserved.iter().collect();

@@ -35,6 +35,9 @@ pub(super) fn changed(
         Some(old) if old.given_attributes != new.given_attributes => {
             "was given other attributes".to_owned()
         }
+        Some(old) if old.registered.gpu_ids != new.registered.gpu_ids => {
+            format!("registered {} GPU(s)", new.registered.gpus)
+        }
         Some(old) if old.registered == new.registered && old.agent_version == new.agent_version => {
             return None;
         }

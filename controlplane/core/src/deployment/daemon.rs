@@ -97,7 +97,7 @@ impl Look<'_, '_> {
         );
         let occupied = kind.occupied(state, &service.id.cluster);
         // An older revision may ask for more than the newest one, which has chosen the instances.
-        let required = definition.requirements();
+        let required = service.requirements(deployment.id, definition);
         let can_run = |instance: &ContainerInstance| {
             required.iter().all(|one| one.met_by(instance))
                 && !crate::scheduler::lacks_subnet(state, instance, &required)

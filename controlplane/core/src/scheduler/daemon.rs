@@ -25,10 +25,11 @@ pub(crate) struct Reach<'a> {
 impl<'a> Reach<'a> {
     /// Returns `None` for a service of replicas.
     pub(crate) fn of(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
-        Some(Self {
-            deleted: service.status != ServiceStatus::Active,
-            ..Self::of_spec(state, &service.id, &service.spec)?
-        })
+        let mut reach = Self::of_spec(state, &service.id, &service.spec)?;
+        reach.deleted = service.status != ServiceStatus::Active;
+        let architecture = service.primary().architecture;
+        reach.required.extend(architecture.map(Requirement::from));
+        Some(reach)
     }
 
     /// Does the same for a service that is about to be created.

@@ -139,6 +139,12 @@ impl ClusterState {
             }
 
             Command::StartTasks { tasks, at } => self.start_tasks(tasks, at),
+            Command::AvoidArchitecture {
+                task,
+                container,
+                move_to,
+                at,
+            } => self.avoid_architecture(&task, &container, move_to, at),
             Command::SubmitTaskStateChanges { changes, at } => self.task_state_changes(changes, at),
             Command::ProtectTasks { tasks, until } => self.protect_tasks(&tasks, until),
             Command::StopTasks {

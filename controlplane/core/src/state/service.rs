@@ -1,5 +1,6 @@
 //! Services: a number of tasks of one definition, kept running and rolled from one to the next.
 
+mod architecture;
 mod balancer;
 mod change;
 mod daemon;
@@ -271,6 +272,9 @@ pub struct Deployment {
     pub connectivity: Option<Arc<Connectivity>>,
     #[serde(default)]
     pub prefetch: Option<Prefetch>,
+    /// The architecture that its tasks are limited to, once an image has turned out not to support the other one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub architecture: Option<super::task_definition::CpuArchitecture>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -412,6 +416,7 @@ impl Deployment {
             rolled_back_by: None,
             connectivity: None,
             prefetch: None,
+            architecture: None,
         }
     }
 }

@@ -13,7 +13,7 @@ pub(in crate::state) mod tag;
 pub(crate) mod validate;
 mod volume;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -163,6 +163,17 @@ pub struct NewTaskDefinition {
     pub empty_fields: Option<String>,
 }
 
+impl NewTaskDefinition {
+    /// Counts the GPUs of all containers.
+    #[must_use]
+    pub fn gpus(&self) -> u32 {
+        self.containers
+            .iter()
+            .filter_map(|container| container.advanced.gpus)
+            .fold(0, u32::saturating_add)
+    }
+}
+
 /// A registered revision.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskDefinition {
@@ -199,6 +210,8 @@ impl TaskDefinition {
                 .cpu_units
                 .unwrap_or_else(|| sum(|one| one.cpu_units)),
             memory_mib: content.memory_mib.unwrap_or_else(|| sum(memory)),
+            gpus: content.gpus(),
+            gpu_ids: BTreeSet::new(),
             ports: ports
                 .filter(|mapping| {
                     mapping.host_port != 0 && content.network_mode != NetworkMode::Awsvpc

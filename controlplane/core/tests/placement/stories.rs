@@ -2,14 +2,29 @@
 
 use std::time::Duration;
 
+use roadstead_core::Command;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::{Change, Move, Plan};
+use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::DesiredStatus;
 
 use crate::fleet::{Fleet, service};
 
 impl Fleet {
+    /// Registers a host again, as its agent does after a restart.
+    pub(crate) fn rejoin(&mut self, host: &str, change: impl FnOnce(&mut InstanceRegistration)) {
+        let known = &self.state.container_instances[&ContainerInstanceId::new(host)];
+        // An instance has all fields of its registration.
+        let stored = serde_json::to_value(known).expect("it can be stored");
+        let mut instance = serde_json::from_value(stored).expect("it is a registration");
+        change(&mut instance);
+        self.apply(Command::RegisterContainerInstance {
+            instance,
+            at: self.now,
+        });
+    }
+
     pub(crate) fn settle(&mut self) -> Plan {
         self.play(Change::default())
     }

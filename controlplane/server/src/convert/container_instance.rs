@@ -26,12 +26,15 @@ pub(crate) fn to_proto(
     // ECS lists under remaining PORTS the ports that are taken.
     let mut taken = instance.reserved.ports.clone();
     taken.extend(&total.ports);
+    let gpus = instance.reserved.free_gpus(total);
     let remaining = Resources {
         cpu_units: total.cpu_units.saturating_sub(instance.reserved.cpu_units),
         memory_mib: total
             .memory_mib
             .saturating_sub(instance.reserved.memory_mib),
         ports: taken,
+        gpus,
+        gpu_ids: instance.reserved.pick_gpus(total, gpus),
     };
     let tasks = |status| {
         state
@@ -54,8 +57,8 @@ pub(crate) fn to_proto(
         version_info: Some(ecs::VersionInfo {
             agent_version: Some(instance.agent_version.clone()),
         }),
-        remaining_resources: resources(&remaining),
-        registered_resources: resources(total),
+        remaining_resources: resources(&remaining, total),
+        registered_resources: resources(total, total),
         status: Some(status(instance.status).to_owned()),
         agent_connected: Some(instance.agent_connected),
         running_tasks_count: Some(count(tasks(LastStatus::Running))),
@@ -73,17 +76,24 @@ capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owne
     }
 }
 
-fn resources(resources: &Resources) -> Vec<ecs::Resource> {
+fn resources(resources: &Resources, registered: &Resources) -> Vec<ecs::Resource> {
     let ports = |protocol: Protocol| {
         let of = resources.ports.iter().filter(|(one, _)| *one == protocol);
         of.map(|(_, port)| port.to_string()).collect()
     };
-    vec![
+    let mut list = vec![
         integer("CPU", resources.cpu_units),
         integer("MEMORY", resources.memory_mib),
         string_set("PORTS", ports(Protocol::Tcp)),
         string_set("PORTS_UDP", ports(Protocol::Udp)),
-    ]
+    ];
+    if registered.gpus > 0 {
+        list.push(string_set(
+            "GPU",
+            resources.gpu_ids.iter().cloned().collect(),
+        ));
+    }
+    list
 }
 
 fn integer(name: &str, value: u32) -> ecs::Resource {

@@ -4,6 +4,7 @@ mod advanced;
 pub(super) mod amount;
 mod capability;
 mod container;
+pub(super) mod gpu;
 mod volume;
 
 use roadstead_core::Rejection;

@@ -43,6 +43,11 @@ pub trait Log: Send + Sync + 'static {
     /// Returns a state that holds every write acknowledged before the call.
     fn read(&self) -> impl Future<Output = Result<Arc<ClusterState>, RaftError>> + Send;
 
+    /// Returns whether another server only reads formats older than `format`.
+    fn has_member_before_format(&self, _format: u32) -> bool {
+        false
+    }
+
     /// Returns who leads now.
     fn leadership(&self) -> Leadership;
 
@@ -65,6 +70,10 @@ pub trait Log: Send + Sync + 'static {
 }
 
 impl Log for Node {
+    fn has_member_before_format(&self, format: u32) -> bool {
+        self.has_member_before_format(format)
+    }
+
     fn watch(&self) -> watch::Receiver<Arc<ClusterState>> {
         self.watch()
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId};
-use roadstead_core::resources::{Protocol, Resources};
+use roadstead_core::resources::{MAX_GPUS, Protocol, Resources};
 use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::task::{
     Container, DesiredStatus, HealthStatus, LastStatus, PortBinding, StopCode, Task,
@@ -23,6 +23,7 @@ use crate::convert::task_definition::{
 
 /// The longest text that an agent may report as a reason.
 const LONGEST_REASON: usize = 1024;
+const MAX_GPU_ID_BYTES: usize = 256;
 
 /// Reads a registration.
 pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistration, Status> {
@@ -40,6 +41,13 @@ pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistra
         let port = port(reserved)?;
         ports.extend([(Protocol::Tcp, port), (Protocol::Udp, port)]);
     }
+    let gpu_ids = BTreeSet::from_iter(register.gpu_ids);
+    let gpus = u32::try_from(gpu_ids.len()).unwrap_or(u32::MAX);
+    if gpus > MAX_GPUS || gpu_ids.iter().any(|id| id.len() > MAX_GPU_ID_BYTES) {
+        return Err(Status::invalid_argument(format!(
+            "gpu_ids may have at most {MAX_GPUS} IDs of up to {MAX_GPU_ID_BYTES} bytes"
+        )));
+    }
     Ok(InstanceRegistration {
         id: ContainerInstanceId::new(id),
         cluster: ClusterName::new(register.cluster),
@@ -49,6 +57,8 @@ pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistra
         registered: Resources {
             cpu_units: register.cpu_units,
             memory_mib: register.memory_mib,
+            gpus,
+            gpu_ids,
             ports,
         },
         attributes: register.attributes,
@@ -167,6 +177,10 @@ fn desired_task(
         memory_mib: content.memory_mib.unwrap_or(0),
         ephemeral_storage_gib: content.ephemeral_storage_gib.unwrap_or(0),
         containers: containers.collect(),
+        gpus: task
+            .gpus(&definition)
+            .map(|(id, container)| (id.clone(), container.clone()))
+            .collect(),
         group: task.group.clone(),
         assigned_address: task.assigned_address.map(Ipv4Addr::to_bits),
         volumes: content.volumes.iter().map(volume_to_proto).collect(),

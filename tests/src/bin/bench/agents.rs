@@ -201,6 +201,7 @@ fn register(agent: usize, tasks: u32) -> Register {
         cpu_units: 4096,
         memory_mib: tasks * MEMORY_MIB,
         reserved_ports: Vec::new(),
+        gpu_ids: Vec::new(),
         attributes: BTreeMap::from([(ANSWERS_CONTAINERS.to_owned(), String::new())]),
         network_namespace: String::new(),
     }

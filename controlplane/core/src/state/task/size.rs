@@ -19,6 +19,9 @@ pub struct Size {
     /// Only of a container.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_reservation_mib: Option<u32>,
+    /// Only of a container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gpus: Option<u32>,
 }
 
 impl TaskDefinition {
@@ -38,6 +41,7 @@ impl TaskDefinition {
                 continue;
             };
             let size = other.size;
+            container.advanced.gpus = size.gpus.or(container.advanced.gpus);
             container.cpu_units = size.cpu_units.unwrap_or(container.cpu_units);
             container.memory_mib = size.memory_mib.or(container.memory_mib);
             container.memory_reservation_mib = size
@@ -58,6 +62,20 @@ impl NewTask {
 }
 
 impl Task {
+    /// Returns the ID of each GPU of the task with the name of its container. `sized` is the result of [`Self::sized`].
+    pub fn gpus<'a>(
+        &'a self,
+        sized: &'a TaskDefinition,
+    ) -> impl Iterator<Item = (&'a String, &'a String)> {
+        let containers = sized.content.containers.iter().flat_map(|container| {
+            std::iter::repeat_n(
+                &container.name,
+                container.advanced.gpus.unwrap_or(0) as usize,
+            )
+        });
+        self.reserved.gpu_ids.iter().zip(containers)
+    }
+
     /// Returns the definition with the sizes of the task.
     #[must_use]
     pub fn sized<'a>(&self, definition: &'a TaskDefinition) -> Cow<'a, TaskDefinition> {

@@ -187,7 +187,7 @@ impl ClusterState {
         self.task_state_change(change, at)
     }
 
-    fn release(&mut self, task: &Task) {
+    pub(super) fn release(&mut self, task: &Task) {
         self.task_index.end(task);
         if let Some(instance) = self.container_instances.get_mut(&task.container_instance) {
             Arc::make_mut(instance).reserved.release(&task.reserved);

@@ -124,6 +124,9 @@ pub struct AdvancedParameters {
     pub pseudo_terminal: Option<bool>,
     pub docker_security_options: Vec<String>,
     pub disable_networking: Option<bool>,
+    /// From `resourceRequirements`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gpus: Option<u32>,
 }
 
 impl AdvancedParameters {

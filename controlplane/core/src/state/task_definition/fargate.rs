@@ -62,6 +62,7 @@ impl NewTaskDefinition {
     #[must_use]
     pub fn fits_fargate(&self) -> bool {
         self.network_mode == NetworkMode::Awsvpc
+            && self.gpus() == 0
             && self
                 .cpu_units
                 .zip(self.memory_mib)
@@ -81,6 +82,11 @@ impl NewTaskDefinition {
         }
         if self.network_mode != NetworkMode::Awsvpc {
             return refuse("Fargate only supports network mode 'awsvpc'.");
+        }
+        if self.gpus() > 0 {
+            return refuse(
+                "Fargate does not support GPUs. Remove FARGATE from 'requiresCompatibilities'.",
+            );
         }
         let Some(cpu) = self.cpu_units else {
             return refuse("Fargate requires that 'cpu' be defined at the task level.");

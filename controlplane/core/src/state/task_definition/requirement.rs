@@ -37,6 +37,23 @@ impl fmt::Display for Requirement {
     }
 }
 
+impl From<CpuArchitecture> for Requirement {
+    fn from(architecture: CpuArchitecture) -> Self {
+        Self {
+            attribute: "ecs.cpu-architecture",
+            value: Some(architecture.name()),
+        }
+    }
+}
+
+impl ContainerInstance {
+    pub(crate) fn architecture(&self) -> Option<CpuArchitecture> {
+        [CpuArchitecture::X86_64, CpuArchitecture::Arm64]
+            .into_iter()
+            .find(|architecture| Requirement::from(*architecture).met_by(self))
+    }
+}
+
 impl Requirement {
     pub(crate) fn is_task_address(&self) -> bool {
         self.attribute == TASK_ADDRESS
@@ -80,13 +97,7 @@ impl TaskDefinition {
                 asks_port || !one.advanced.is_empty()
             });
         let platform = content.runtime_platform.unwrap_or_default();
-        let architecture = platform.cpu_architecture.map(|one| Requirement {
-            attribute: "ecs.cpu-architecture",
-            value: Some(match one {
-                CpuArchitecture::X86_64 => "x86_64",
-                CpuArchitecture::Arm64 => "arm64",
-            }),
-        });
+        let architecture = platform.cpu_architecture.map(Requirement::from);
         let system = platform.operating_system_family.map(|one| Requirement {
             attribute: "ecs.os-type",
             value: Some(match one {

@@ -8,6 +8,23 @@ pub enum CpuArchitecture {
     Arm64,
 }
 
+impl CpuArchitecture {
+    /// Returns the value of the attribute `ecs.cpu-architecture`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::X86_64 => "x86_64",
+            Self::Arm64 => "arm64",
+        }
+    }
+
+    pub(crate) fn other(self) -> Self {
+        match self {
+            Self::X86_64 => Self::Arm64,
+            Self::Arm64 => Self::X86_64,
+        }
+    }
+}
+
 /// Agents run on Linux alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatingSystemFamily {

@@ -7,7 +7,7 @@ use roadstead_core::state::task_definition::{
 };
 use roadstead_proto::ecs;
 
-use super::given;
+use super::{given, gpu};
 use crate::convert::count;
 use crate::convert::number::unsigned;
 
@@ -36,6 +36,7 @@ pub(super) struct Members {
     pub(super) pseudo_terminal: Option<bool>,
     pub(super) docker_security_options: Vec<String>,
     pub(super) disable_networking: Option<bool>,
+    pub(super) resource_requirements: Vec<ecs::ResourceRequirement>,
 }
 
 pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejection> {
@@ -103,6 +104,7 @@ pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejecti
         pseudo_terminal: members.pseudo_terminal,
         docker_security_options: members.docker_security_options,
         disable_networking: members.disable_networking,
+        gpus: gpu::from_proto(&members.resource_requirements)?,
     })
 }
 
@@ -230,6 +232,7 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
         pseudo_terminal: advanced.pseudo_terminal,
         docker_security_options: advanced.docker_security_options,
         disable_networking: advanced.disable_networking,
+        resource_requirements: gpu::to_proto(advanced.gpus),
     }
 }
 

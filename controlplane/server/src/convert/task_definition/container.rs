@@ -58,6 +58,7 @@ pub(super) fn from_proto(
         pseudo_terminal,
         docker_security_options,
         disable_networking,
+        resource_requirements,
     } = container;
     let advanced = advanced::from_proto(Members {
         mount_points,
@@ -82,6 +83,7 @@ pub(super) fn from_proto(
         pseudo_terminal,
         docker_security_options,
         disable_networking,
+        resource_requirements,
     })?;
     let mappings: Result<Vec<_>, Rejection> = port_mappings
         .into_iter()
@@ -259,6 +261,7 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         pseudo_terminal,
         docker_security_options,
         disable_networking,
+        resource_requirements,
     } = advanced::to_proto(&container.advanced);
     ecs::ContainerDefinition {
         name: Some(container.name.clone()),
@@ -300,5 +303,6 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         pseudo_terminal,
         docker_security_options,
         disable_networking,
+        resource_requirements,
     }
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::scheduler::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
+use roadstead_core::state::task::TaskStateChange;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentInstruction, AgentMessage, TaskReport};
@@ -16,14 +18,13 @@ use crate::error;
 use crate::leader::Reign;
 use crate::network::{self, ViewReceiver};
 use crate::raft::log::{Endpoints, Log};
-use crate::sealing::Sealing;
 use crate::session::{agent_convert, agent_secrets};
 use crate::{actions, clock};
 
 pub(super) struct Session<L> {
     pub(super) log: Arc<L>,
     pub(super) reign: Arc<Reign>,
-    pub(super) sealing: Option<Arc<Sealing>>,
+    pub(super) secrets: Option<Arc<agent_secrets::SecretSources>>,
     pub(super) id: ContainerInstanceId,
     pub(super) instructions: mpsc::Sender<AgentInstruction>,
     pub(super) changed: Arc<Notify>,
@@ -31,6 +32,8 @@ pub(super) struct Session<L> {
     pub(super) sent: Option<(u64, Endpoints)>,
     pub(super) views: ViewReceiver,
     pub(super) has_view: bool,
+    /// Whether the host was registered without its GPUs, because an older server would drop them.
+    pub(super) withholds_gpus: bool,
 }
 
 impl<L: Log> Session<L> {
@@ -81,8 +84,8 @@ impl<L: Log> Session<L> {
             return Ok(self.sent == current);
         }
         let mut desired = agent_convert::desired_tasks(&state, &self.id, named.to_vec());
-        let complete = match &self.sealing {
-            Some(sealing) => agent_secrets::add(&mut desired, &state, sealing).await,
+        let complete = match &self.secrets {
+            Some(sources) => agent_secrets::add(&mut desired, &state, sources).await,
             None => true,
         };
         // Without a secret that there is, the next turn tries again; the agent's heartbeat brings it soon.
@@ -121,6 +124,11 @@ impl<L: Log> Session<L> {
         match message.message {
             Some(Message::Report(report)) => self.report(report).await,
             Some(Message::Heartbeat(heartbeat)) => {
+                if self.withholds_gpus && !self.log.has_member_before_format(12) {
+                    return Err(Status::aborted(
+                        "all servers now support GPUs, so the agent must register again",
+                    ));
+                }
                 if heartbeat.leaving {
                     self.reign.presence.agent_leaves(&self.id);
                 }
@@ -177,20 +185,30 @@ impl<L: Log> Session<L> {
         actions::by(author, self.write(command)).await
     }
 
+    /// Sends a task to another host if its image does not support the CPU architecture of this one.
+    async fn correct_architecture(&self, change: &TaskStateChange) {
+        let command = architecture::correction(&self.log.newest(), change, clock::now());
+        if let Some(command) = command {
+            // If the write is rejected, as it is while an older server is a member, the task fails with the agent's reason.
+            drop(self.write(command).await);
+        }
+    }
+
     async fn report(&mut self, report: TaskReport) -> Result<(), Status> {
-        let state = self.log.newest();
         let mut changes = Vec::new();
         for observed in report.tasks {
             let change = agent_convert::task_state_change(&self.id, observed)?;
-            // The agent may still name tasks that have long been over here.
-            if state
-                .tasks
-                .get(&change.task)
-                .is_some_and(|task| task.changed_by(&change))
-            {
-                changes.push(change);
+            if change.containers.iter().any(architecture::is_mismatch) {
+                Box::pin(self.correct_architecture(&change)).await;
             }
+            changes.push(change);
         }
+        let state = self.log.newest();
+        // The agent may still report tasks that stopped long ago, or that have moved to another host.
+        changes.retain(|change| {
+            let task = state.tasks.get(&change.task);
+            task.is_some_and(|task| task.container_instance == self.id && task.changed_by(change))
+        });
         // It would keep what has been replaced since, for as long as the write waits.
         drop(state);
         if changes.is_empty() {
