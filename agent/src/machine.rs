@@ -48,6 +48,7 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         network_namespace: roadstead_client::network_namespace(),
         // Each session adds the newest.
         network: None,
+        gpu_ids: Vec::new(),
     }
 }
 

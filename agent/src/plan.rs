@@ -104,7 +104,9 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
         } else if task.is_ending() {
             stop(task, settings.stop_timeout, now.monotonic, &mut plan);
         } else {
-            start(task, now, &mut plan);
+            if !awaits_gpu(task, tasks) {
+                start(task, now, &mut plan);
+            }
             probe(task, now.monotonic, &mut plan);
         }
     }
@@ -117,6 +119,20 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
     );
     plan.actions.sort();
     plan
+}
+
+/// Returns whether another task still uses one of the task's GPUs. A control plane that was restored from a backup does not know
+/// the newer tasks, and assigns their GPUs while they are stopping.
+fn awaits_gpu(task: &Task, tasks: &BTreeMap<TaskId, Task>) -> bool {
+    let is_active =
+        |container: &Container| matches!(container.phase, Phase::Launching | Phase::Running);
+    task.definition.gpus.keys().any(|gpu| {
+        tasks.values().any(|other| {
+            other.definition.id != task.definition.id
+                && other.definition.gpus.contains_key(gpu)
+                && other.containers.iter().any(is_active)
+        })
+    })
 }
 
 fn watch_and_release(task: &Task, plan: &mut Plan) {

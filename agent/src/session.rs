@@ -27,6 +27,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::cluster_registry::ClusterRegistry;
 use crate::engine::Desired;
+use crate::gpu;
 use crate::identity::{Identity, IdentityError};
 use crate::network::Network;
 use crate::records::Records;
@@ -66,6 +67,7 @@ pub(crate) struct Session {
     pub(crate) control_plane: ControlPlane,
     pub(crate) identity: Identity,
     pub(crate) register: Register,
+    pub(crate) gpus: gpu::Monitor,
     pub(crate) records: Records,
     pub(crate) volumes: Volumes,
     pub(crate) secrets: Secrets,
@@ -123,7 +125,9 @@ impl Session {
         let (send, receive) = mpsc::channel(QUEUE);
         let mut reports = self.network.as_ref().map(|network| network.views.reports());
         let network = reports.as_mut().map(|one| one.borrow_and_update().clone());
+        self.gpus.refresh().await;
         let register = Register {
+            gpu_ids: self.gpus.ids().to_vec(),
             network,
             ..self.register.clone()
         };
@@ -165,6 +169,10 @@ impl Session {
                         disk_pressure: *self.disk_pressure.borrow(),
                     };
                     say(&send, Message::Heartbeat(heartbeat)).await?;
+                    if self.gpus.refresh().await {
+                        // The next session registers the new list.
+                        return Ok(());
+                    }
                 }
                 received = instructions.message() => {
                     let instruction = received.map_err(ended)?.ok_or(SessionError::Closed)?;

@@ -13,6 +13,7 @@ const SETTINGS: Settings = Settings {
 fn image() -> Image {
     Image {
         digest: "sha256:x".into(),
+        pull_error: None,
         stop_signal: 3,
         volumes: Vec::new(),
     }
@@ -179,4 +180,30 @@ fn the_network_of_all_is_given_back_also_by_a_container_that_never_ran() {
     assert_eq!(task.attachment(0).address, address);
     task.definition.network_mode = NetworkMode::Bridge;
     assert_eq!(task.attachment(0).address, None);
+}
+
+#[test]
+fn a_task_waits_until_the_previous_user_of_its_gpu_has_stopped() {
+    let now = now();
+    let with_gpu = |id, gpu: &str| {
+        let mut task = task(id, &["web"]);
+        task.definition.gpus.insert(gpu.into(), "web".into());
+        task.pulled(vec![Ok(image())], now);
+        task
+    };
+    let launches = |old: &Task, gpu| {
+        let tasks =
+            [old.clone(), with_gpu("b2", gpu)].map(|task| (task.definition.id.clone(), task));
+        let actions = plan(&tasks.into(), SETTINGS, now).actions;
+        actions
+            .iter()
+            .any(|action| matches!(action, Action::Launch { .. }))
+    };
+    let mut old = with_gpu("a1", "GPU-a");
+    run(&mut old, 0, now);
+    old.want(Wanted::Gone, now);
+    assert!(!launches(&old, "GPU-a"));
+    assert!(launches(&old, "GPU-b"));
+    old.containers[0].phase = Phase::Stopped;
+    assert!(launches(&old, "GPU-a"));
 }

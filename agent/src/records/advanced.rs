@@ -109,6 +109,10 @@ messages! {
         value: Option<String>,
         r#type: Option<String>,
     }
+    ResourceRequirement {
+        value: Option<String>,
+        r#type: Option<String>,
+    }
     RepositoryCredentials {
         credentials_parameter: Option<String>,
     }
@@ -181,6 +185,8 @@ pub(super) struct AdvancedParameters {
     pub(super) pseudo_terminal: Option<bool>,
     pub(super) docker_security_options: Vec<String>,
     pub(super) disable_networking: Option<bool>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) resource_requirements: Vec<ResourceRequirement>,
 }
 
 impl AdvancedParameters {

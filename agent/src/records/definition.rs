@@ -127,6 +127,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
             pseudo_terminal,
             docker_security_options,
             disable_networking,
+            resource_requirements,
         } = definition;
         Self {
             name,
@@ -169,6 +170,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
                 pseudo_terminal: pseudo_terminal.written(),
                 docker_security_options: docker_security_options.written(),
                 disable_networking: disable_networking.written(),
+                resource_requirements: resource_requirements.written(),
             },
         }
     }
@@ -219,6 +221,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             pseudo_terminal,
             docker_security_options,
             disable_networking,
+            resource_requirements,
         } = advanced;
         Self {
             name,
@@ -260,6 +263,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             pseudo_terminal: pseudo_terminal.written(),
             docker_security_options: docker_security_options.written(),
             disable_networking: disable_networking.written(),
+            resource_requirements: resource_requirements.written(),
         }
     }
 }

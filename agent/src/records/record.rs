@@ -70,6 +70,8 @@ struct Definition {
     ipc_mode: Sharing,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     assigned_address: Option<Ipv4Addr>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    gpus: BTreeMap<String, String>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde wants a reference")]
@@ -122,6 +124,7 @@ impl Record {
         self.definition.pid_mode = Sharing::Own;
         self.definition.ipc_mode = Sharing::Own;
         self.definition.assigned_address = None;
+        self.definition.gpus.clear();
         self.beside = Some(beside.to_owned());
         for container in &mut self.containers {
             container.definition.forget_news();
@@ -214,6 +217,7 @@ impl From<task::Definition> for Definition {
             pid_mode,
             ipc_mode,
             assigned_address,
+            gpus,
         } = definition;
         Self {
             id,
@@ -230,6 +234,7 @@ impl From<task::Definition> for Definition {
             pid_mode,
             ipc_mode,
             assigned_address,
+            gpus,
         }
     }
 }
@@ -251,6 +256,7 @@ impl From<Definition> for task::Definition {
             pid_mode,
             ipc_mode,
             assigned_address,
+            gpus,
         } = definition;
         Self {
             id,
@@ -267,6 +273,7 @@ impl From<Definition> for task::Definition {
             pid_mode,
             ipc_mode,
             assigned_address,
+            gpus,
         }
     }
 }

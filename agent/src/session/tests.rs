@@ -10,6 +10,7 @@ fn session(directory: &std::path::Path) -> Session {
     let (desired, _) = watch::channel(None);
     let (_, report) = watch::channel(TaskReport::default());
     Session {
+        gpus: gpu::Monitor::new(Vec::new()),
         disk_pressure: watch::channel(false).1,
         control_plane: ControlPlane::new(vec!["unix:/nowhere".parse().unwrap()]),
         identity: Identity::load(directory).unwrap(),

@@ -109,6 +109,8 @@ pub struct Definition {
     pub pid_mode: Sharing,
     /// Memory and semaphores that containers share.
     pub ipc_mode: Sharing,
+    /// The ID of each GPU, with the name of the container that gets it.
+    pub gpus: BTreeMap<String, String>,
 }
 
 /// Why a task cannot be taken on.
@@ -164,6 +166,7 @@ impl Definition {
             ipc_mode,
             volume_generations,
             assigned_address,
+            gpus,
             // `Secrets::take` has them.
             secrets: _,
             secrets_error,
@@ -200,6 +203,7 @@ impl Definition {
             cpu_units: *cpu_units,
             memory_mib: *memory_mib,
             volumes: volumes.clone(),
+            gpus: gpus.clone(),
             volume_generations: volume_generations.clone(),
             pid_mode: Sharing::parse(pid_mode).unwrap_or_default(),
             ipc_mode: Sharing::parse(ipc_mode).unwrap_or_default(),
@@ -252,6 +256,8 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
         disable_networking: _,
         // The control plane heeds it.
         version_consistency: _,
+        // The control plane assigns the devices in `gpus`.
+        resource_requirements: _,
     } = definition;
     let driver = log_configuration.as_ref();
     let driver = driver.and_then(|log| log.log_driver.as_deref());

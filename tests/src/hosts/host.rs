@@ -172,7 +172,11 @@ impl Host {
         Ok(text.trim().to_owned())
     }
 
-    pub(super) fn import(&self, image: &Image) -> anyhow::Result<()> {
+    /// Imports an image into the agent's containerd.
+    ///
+    /// # Errors
+    /// Fails if `ctl image import` does.
+    pub fn import(&self, image: &Image) -> anyhow::Result<()> {
         let archive = self.directory.join("image.tar");
         fs::write(&archive, image.archive()?)?;
         let (archive, data) = (archive.display().to_string(), self.data("agent"));

@@ -275,6 +275,7 @@ mod tests {
 
     fn task() -> Definition {
         Definition {
+            gpus: [].into(),
             cpu_units: 512,
             memory_mib: 64,
             ..crate::task::fixture::task("a1", &["web"]).definition

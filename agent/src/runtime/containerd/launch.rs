@@ -33,6 +33,7 @@ use super::spec::{Ingredients, Network, Shared, spec};
 use super::tmpfs::{self, Underlay};
 use super::user::{self, User};
 use super::volume;
+use crate::gpu;
 use crate::runtime::{Cause, ContainerId, Found, Launch, RuntimeError};
 use crate::task::{NetworkMode, Sharing};
 use attempt::{Attempt, Step};
@@ -65,6 +66,9 @@ impl Containerd {
         let definition = &launch.container.definition;
         let path = self.network.path(&launch.namespace);
         let network = match launch.network_mode {
+            NetworkMode::Host if self.denies_host_network => {
+                return Err(at(Step::Network)(crate::ec2::HOST_NETWORK_DENIED.into()));
+            }
             NetworkMode::Host => Network::Host,
             NetworkMode::None => Network::None,
             NetworkMode::Bridge | NetworkMode::Awsvpc => Network::Namespace(&path),
@@ -91,6 +95,9 @@ impl Containerd {
             .map_err(|error| at(Step::Create)(error.into()))?;
         let devices =
             device::granted(definition).map_err(|error| at(Step::Create)(error.into()))?;
+        let gpus = gpu::edits_for(&self.cdi_spec_dirs, launch)
+            .await
+            .map_err(at(Step::Create))?;
         let first = match &launch.shares_with {
             Some(other) => self
                 .pid(other)
@@ -128,7 +135,10 @@ impl Containerd {
             })
         };
         let specified = |user: &User| -> Result<Any, RuntimeError> {
-            let spec = ingredients(user).map_err(|error| at(Step::Create)(error.into()))?;
+            let mut spec = ingredients(user).map_err(|error| at(Step::Create)(error.into()))?;
+            for edits in &gpus {
+                edits.apply(&mut spec);
+            }
             let value = serde_json::to_vec(&spec);
             Ok(Any {
                 type_url: SPEC_TYPE.to_owned(),

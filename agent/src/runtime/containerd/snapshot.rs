@@ -49,6 +49,17 @@ impl Client {
         self.prepare(self.request(preparation(key, parent))).await
     }
 
+    /// Prepares a layer on top of an image that lasts as long as the lease, to look at the image's files.
+    pub(super) async fn prepare_temporary(
+        &self,
+        lease: &Lease,
+        parent: &str,
+    ) -> Result<Vec<Mount>, ContainerdError> {
+        let key = format!("inspect-{:016x}", rand::random::<u64>());
+        self.prepare(Self::leased(self.request(preparation(&key, parent)), lease))
+            .await
+    }
+
     /// Returns how to mount the writable layer of a container that has one.
     pub(super) async fn rootfs(&self, key: &str) -> Result<Vec<Mount>, ContainerdError> {
         let request = MountsRequest {

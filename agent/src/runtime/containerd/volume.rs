@@ -129,7 +129,7 @@ async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), V
 }
 
 /// Works on a thread of its own: on a file system whose server is away that may take for ever.
-async fn apart<T: Send + 'static>(
+pub(super) async fn apart<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
 ) -> Result<T, VolumeError> {
@@ -234,7 +234,7 @@ fn open_directory(root: &fs::File, path: &str) -> Result<OwnedFd, Errno> {
 
 /// Mounts an image's files read-only where only this thread sees them, and opens their root. The thread moves to a
 /// new mount namespace, so call this only through [`apart`].
-fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File> {
+pub(super) fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     let none: Option<&str> = None;
     mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none)?;

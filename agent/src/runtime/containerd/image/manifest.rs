@@ -3,23 +3,11 @@
 use std::collections::HashMap;
 
 use containerd_client::types;
-use oci_client::manifest::{
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE,
-    OCI_IMAGE_MEDIA_TYPE,
-};
 use oci_spec::image::{Arch, Descriptor, ImageIndex, ImageManifest, MediaType, Os, Platform};
 use sha2::{Digest, Sha256};
 
 use super::super::snapshot::SNAPSHOTTER;
 use super::ImageError;
-
-/// What a registry is asked for, best first.
-pub(super) const ACCEPTED: [&str; 4] = [
-    OCI_IMAGE_MEDIA_TYPE,
-    OCI_IMAGE_INDEX_MEDIA_TYPE,
-    IMAGE_MANIFEST_MEDIA_TYPE,
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE,
-];
 
 /// What a name may lead to.
 #[derive(Debug)]
@@ -78,7 +66,29 @@ pub(super) fn for_this_machine(index: &ImageIndex) -> Result<&Descriptor, ImageE
         .iter()
         .find(|manifest| manifest.platform().as_ref().is_some_and(fits))
         .or_else(|| manifests.iter().find(|one| one.platform().is_none()))
-        .ok_or_else(|| ImageError::Platform(format!("linux/{architecture}")))
+        .ok_or_else(|| {
+            let platforms = manifests
+                .iter()
+                .filter_map(|manifest| manifest.platform().as_ref());
+            wrong_platform(platforms.map(|platform| (platform.os(), platform.architecture())))
+        })
+}
+
+/// The control plane recognises this error by the text "image has no manifest for linux/", and tries a host of another architecture.
+pub(crate) fn wrong_platform<'a>(
+    supported: impl Iterator<Item = (&'a Os, &'a Arch)>,
+) -> ImageError {
+    let mut supported: Vec<_> = supported
+        .map(|(os, architecture)| format!("{os}/{architecture}"))
+        // Attestations are listed with this platform.
+        .filter(|platform| platform != "unknown/unknown")
+        .collect();
+    supported.dedup();
+    let host = format!("linux/{}", Arch::default());
+    ImageError::Platform(format!(
+        "{host}: it supports [{}]. Build it for {host}, or run it on a host that it supports",
+        supported.join(", ")
+    ))
 }
 
 /// Returns the labels that keep configuration and layers while the manifest is there.
@@ -133,6 +143,7 @@ pub(super) fn digest_of(hash: Sha256) -> String {
 
 #[cfg(test)]
 mod tests {
+    use oci_client::manifest::OCI_IMAGE_MEDIA_TYPE;
     use serde_json::{Value, json};
 
     use super::*;
@@ -181,6 +192,20 @@ mod tests {
         let pointer = to_containerd(&pointer(&manifest, json.as_bytes()));
         assert_eq!(pointer.media_type, OCI_IMAGE_MEDIA_TYPE);
         assert_eq!(pointer.digest, digest(json.as_bytes()));
+    }
+
+    #[test]
+    fn an_index_for_other_machines_names_its_platforms() {
+        let mut manifest = descriptor("1");
+        manifest["platform"] = json!({"os": "linux", "architecture": "s390x"});
+        let index =
+            serde_json::from_value(json!({"schemaVersion": 2, "manifests": [manifest]})).unwrap();
+        let error = for_this_machine(&index).unwrap_err().to_string();
+        assert!(
+            error.starts_with("image has no manifest for linux/")
+                && error.contains("[linux/s390x]"),
+            "{error}"
+        );
     }
 
     fn digest_with(digit: &str) -> String {
