@@ -64,21 +64,30 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
 
 /// Returns one task with its containers, and why it stopped if it did.
 pub(crate) fn task(task: &Task) -> String {
-    let head = fields([
-        ("Task", short(task.task_arn.as_ref())),
-        ("Task definition", short(task.task_definition_arn.as_ref())),
-        ("Group", text(task.group.as_ref())),
-        ("Last status", text(task.last_status.as_ref())),
-        ("Desired status", text(task.desired_status.as_ref())),
-        ("Health", text(task.health_status.as_ref())),
-        ("Instance", short(task.container_instance_arn.as_ref())),
-        ("Address", address(task)),
-        ("Created", time(task.created_at)),
-        ("Started", time(task.started_at)),
-        ("Stopped", time(task.stopped_at)),
-        ("Stop code", text(task.stop_code.as_ref())),
-        ("Stopped reason", text(stop_reason(task).as_ref())),
-    ]);
+    let gpus = Vec::from_iter(task.containers.iter().flat_map(|container| {
+        let ids = container.gpu_ids.iter();
+        ids.map(|id| format!("{id} ({})", container.name()))
+    }));
+    let gpus = (!gpus.is_empty()).then(|| ("GPUs", joined(&gpus)));
+    let head = fields(
+        [
+            ("Task", short(task.task_arn.as_ref())),
+            ("Task definition", short(task.task_definition_arn.as_ref())),
+            ("Group", text(task.group.as_ref())),
+            ("Last status", text(task.last_status.as_ref())),
+            ("Desired status", text(task.desired_status.as_ref())),
+            ("Health", text(task.health_status.as_ref())),
+            ("Instance", short(task.container_instance_arn.as_ref())),
+            ("Address", address(task)),
+            ("Created", time(task.created_at)),
+            ("Started", time(task.started_at)),
+            ("Stopped", time(task.stopped_at)),
+            ("Stop code", text(task.stop_code.as_ref())),
+            ("Stopped reason", text(stop_reason(task).as_ref())),
+        ]
+        .into_iter()
+        .chain(gpus),
+    );
     let rows = task.containers.iter().map(|container| {
         [
             text(container.name.as_ref()),

@@ -33,6 +33,7 @@ pub(crate) fn task_definition(definition: &TaskDefinition, tags: &[Tag]) -> Stri
     let sometimes = [
         ("Requires", joined(&definition.requires_compatibilities)),
         ("Platform", joined(&platform(definition))),
+        ("GPUs", joined(&gpus(definition))),
         ("Task role", short(definition.task_role_arn.as_ref())),
         (
             "Execution role",
@@ -84,6 +85,17 @@ fn containers(definition: &TaskDefinition) -> String {
             [name, image, cpu, memory, ports, essential, log]
         }),
     )
+}
+
+fn gpus(definition: &TaskDefinition) -> Vec<String> {
+    let counts = definition
+        .container_definitions
+        .iter()
+        .filter_map(|container| {
+            let gpus = container.resource_requirements.first()?;
+            Some(format!("{} ({})", gpus.value(), container.name()))
+        });
+    counts.collect()
 }
 
 fn platform(definition: &TaskDefinition) -> Vec<String> {

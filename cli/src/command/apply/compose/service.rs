@@ -1,6 +1,7 @@
 //! One service of a Compose file.
 
 mod deploy;
+mod gpu;
 
 use std::collections::BTreeMap;
 
@@ -205,7 +206,8 @@ impl Service<'_> {
                 self.linux.shared_memory_size = self.amount(member, value, mebibytes, "64m");
             }
             "init" => self.linux.init_process_enabled = flag(value),
-            "devices" => self.linux.devices = linux::devices(value),
+            "devices" => self.devices(value),
+            "gpus" => self.gpus(value),
             "cap_add" => self.capabilities().add = texts(value),
             "cap_drop" => self.capabilities().drop = texts(value),
             "privileged" => self.container.privileged = flag(value),

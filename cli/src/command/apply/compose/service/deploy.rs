@@ -149,6 +149,7 @@ impl Service<'_> {
                         let reservation = self.amount(&member, value, mebibytes, "64m");
                         self.container.memory_reservation = reservation;
                     }
+                    ("reservations", "devices") => self.device_reservations(&member, value),
                     ("limits" | "reservations", "cpus") => {
                         self.container.cpu = self.amount(&member, value, cpu_units, "0.5");
                     }
@@ -199,8 +200,11 @@ impl Service<'_> {
         // A daemon never has two tasks on a host.
         if self.starts_first && !is_daemon {
             self.replace(100, 200);
-        } else if self.keeps_files || (self.writes_to_host && is_single) {
-            // As Compose itself does.
+        } else if self.keeps_files
+            || (self.writes_to_host && is_single)
+            || (self.gpu_count() > 0 && is_single)
+        {
+            // As Compose itself does. A second task might also find no free GPU.
             self.replace(0, 100);
         }
         if self.writes_to_host && is_single {
