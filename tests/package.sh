@@ -1,6 +1,6 @@
 #!/bin/bash
 # The package as a newcomer gets it: installed by apt in a Debian without Rust and without this checkout, where `ctl demo`
-# shows its rollout and leaves nothing behind.
+# shows its rollout and leaves nothing behind. tests/package/rpm.sh checks the rpm.
 #
 #   tests/package.sh DIRECTORY     DIRECTORY has ctl, load and sample-service
 #
@@ -16,7 +16,8 @@ cd "$(dirname "$0")/.."
 if [ -z "${ROADSTEAD_PACKAGE_ROOT-}" ]; then
     work=$(mktemp -d /var/tmp/roadstead-package.XXXXXX)
     trap 'rm -rf --one-file-system "$work"' EXIT
-    DPKG_DEB_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
+    DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
+    tests/package/rpm.sh "$work"/packages/*.rpm "$work/rpm"
     package=$(echo "$work"/packages/*.deb)
     # apt itself finds what the package depends on.
     mmdebstrap --quiet --variant=apt --include=mount --customize-hook="copy-in $package /tmp" \
@@ -45,6 +46,7 @@ exec /usr/bin/env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/
         echo "package.sh: that Debian has a toolchain, so it proves nothing" >&2
         exit 1
     fi
+    test -s /etc/ssl/certs/ca-certificates.crt
     ctl demo
     ctl demo down
     roadstead-provision --help >/dev/null

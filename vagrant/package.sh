@@ -1,52 +1,72 @@
 #!/bin/bash
-# Makes the packages by which hosts get Roadstead without a checkout: a .deb, and the same files as a static tarball.
+# Makes the packages by which hosts get Roadstead without a checkout: a .deb, an .rpm and a tarball.
 #
 #   vagrant/package.sh DIRECTORY OUTPUT     DIRECTORY: has ctl, load and sample-service; OUTPUT: gets the packages
 #
-# Both have bin/ctl with its manual pages and completions, and in lib/roadstead the provisioning script with its units, and
+# All have bin/ctl with its manual pages and completions, and in lib/roadstead the provisioning script with its units, and
 # what `ctl demo` needs. Nothing starts by itself: provision.sh makes a host run roles.
+#
+# The packages have the architecture of the binaries. For another architecture than this machine's, set HOST_CTL to a native build of
+# the same commit, which generates the manual pages and completions.
 set -euo pipefail
 
 [ $# -eq 2 ] || { echo "usage: $0 DIRECTORY OUTPUT" >&2; exit 2; }
 binaries=$(realpath "$1")
+host_ctl=$(realpath "${HOST_CTL:-$binaries/ctl}")
 mkdir -p "$2"
 output=$(realpath "$2")
 cd "$(dirname "$0")/.."
 umask 022
 
-version=$("$binaries/ctl" --version | cut -d' ' -f2)
+fail() { echo "package.sh: $*" >&2; exit 1; }
+
+# Reads e_machine from the ELF header.
+machine_of() {
+    case $(od --address-radix=n --format=x1 --read-bytes=20 "$1" | tr -d ' \n') in
+        7f454c46*3e00) echo x86_64 ;;
+        7f454c46*b700) echo aarch64 ;;
+        *) fail "$1 is not a Linux binary for x86_64 or aarch64" ;;
+    esac
+}
+
+machine=$(machine_of "$binaries/ctl")
+for name in load sample-service; do
+    [ "$(machine_of "$binaries/$name")" = "$machine" ] || fail "$name is not built for $machine, as ctl is"
+done
+strip='strip'
+[ "$machine" = "$(uname -m)" ] || strip=$machine-linux-gnu-strip
+command -v "$strip" >/dev/null || fail "$strip is missing: install binutils-${machine/_/-}-linux-gnu"
+command -v rpmbuild >/dev/null || fail "rpmbuild is missing: install rpm"
+
+version=$("$host_ctl" --version | cut -d' ' -f2) || fail "$host_ctl does not run here: set HOST_CTL to a native build of ctl"
 # A package replaces another one only if its version is newer: between releases the commit's time makes it so.
 built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || true)
 version=$version${built:++$built}
-machine=$(uname -m)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/roadstead-$version
 share=$root/share
 
-rm -f "$output"/roadstead[_-]*
+architecture=amd64
+[ "$machine" != aarch64 ] || architecture=arm64
+rm -f "$output"/roadstead[_-]*{"$machine","$architecture"}.*
 mkdir -p "$root"/{bin,lib/roadstead/units} "$share"/{man/man1,doc/roadstead,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
 install "$binaries/ctl" "$root/bin/ctl"
 install "$binaries"/{load,sample-service} tests/demo.sh tests/demo-down.sh vagrant/provision.sh "$root/lib/roadstead/"
-strip --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
+"$strip" --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
 install --mode 0644 vagrant/units/*.service "$root/lib/roadstead/units/"
 install --mode 0644 README.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md "$share/doc/roadstead/"
 cp --recursive --no-preserve=mode docs "$share/doc/roadstead/"
 install -D --mode 0644 --target-directory "$share/doc/roadstead/console" controlplane/console/web/vendor/LICENSES.txt
-"$binaries/ctl" man-pages "$share/man/man1"
-"$binaries/ctl" completions bash >"$share/bash-completion/completions/ctl"
-"$binaries/ctl" completions zsh >"$share/zsh/vendor-completions/_ctl"
-"$binaries/ctl" completions fish >"$share/fish/vendor_completions.d/ctl.fish"
+"$host_ctl" man-pages "$share/man/man1"
+"$host_ctl" completions bash >"$share/bash-completion/completions/ctl"
+"$host_ctl" completions zsh >"$share/zsh/vendor-completions/_ctl"
+"$host_ctl" completions fish >"$share/fish/vendor_completions.d/ctl.fish"
 
 install --mode 0644 LICENSE "$share/doc/roadstead/LICENSE"
 tar --create --gzip --directory "$work" --owner 0 --group 0 --file "$output/roadstead-$version-$machine.tar.gz" "roadstead-$version"
 
 deb=$work/deb
-case $machine in
-    x86_64) architecture=amd64 ;;
-    aarch64) architecture=arm64 ;;
-    *) architecture=$machine ;;
-esac
 mkdir -p "$deb/DEBIAN" "$deb/usr/sbin"
 cp --archive "$root"/{bin,lib,share} "$deb/usr/"
 gzip --best --no-name "$deb"/usr/share/man/man1/*
@@ -60,7 +80,7 @@ Maintainer: The Roadstead authors <roadstead@roadstead.invalid>
 Section: admin
 Priority: optional
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$deb/usr" | cut -f1)
-Depends: containerd | containerd.io, nftables
+Depends: containerd | containerd.io, nftables, ca-certificates
 Suggests: wireguard-tools, wireguard-go
 Description: Amazon ECS on hosts of your own
  One static binary, ctl, with three roles: a control plane that agrees by raft, an agent that runs containers through
@@ -81,4 +101,44 @@ fi
 SHELL
 chmod 0755 "$deb/DEBIAN/prerm"
 dpkg-deb --root-owner-group -Zgzip --build "$deb" "$output/roadstead_${version}_$architecture.deb" >/dev/null
+
+# The rpm has the deb's files and removal check. Docker's containerd.io provides containerd.
+mv "$deb/usr/share/zsh"/{vendor-completions,site-functions}
+cat >"$work/roadstead.spec" <<TEXT
+Name: roadstead
+Version: ${version//-/\~}
+Release: 1
+Summary: Amazon ECS on hosts of your own
+License: $(sed -n 's/^license = "\(.*\)"/\1/p' Cargo.toml)
+AutoReqProv: no
+Requires: containerd, nftables, ca-certificates, bash, diffutils, gawk, shadow-utils, util-linux
+Suggests: wireguard-tools
+
+%description
+$(sed -n 's/^ //p' "$deb/DEBIAN/control")
+
+%install
+mkdir -p "%{buildroot}"
+cp --archive --link "$deb/usr" "%{buildroot}/"
+
+%preun
+# The argument is the number of versions that remain installed.
+[ "\$1" != 0 ] || set -- remove
+$(tail -n +2 "$deb/DEBIAN/prerm")
+
+%files
+%defattr(-,root,root,-)
+/usr/bin/ctl
+/usr/sbin/roadstead-provision
+/usr/lib/roadstead
+/usr/share/bash-completion/completions/ctl
+/usr/share/fish/vendor_completions.d/ctl.fish
+/usr/share/zsh/site-functions/_ctl
+%doc /usr/share/doc/roadstead
+%doc /usr/share/man/man1/*
+TEXT
+rpmbuild -bb --quiet --target "$machine-linux" --define "_topdir $work/rpm" --define "_dbpath $work/rpm/db" --define "_rpmdir $output" \
+    --define '_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' --define '_build_id_links none' \
+    --define '__os_install_post %{nil}' --define 'debug_package %{nil}' --define '_buildhost localhost' \
+    --define "_binary_payload w${RPM_COMPRESSOR_LEVEL:-9}.zstdio" "$work/roadstead.spec" >/dev/null
 ls -l --human-readable "$output"/roadstead?"$version"*
