@@ -256,7 +256,13 @@ add_box
 if boots_by_kvm; then export ROADSTEAD_KVM=yes; fi
 
 say "vagrant up: three machines${ROADSTEAD_KVM:+ by KVM}"
-machines up --no-tty
+machines up --no-tty --provision-with shell
+
+say "One command makes them a cluster, and another adds a load balancer"
+export ROADSTEAD_CONTEXT=$run/bootstrap.toml
+"$run/ctl" cluster bootstrap --ssh-config "$run/ssh" --timeout 10m --load-balancer s1 "${hosts[@]}"
+"$run/ctl" host add --ssh-config "$run/ssh" --timeout 10m --role load-balancer s3
+unset ROADSTEAD_CONTEXT
 
 if [ "${1-}" = keep ]; then
     say "They stay until this is interrupted; \`tests/vagrant.sh $binaries STEP\` runs a step"

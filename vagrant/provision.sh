@@ -29,6 +29,7 @@ Options:
                        are there when it joins, and learns of others only while it runs
   --token ROLE=FILE    file with the token for that ROLE, as `ctl token create` prints it; `-` is standard input.
                        A host with a server of its own needs none for agent and lb
+  --cluster NAME       the cluster that a new agent joins [default: default]
   --patience SECONDS   how long a role may take until it is well [default: 120]
   --remove             stop the roles and delete what they have on this host; an agent's containers end.
                        Drain the host first, and take a server out with `ctl server delete`
@@ -50,10 +51,17 @@ if [[ $own_folder == */lib/roadstead ]]; then
     binary=$(realpath "$own_folder/../../bin")/ctl packaged=yes
 fi
 readonly own_folder binary packaged
+# `ctl host add` leaves a copy of this script here. A package that is installed later takes precedence.
+readonly uploads=/usr/local/share/roadstead
+if [ "$own_folder" = $uploads ] && [ -x /usr/lib/roadstead/provision.sh ]; then
+    exec /usr/lib/roadstead/provision.sh "$@"
+fi
 readonly settings=/etc/roadstead
 readonly data=/var/lib/roadstead
 readonly logs=/var/log/roadstead
 readonly socket=$data/server/server.sock
+# Exists from the creation of a control plane until it has its default cluster.
+readonly needs_cluster=$data/needs-default-cluster
 readonly units=/etc/systemd/system
 readonly policy=/usr/sbin/policy-rc.d
 readonly own_units=$own_folder/units
@@ -76,7 +84,7 @@ wrong() {
 
 # ---- what is asked for --------------------------------------------------------------------------------------------
 
-new_binary='' address='' first='' server='' servers='' patience=120 remove='' with_volumes=''
+new_binary='' address='' first='' server='' servers='' cluster='' patience=120 remove='' with_volumes=''
 declare -A token=() asked=()
 
 read_arguments() {
@@ -92,7 +100,7 @@ read_arguments() {
             --first) first=yes ;;
             --remove) remove=yes ;;
             --with-volumes) with_volumes=--with-volumes ;;
-            --binary | --address | --join | --servers | --token | --patience)
+            --binary | --address | --join | --servers | --cluster | --token | --patience)
                 [ $# -gt 0 ] || wrong "$option needs a value"
                 take "$option" "$1"
                 shift
@@ -109,6 +117,10 @@ take() {
         --address) address=$2 ;;
         --join) server=$2 ;;
         --servers) servers=$2 ;;
+        --cluster)
+            [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: a name has up to 255 letters, digits, hyphens or underscores"
+            cluster=$2
+            ;;
         --patience)
             [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--patience: $2 is no number of seconds"
             patience=$2
@@ -128,7 +140,7 @@ check_arguments() {
     [ "$(id -u)" = 0 ] || fail "only root can install units; run it with sudo"
     [ -d /run/systemd/system ] || fail "systemd does not run here, and the roles are its units"
     if [ -n "$remove" ]; then
-        [ -z "$new_binary$address$first$server$servers${token[*]-}" ] || wrong "--remove goes with roles alone"
+        [ -z "$new_binary$address$first$server$servers$cluster${token[*]-}" ] || wrong "--remove goes with roles alone"
         return
     fi
     [ -z "$with_volumes" ] || wrong "--with-volumes goes with --remove agent"
@@ -160,6 +172,17 @@ check_arguments() {
     [ -z "$first" ] || ! has_joined server || is_first ||
         wrong "--first: this host's server has joined another control plane already; $data/server/joined.toml says which"
     check_address
+    check_cluster
+}
+
+check_cluster() {
+    local file=$settings/agent.toml current
+    [ -n "$cluster" ] || return 0
+    [ -n "${asked[agent]-}" ] || wrong "--cluster applies only to the role agent"
+    [ -e $file ] || return 0
+    current=$(sed -n 's/^cluster *= *"\([^"]*\)".*/\1/p' $file)
+    [ "${current:-default}" = "$cluster" ] ||
+        wrong "--cluster: $file selects the cluster ${current:-default}; remove the agent first, or omit --cluster"
 }
 
 # A new role needs a way into the control plane.
@@ -232,14 +255,27 @@ operator() {
 
 # ---- packages -----------------------------------------------------------------------------------------------------
 
+has_trust_store() { [ -s /etc/ssl/certs/ca-certificates.crt ] || [ -s /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem ]; }
+
+# Fedora and Amazon Linux have containerd. RHEL and its rebuilds need containerd.io from Docker's repository, which provides both
+# containerd and runc.
+install_with_dnf() {
+    dnf --quiet --assumeyes --setopt=install_weak_deps=False install "$@" >/dev/null ||
+        fail "dnf cannot install $*: enable a repository that has them (on RHEL, Docker's has containerd), then run this again"
+}
+
 install_packages() {
     local missing=() command
     local -A package=([containerd]=containerd [runc]=runc [nft]=nftables)
     for command in containerd runc nft; do
-        command -v $command >/dev/null || missing+=("${package[$command]}")
+        [ -z "${asked[agent]-}" ] || command -v $command >/dev/null || missing+=("${package[$command]}")
     done
+    # Other distributions keep their certificates elsewhere.
+    if ! has_trust_store && command -v apt-get dnf >/dev/null; then
+        missing+=(ca-certificates)
+    fi
     [ ${#missing[@]} -gt 0 ] || return 0
-    say "installing ${missing[*]}: the agent needs them"
+    say "installing ${missing[*]}"
     if command -v apt-get >/dev/null; then
         # Nothing that comes with them shall start, now or at the next boot: the agent starts a containerd of its own.
         local ours=''
@@ -257,8 +293,7 @@ install_packages() {
             trap - EXIT
         }
     elif command -v dnf >/dev/null; then
-        dnf --quiet --assumeyes install "${missing[@]}" ||
-            fail "dnf cannot install ${missing[*]}: install them from where you have them, then run this again"
+        install_with_dnf "${missing[@]}"
     else
         fail "no apt-get and no dnf here: install ${missing[*]}, then run this again"
     fi
@@ -267,7 +302,7 @@ install_packages() {
             systemctl --quiet disable --now "${package[$command]}.service" 2>/dev/null || true
     done
     for command in containerd runc nft; do
-        command -v $command >/dev/null ||
+        [ -z "${asked[agent]-}" ] || command -v $command >/dev/null ||
             fail "${package[$command]} is installed and $command is still missing: install a $command, then run this again"
     done
     changed "installed ${missing[*]}"
@@ -341,6 +376,7 @@ write_settings() {
             echo "# Take effect with: systemctl restart $(unit_of "$role")"
         fi
         [ "$role" != agent ] || printf '\n# Where others reach the ports of tasks.\naddress = "%s"\n' "$(agent_address)"
+        [ "$role" != agent ] || [ -z "$cluster" ] || printf '\ncluster = "%s"\n' "$cluster"
         [ "$role" != server ] || printf '\n# Where the AWS CLI, Terraform and the SDKs on this host reach it.\naws_bind = "127.0.0.1:7480"\n'
         [ "$role" = server ] || [ -z "$servers" ] || printf '\nendpoints = [%s]\n' "$(endpoints)"
     } | put "$file" 0644
@@ -373,7 +409,10 @@ join_control_plane() {
     local role=$1 part command
     has_joined "$role" && return
     part=$(part_of "$role")
+    # An interrupted join can leave a certificate for a server that has never run.
+    [ "$role" != server ] || [ -e $data/server/log.redb ] || rm -rf $data/server/tls
     if [ "$role" = server ] && [ -n "$first" ]; then
+        touch $needs_cluster
         as_user "$(user_of server)" "$binary" controlplane init --address "$address" --data-dir $data/server
         changed "this host has the first server of a new control plane"
         return
@@ -498,6 +537,7 @@ bring_up() {
 # deleted by somebody: only the run that makes the control plane makes it.
 make_default_cluster() {
     operator cluster create default >/dev/null
+    rm $needs_cluster
     changed "made cluster default"
 }
 
@@ -521,6 +561,7 @@ remove_role() {
         rm -rf "${data:?}/$role"
         changed "deleted $data/$role"
     fi
+    [ "$role" != server ] || rm -f $needs_cluster
     # Only the unit of the load balancer makes it.
     if [ "$role" = lb ] && [ -e $logs ]; then
         rm -rf $logs
@@ -549,6 +590,7 @@ remove_rest() {
     for role in server agent lb; do
         [ ! -e "$units/$(unit_of $role).service" ] || return 0
     done
+    [ ! -d $uploads ] || rm -rf $uploads /usr/local/sbin/roadstead-provision
     rmdir --ignore-fail-on-non-empty $settings $data 2>/dev/null || true
     [ ! -e "$binary" ] || [ -n "$packaged" ] || {
         rm -f "$binary"
@@ -560,7 +602,8 @@ remove_rest() {
 
 provision() {
     local role
-    [ -z "${asked[agent]-}" ] || install_packages
+    # Standard input may hold a token, which a package manager would consume.
+    install_packages </dev/null
     install_binary
     for role in server agent lb; do
         [ -n "${asked[$role]-}" ] || continue
@@ -572,13 +615,11 @@ provision() {
     [ -z "$reload" ] || systemctl daemon-reload
     for role in server agent lb; do
         [ -n "${asked[$role]-}" ] || continue
-        local new=''
-        has_joined "$role" || new=yes
         join_control_plane "$role"
         bring_up "$role"
         if [ "$role" = server ]; then
             write_context
-            [ -z "$new" ] || [ -z "$first" ] || make_default_cluster
+            [ ! -e $needs_cluster ] || make_default_cluster
         fi
     done
     remove_old_binary
@@ -591,6 +632,9 @@ provision() {
 
 read_arguments "$@"
 check_arguments
+# A run whose SSH connection broke may still be working.
+exec 9>/run/provision-roadstead.lock
+flock --wait 600 9 || fail "another run of this script has not finished; wait for it, then run this again"
 if [ -n "$remove" ]; then
     for role in lb agent server; do
         [ -z "${asked[$role]-}" ] || remove_role $role

@@ -8,7 +8,7 @@ use roadstead_client::proto::ecs::{
     SetBorrowsHostsRequest, SetDefaultStrategyRequest,
 };
 
-use super::{placement, show_found};
+use super::{host, placement, show_found};
 use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
@@ -18,6 +18,16 @@ const AT_ONCE: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Install a new control plane and cluster on hosts over SSH, and log in to it.
+    ///
+    /// Every host runs an agent. The first three also run a server and a load balancer.
+    ///
+    /// Checks all hosts before it changes any. If a step fails, run the same command again to continue.
+    #[command(after_help = "\
+Examples:
+  ctl cluster bootstrap admin@10.0.0.11 admin@10.0.0.12 admin@10.0.0.13
+  ctl cluster bootstrap web-1 --address web-1=10.0.0.11 --dry-run")]
+    Bootstrap(Box<host::bootstrap::Args>),
     /// Create a cluster.
     ///
     /// Until a host joins it, the cluster runs its tasks on the hosts of the host pool.
@@ -70,6 +80,7 @@ Examples:
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
+        Command::Bootstrap(_) => unreachable!("a bootstrap runs without a connection"),
         Command::Create { name } => {
             let request = CreateClusterRequest {
                 cluster_name: Some(name),

@@ -103,7 +103,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
 }
 
 /// Returns the servers, for people.
-fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Error> {
+pub(super) fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Error> {
     joined
         .credentials
         .save(&context::credentials_directory(path))
