@@ -2,7 +2,6 @@
 //!
 //! `aws` → `snapshot` → `convert` (pure) → `secrets` and `images` (on request) → `yaml`
 
-mod aws;
 mod convert;
 mod images;
 mod secrets;
@@ -14,6 +13,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
+use roadstead_aws::{Client as Aws, Settings, camel_case};
 use serde_json::{Value as Json, json};
 
 use crate::args::Globals;
@@ -24,7 +24,6 @@ use crate::output::arn::last_part;
 use crate::output::terminal::plain;
 use crate::output::{self, Format};
 use crate::runtime;
-use aws::{Aws, Settings};
 use convert::Project;
 
 /// The size limit of `ctl apply`.
@@ -129,13 +128,7 @@ pub(crate) fn run(
         )
         .into());
     }
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let settings = Settings::load(
-        flags.profile.clone(),
-        globals.region.clone(),
-        flags.source_endpoint.clone(),
-        &variable,
-    )?;
+    let aws = source(flags, globals)?;
     runtime::block_on(Box::pin(async {
         let mut destination = None;
         if flags.copy_images || flags.copy_secrets {
@@ -145,7 +138,6 @@ pub(crate) fn run(
             Box::pin(super::cluster::describe(&connection, Vec::new())).await?;
             destination = Some(connection);
         }
-        let aws = Aws::new(settings)?;
         let snapshot = Box::pin(snapshot::read(&aws, &flags.source)).await?;
         let mut report = Report::default();
         let mut project =
@@ -256,10 +248,21 @@ fn items(value: &Json) -> &[Json] {
     }
 }
 
-fn camel_case(name: &str) -> String {
-    let mut name = name.to_owned();
-    if let Some(first) = name.get_mut(..1) {
-        first.make_ascii_lowercase();
+/// Returns a client for the source. The environment may point to the destination, so --profile replaces it.
+fn source(flags: &Ecs, globals: &Globals) -> anyhow::Result<Aws> {
+    let mut settings = Settings::from_environment(None);
+    if let Some(profile) = &flags.profile {
+        settings = settings.with_profile(profile);
     }
-    name
+    if let Some(endpoint) = &flags.source_endpoint {
+        settings = settings.with_endpoint(endpoint);
+    }
+    anyhow::ensure!(
+        settings.static_credentials()?.is_some(),
+        "no AWS access key found; use --profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+    );
+    let Some(region) = globals.region.clone().or(settings.region()?) else {
+        anyhow::bail!("no AWS region is set; use --region");
+    };
+    Ok(Aws::new(settings).in_region(&region))
 }

@@ -7,10 +7,11 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
+use roadstead_aws::api::ECR;
+use roadstead_aws::{Client as Aws, http, sha256};
 use roadstead_client::proto::console::{GetRegistryLoginRequest, PutRepositoryRequest};
 use serde_json::{Value as Json, json};
 
-use super::aws::{self, Aws, ECR, Settings};
 use super::convert::Project;
 use super::{Report, created, items, progress, text};
 use crate::command::registry::client;
@@ -70,20 +71,24 @@ async fn copy(
 ) -> Result<Option<String>> {
     let response = aws.call(ECR, "GetAuthorizationToken", &json!({})).await?;
     let authorization = &response["authorizationData"][0];
-    let registry = Settings::parse_endpoint(text(&authorization["proxyEndpoint"]))?;
+    let registry = http::parse_endpoint(text(&authorization["proxyEndpoint"]))?;
     let Some(path) = image.strip_prefix(&format!("{}/", registry.authority())) else {
         return Ok(None);
     };
     progress(&format!("copying image {image}"));
     let (name, reference) = split(path);
     let source = Repository {
-        http: aws.settings.client()?.read_timeout(aws::TIMEOUT).build()?,
+        http: aws
+            .settings()
+            .http_client(&registry)?
+            .read_timeout(http::TIMEOUT)
+            .build()?,
         url: registry.join(&format!("/v2/{name}/"))?,
         token: text(&authorization["authorizationToken"]).to_owned(),
     };
     let manifest = source.manifest(reference).await?;
     let (address, destination) = Box::pin(create_repository(connection, name)).await?;
-    let digest = format!("sha256:{}", aws::sha256(&manifest.content));
+    let digest = format!("sha256:{}", sha256(&manifest.content));
     // Moving a tag could change the image of a running service.
     let has_conflict = destination.has(&format!("manifests/{reference}")).await?
         && destination.manifest(reference).await?.content != manifest.content;
@@ -132,7 +137,7 @@ async fn create_repository(connection: &Connection, name: &str) -> Result<(Strin
     // A registry with its own domain can have a public certificate, so the system's authorities stay trusted.
     let authority = reqwest::Certificate::from_pem_bundle(login.authority().as_bytes())?;
     let repository = Repository {
-        http: aws::client(None)?
+        http: http::client(None)?
             .tls_certs_merge(authority)
             .no_proxy()
             .build()?,
@@ -235,7 +240,7 @@ impl Repository {
             .context("the manifest has no media type")?
             .to_str()?
             .to_owned();
-        let content = String::from_utf8(aws::read_body(response).await?)?;
+        let content = String::from_utf8(http::read_body(response).await?)?;
         Ok(Manifest {
             media_type,
             content,
@@ -251,7 +256,7 @@ async fn send(request: RequestBuilder) -> Result<Response> {
         return Ok(response);
     }
     let host = response.url().authority().to_owned();
-    let body: Json = serde_json::from_slice(&aws::read_body(response).await?).unwrap_or_default();
+    let body: Json = serde_json::from_slice(&http::read_body(response).await?).unwrap_or_default();
     bail!(
         "{host} returned {status}: {:.500}",
         text(&body["errors"][0]["message"])

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use roadstead_aws::Client as Aws;
+use roadstead_aws::api::{SECRETS, SSM};
 use roadstead_client::proto::secretsmanager::CreateSecretRequest;
 use roadstead_client::proto::ssm::PutParameterRequest;
 use serde_json::{Value as Json, json};
 
-use super::aws::{Aws, SECRETS, SSM};
 use super::convert::Project;
 use super::{Report, created, progress};
 use crate::connection::Connection;
@@ -100,7 +101,7 @@ async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
             // A plain name can also refer to a secret.
             Err(error)
                 if !id.starts_with("arn:") && error.to_string().contains("ParameterNotFound") => {}
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.into()),
         }
     }
     let secret = aws

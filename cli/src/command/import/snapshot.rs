@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
+use roadstead_aws::Client as Aws;
+use roadstead_aws::api::{ACM, CLOUDWATCH, EC2, ECS, ELB, SCALING, WAF};
 use serde_json::{Value as Json, json};
 
-use super::aws::{ACM, Aws, CLOUDWATCH, EC2, ECS, ELB, SCALING, WAF};
 use super::{items, progress, text};
 use crate::output::arn::last_part;
 
@@ -56,7 +57,7 @@ pub(super) async fn read(aws: &Aws, cluster: &str) -> Result<Snapshot> {
     };
     progress(&format!(
         "reading cluster {cluster} from {}",
-        aws.settings.url("ecs")?
+        aws.settings().url(ECS, &aws.region().await?)?
     ));
     let input = json!({"cluster": cluster, "maxResults": 100});
     let arns = aws.list(ECS, "ListServices", input, "serviceArns").await?;
@@ -202,7 +203,7 @@ async fn load_balancer(aws: &Aws, description: Json) -> Result<LoadBalancer> {
             Ok(response) if response["WebACL"].is_null() => {}
             Ok(response) => web_acl = Some(text(&response["WebACL"]["Name"]).to_owned()),
             Err(error) if error.to_string().contains("Roadstead does not serve") => {}
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.into()),
         }
     }
     let mut listeners = Vec::new();

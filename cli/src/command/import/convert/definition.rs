@@ -38,7 +38,7 @@ pub(super) fn convert(source: &Json, resource: &str, report: &mut Report) -> Res
     if let Some(role) = &request.task_role_arn {
         report.note(
             resource,
-            format!("task role {role} is not imported, and grants no access to AWS"),
+            format!("task role {role} is not imported; tasks get its real AWS credentials if its account is in the setting aws-accounts"),
         );
     }
     if request

@@ -5,23 +5,23 @@ use std::time::SystemTime;
 
 use ring::{digest, hmac};
 
-use super::Settings;
+use crate::Credentials;
 
 /// Sorted by their lower-case names, as the signature requires.
-pub(super) type Headers = BTreeMap<&'static str, String>;
+pub(crate) type Headers = BTreeMap<&'static str, String>;
 
-pub(super) fn sign(
+pub(crate) fn sign(
     headers: &mut Headers,
     body: &str,
-    service: &str,
-    settings: &Settings,
+    (region, service): (&str, &str),
+    credentials: &Credentials,
     now: SystemTime,
 ) {
     let time = humantime::format_rfc3339_seconds(now)
         .to_string()
         .replace(['-', ':'], "");
     headers.insert("x-amz-date", time.clone());
-    if let Some(token) = &settings.session_token {
+    if let Some(token) = &credentials.session_token {
         headers.insert("x-amz-security-token", token.clone());
     }
     let names = Vec::from_iter(headers.keys().copied()).join(";");
@@ -32,19 +32,21 @@ pub(super) fn sign(
     )
     .concat();
     let request = format!("POST\n/\n\n{lines}\n{names}\n{}", sha256(body));
-    let scope = format!("{}/{}/{service}/aws4_request", &time[..8], settings.region);
+    let scope = format!("{}/{region}/{service}/aws4_request", &time[..8]);
     let message = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", sha256(&request));
     // Each part of the scope derives the next key, and the last key signs the message.
-    let mut bytes = format!("AWS4{}", settings.secret_key).into_bytes();
+    let mut bytes = format!("AWS4{}", credentials.secret_key).into_bytes();
     for part in scope.split('/').chain([message.as_str()]) {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &bytes);
         bytes = hmac::sign(&key, part.as_bytes()).as_ref().to_vec();
     }
-    let (key, signature) = (&settings.access_key, hex(&bytes));
+    let (key, signature) = (&credentials.access_key, hex(&bytes));
     headers.insert("authorization", format!("AWS4-HMAC-SHA256 Credential={key}/{scope}, SignedHeaders={names}, Signature={signature}"));
 }
 
-pub(in crate::command::import) fn sha256(text: &str) -> String {
+/// Returns the SHA-256 digest in hexadecimal.
+#[must_use]
+pub fn sha256(text: &str) -> String {
     hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
 }
 
@@ -58,15 +60,19 @@ mod tests {
 
     #[test]
     fn the_signature_matches_botocore() {
-        let settings = Settings {
+        let credentials = Credentials {
             access_key: "key".to_owned(),
             secret_key: "secret".to_owned(),
             session_token: Some("token".to_owned()),
-            region: "eu-west-1".to_owned(),
-            ..Settings::default()
         };
         let mut headers = Headers::from([("host", "ecs.example".to_owned())]);
-        sign(&mut headers, "{}", "ecs", &settings, SystemTime::UNIX_EPOCH);
+        sign(
+            &mut headers,
+            "{}",
+            ("eu-west-1", "ecs"),
+            &credentials,
+            SystemTime::UNIX_EPOCH,
+        );
         let expected = "cce0da83e02630b2c3964c6debd806dfb1adcd9d4034073343d7067a9cd12b0e";
         assert!(headers["authorization"].ends_with(expected));
     }

@@ -1,12 +1,9 @@
 //! Converts an XML response to JSON with camelCase names. All scalars are strings.
 
-use anyhow::{Context as _, Result, bail, ensure};
 use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::Event;
 use serde_json::Value as Json;
-
-use crate::command::import::camel_case;
 
 const MAX_DEPTH: usize = 32;
 
@@ -31,21 +28,20 @@ impl Element {
 }
 
 /// Returns the content of the root element.
-pub(super) fn parse(text: &str) -> Result<Json> {
+pub(crate) fn parse(text: &str) -> Result<Json, Box<dyn std::error::Error>> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     let (mut parents, mut current) = (Vec::<Element>::new(), Element::default());
     loop {
         match reader.read_event()? {
             Event::Start(_) => {
-                ensure!(
-                    parents.len() < MAX_DEPTH,
-                    "the XML has more than {MAX_DEPTH} levels"
-                );
+                if parents.len() == MAX_DEPTH {
+                    return Err(format!("the XML has more than {MAX_DEPTH} levels").into());
+                }
                 parents.push(std::mem::take(&mut current));
             }
             Event::End(end) => {
-                let parent = parents.pop().context("an end tag has no start tag")?;
+                let parent = parents.pop().ok_or("an end tag has no start tag")?;
                 let value = std::mem::replace(&mut current, parent).into_json();
                 if parents.is_empty() {
                     return Ok(value);
@@ -56,10 +52,20 @@ pub(super) fn parse(text: &str) -> Result<Json> {
             Event::Text(text) => current.text += &text.decode()?,
             Event::CData(text) => current.text += &text.decode()?,
             Event::GeneralRef(name) => current.text += &unescape(&format!("&{};", name.decode()?))?,
-            Event::DocType(_) | Event::Eof => bail!("the response is not a complete XML response"),
+            Event::DocType(_) | Event::Eof => return Err("the XML is incomplete".into()),
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
         }
     }
+}
+
+/// Converts a PascalCase name to camelCase.
+#[must_use]
+pub fn camel_case(name: &str) -> String {
+    let mut name = name.to_owned();
+    if let Some(first) = name.get_mut(..1) {
+        first.make_ascii_lowercase();
+    }
+    name
 }
 
 #[cfg(test)]

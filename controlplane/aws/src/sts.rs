@@ -1,0 +1,49 @@
+//! Assumes IAM roles.
+
+use serde_json::json;
+
+use crate::api::STS;
+use crate::{Client, Credentials, Error, Expiring};
+
+/// What a role's trust policy can check.
+#[derive(Debug, Clone)]
+pub enum Proof {
+    /// The call is signed with this client's credentials, and carries this external ID.
+    ExternalId(String),
+    /// The call is unsigned, and carries this OpenID Connect token.
+    WebIdentity(String),
+}
+
+impl Client {
+    /// Assumes a role for one hour, the maximum for a caller that is a role itself.
+    ///
+    /// # Errors
+    /// Fails if AWS is unreachable, or if the role does not trust the caller.
+    pub async fn assume_role(
+        &self,
+        role: &str,
+        session: &str,
+        proof: Proof,
+    ) -> Result<Expiring<Credentials>, Error> {
+        let (client, operation, field, value) = match proof {
+            Proof::ExternalId(id) => (self.clone(), "AssumeRole", "ExternalId", id),
+            Proof::WebIdentity(token) => (
+                self.anonymous(),
+                "AssumeRoleWithWebIdentity",
+                "WebIdentityToken",
+                token,
+            ),
+        };
+        let input = json!({"RoleArn": role, "RoleSessionName": session, field: value});
+        let response = client.call(STS, operation, &input).await?;
+        Credentials::from_response(
+            &response["credentials"],
+            [
+                "accessKeyId",
+                "secretAccessKey",
+                "sessionToken",
+                "expiration",
+            ],
+        )
+    }
+}
