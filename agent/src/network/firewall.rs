@@ -74,6 +74,8 @@ struct State {
     guard: String,
     /// The subnets, and the number of firewalld's rules, when its policy was last checked.
     checked_policy: Option<(firewalld::Subnets, usize)>,
+    /// Whether that check left the reload of firewalld to the operator.
+    awaits_reload: bool,
     /// Input chains that could not be changed, and have been logged.
     closed_inputs: BTreeSet<String>,
     /// Why the rules could not be put right, of which people have been told.

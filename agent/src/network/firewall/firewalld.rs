@@ -1,8 +1,8 @@
 //! Admits the forwarded traffic of containers with a firewalld policy.
 //!
 //! firewalld 2.2 and later owns its nftables table, so the agent cannot insert rules there. The policy is permanent, and so survives a
-//! reload even while the agent is stopped. It matches subnets instead of putting interfaces into a zone: the operator's zones then still
-//! decide which of the host's own ports a container can reach. The agent's tables check source addresses and security groups first.
+//! reload even while the agent is stopped. It matches subnets, and the containers' interfaces stay in the default zone, which therefore
+//! decides which of the host's own ports a container can reach. The agent's tables check source addresses and security groups first.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,6 +17,8 @@ use crate::subnet::Subnet;
 
 /// The name of firewalld's nftables table.
 pub(super) const TABLE: &str = "firewalld";
+/// Zones whose interfaces another daemon adds again after a reload.
+const MANAGED_ZONES: [&str; 3] = ["docker", "libvirt", "nm-shared"];
 const SOURCE: &str = "source";
 const DESTINATION: &str = "destination";
 
@@ -95,8 +97,33 @@ pub(super) async fn admit(policy: &str, subnets: &Subnets) -> Result<(), PolicyE
     Ok(())
 }
 
-/// Deletes the policy, if there is one. Its runtime copy stays, without rules, until the next reload.
-pub(super) async fn remove(policy: &str) -> Result<(), NetworkError> {
+/// Adds interfaces to the default zone, unless they are in a zone. firewalld applies no policy between two interfaces without one.
+pub(super) async fn bind(interfaces: [&str; 2]) -> Result<(), NetworkError> {
+    change_interfaces("--add-interface", interfaces, "ZONE_CONFLICT").await
+}
+
+/// Changes both the runtime and the permanent configuration, and ignores the error `tolerated`.
+async fn change_interfaces(
+    option: &str,
+    interfaces: [&str; 2],
+    tolerated: &str,
+) -> Result<(), NetworkError> {
+    for interface in interfaces {
+        let name = interface.replace('*', "+");
+        let permanent = ["--permanent", option, name.as_str()];
+        for arguments in [&permanent[1..], &permanent[..]] {
+            match firewall_cmd(arguments).await {
+                Ok(_) => {}
+                Err(NetworkError::Refused(_, text)) if text.contains(tolerated) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the policy, if there is one, and undoes `bind`. An empty runtime policy stays until the next reload.
+pub(super) async fn remove(policy: &str, interfaces: [&str; 2]) -> Result<(), NetworkError> {
     let path = path(policy);
     if !path.exists() {
         return Ok(());
@@ -109,7 +136,7 @@ pub(super) async fn remove(policy: &str) -> Result<(), NetworkError> {
     for rule in active_rules(policy).await?.unwrap_or_default() {
         remove_rule(policy, &rule).await?;
     }
-    Ok(())
+    change_interfaces("--remove-interface", interfaces, "UNKNOWN_INTERFACE").await
 }
 
 /// The bridge needs no destination rule, because firewalld accepts translated connections and replies.
@@ -163,17 +190,21 @@ async fn reload_changes_settings(policy: &str) -> Result<bool, NetworkError> {
     Ok(false)
 }
 
-/// Returns the words of each line of a listing, with its heading. Omits the agent's policy, and interfaces, which survive a reload.
+/// Returns the words of each line of a listing, with its heading. Omits the agent's policy, and interfaces that keep their zone.
 fn settings<'a>(listing: &'a str, policy: &str) -> BTreeSet<(&'a str, BTreeSet<&'a str>)> {
     let mut settings = BTreeSet::new();
     let mut heading = "";
+    let mut is_default = false;
     for mut line in listing.lines().filter(|line| !line.trim().is_empty()) {
         if !line.starts_with(char::is_whitespace) {
             // As in "public (default, active)".
+            is_default = line.contains("(default");
             line = line.split_once(" (").map_or(line, |(name, _)| name);
             heading = line;
         }
-        if heading != policy && !line.trim_start().starts_with("interfaces:") {
+        let survives = line.trim_start().starts_with("interfaces:")
+            && (is_default || MANAGED_ZONES.contains(&heading));
+        if heading != policy && !survives {
             settings.insert((heading, line.split_whitespace().collect()));
         }
     }
@@ -219,6 +250,10 @@ rule family="ipv4" source address="10.9.0.0/16" drop
             "public (default)\n  interfaces: \n  ports: 80/tcp 22/tcp\n\ndev0\n  priority: -1\n";
         let runtime = "public (default, active)\n  interfaces: eth0\n  ports: 22/tcp 80/tcp\n";
         assert_eq!(settings(runtime, "dev0"), settings(permanent, "dev0"));
+        assert_ne!(
+            settings("trusted (active)\n  interfaces: eth1\n", "dev0"),
+            settings("trusted\n  interfaces: \n", "dev0")
+        );
         let unsaved = runtime.replace("80/tcp", "80/tcp 7443/tcp");
         assert_ne!(settings(&unsaved, "dev0"), settings(permanent, "dev0"));
     }

@@ -73,8 +73,18 @@ impl Firewall {
         let current = Some((subnets.clone(), seen.firewalld_rules));
         if state.checked_policy != current {
             state.checked_policy = None;
-            firewalld::admit(&self.bridge, &subnets).await?;
+            state.awaits_reload = match firewalld::admit(&self.bridge, &subnets).await {
+                Ok(()) => false,
+                Err(firewalld::PolicyError::UnsavedSettings) => true,
+                Err(error) => return Err(error),
+            };
+            if !state.awaits_reload {
+                firewalld::bind([&self.bridge, &self.tasks]).await?;
+            }
             state.checked_policy = current;
+        }
+        if state.awaits_reload {
+            return Err(firewalld::PolicyError::UnsavedSettings);
         }
         Ok(())
     }
@@ -104,7 +114,7 @@ impl Firewall {
 
     /// Removes as many of the agent's rules as possible, and logs the failures.
     pub(super) async fn remove_foreign_rules(&self) {
-        let mut results = vec![firewalld::remove(&self.bridge).await];
+        let mut results = vec![firewalld::remove(&self.bridge, [&self.bridge, &self.tasks]).await];
         match self.read_ruleset().await {
             Ok([seen, of_tasks]) => {
                 for rule in seen.rules.iter().chain(&of_tasks.rules) {
