@@ -1,18 +1,49 @@
 #!/bin/bash
 # vagrant/provision.sh on three hosts that run systemd: installs, runs again, upgrades under load, removes.
 #
-#   tests/systemd.sh DIRECTORY     where `make build` has put ctl, load and sample-service
+#   tests/systemd.sh DIRECTORY [OPTIONS]     DIRECTORY is where `make build` has put ctl, load and sample-service
 #
-# A host is a systemd-nspawn machine that boots from this machine's own /usr, read-only, with a copy of its /etc: real
+#   --suite SUITE        boot this Debian release, such as trixie, and also run the checks in systemd/distribution.sh
+#   --root ROOT          the same, from an existing root with the packages that file lists; ROOT is not changed
+#   --scenario NAME      with either: run systemd/bootstrap.sh or systemd/ec2.sh on four hosts instead
+#   --firewall NAME      with either: enable firewalld or ufw
+#   --containerd FOLDER  with either: upgrade to the containerd and shim in FOLDER, instead of reinstalling the same version
+#
+# By default, a host is a systemd-nspawn machine that boots from this machine's own /usr, read-only, with a copy of its /etc: real
 # units under a real systemd, in two seconds and without a download. Everything lives in namespaces of process ids, mounts
 # and networks that end with this script, however it ends; only a directory and control groups are to be removed.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
+usage() { echo "usage: $0 DIRECTORY [(--suite SUITE | --root ROOT) [--firewall firewalld|ufw] [--containerd FOLDER]]" >&2; exit 2; }
+[ $(($# % 2)) = 1 ] || usage
 [ "$(id -u)" = 0 ] || { echo "$0: containers need root" >&2; exit 1; }
 binaries=$(readlink -f "$1")
 repository=$(readlink -f "$(dirname "$0")/..")
 readonly binaries repository
+shift
+options=("$@")
+scenario='' suite='' base='' firewall='' next_containerd=''
+while [ $# -gt 0 ]; do
+    case $1 in
+        --suite) suite=$2 ;;
+        --scenario) scenario=$2 ;;
+        --root) base=$(realpath --canonicalize-existing "$2") ;;
+        --firewall) firewall=$2 ;;
+        --containerd) next_containerd=$(realpath --canonicalize-existing "$2") ;;
+        *) usage ;;
+    esac
+    shift 2
+done
+[[ $firewall =~ ^(firewalld|ufw)?$ ]] || usage
+[ -z "$suite" ] || [ -z "$base" ] || usage
+[[ -z $scenario || ($scenario =~ ^(bootstrap|ec2)$ && -n $suite$base) ]] || usage
+[ -n "$suite$base" ] || [ -z "$firewall$next_containerd" ] || usage
+# shellcheck source=tests/systemd/distribution.sh
+. "$repository/tests/systemd/distribution.sh"
+if [ -n "$suite" ]; then
+    base=$repository/target/roots/$suite
+    [ -d "$base" ] || build_root "$suite" "$base"
+fi
 
 readonly prefix=rsn
 if [ -z "${ROADSTEAD_IN_NAMESPACES-}" ]; then
@@ -24,13 +55,13 @@ if [ -z "${ROADSTEAD_IN_NAMESPACES-}" ]; then
     done
     # Process ids are told apart out here: inside they begin with 1 in each run.
     export ROADSTEAD_IN_NAMESPACES=$prefix$$
-    exec unshare --mount --propagation private --pid --fork --kill-child --mount-proc --net "$BASH" "$0" "$binaries"
+    exec unshare --mount --propagation private --pid --fork --kill-child --mount-proc --net "$BASH" "$0" "$binaries" "${options[@]}"
 fi
 name=$ROADSTEAD_IN_NAMESPACES
 unset ROADSTEAD_IN_NAMESPACES ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CONTEXT ROADSTEAD_CONFIG
 readonly name
 readonly work=/var/tmp/$name
-readonly hosts=(s1 s2 s3)
+readonly hosts=(s1 s2 s3 ${scenario:+s4})
 readonly subnet=10.77.7
 declare -A leader=() keeper=()
 failed=yes
@@ -77,10 +108,10 @@ make_root() {
     local root=$work/$1 link
     mkdir -p "$root"/{usr,proc,sys,dev,run,tmp,root,var/lib,var/log,var/tmp} "$work/local-$1"
     for link in bin sbin lib lib64; do
-        [ ! -L /$link ] || ln -s usr/$link "$root/$link"
+        [ ! -L "$base/$link" ] || ln -s usr/$link "$root/$link"
     done
     # All but what this machine starts, mounts and is called.
-    cp --archive /etc "$root/etc"
+    cp --archive "$base/etc" "$root/etc"
     rm -rf "$root"/etc/{systemd/system,machine-id,fstab,hostname,resolv.conf,roadstead} "$root"/etc/rc?.d
     mkdir "$root/etc/systemd/system"
     touch "$root/etc/machine-id"
@@ -102,8 +133,14 @@ RemainAfterExit=yes
 UNIT
     mkdir "$root/etc/systemd/system/multi-user.target.wants"
     ln -s ../machine.service "$root/etc/systemd/system/multi-user.target.wants/machine.service"
-    mount --bind /usr "$root/usr"
-    mount -o remount,bind,ro "$root/usr"
+    if [ -n "$base" ]; then
+        # Writable, for the containerd upgrade.
+        mkdir "$root"-{upper,work}
+        mount -t overlay overlay -o "lowerdir=$base/usr,upperdir=$root-upper,workdir=$root-work" "$root/usr"
+    else
+        mount --bind /usr "$root/usr"
+        mount -o remount,bind,ro "$root/usr"
+    fi
     mount --bind "$work/local-$1" "$root/usr/local/bin"
 }
 
@@ -278,8 +315,17 @@ say "Three hosts that run systemd"
 for host in "${hosts[@]}"; do
     make_root "$host"
     boot "$host"
+    [ -z "$firewall" ] || enable_firewall "$host"
 done
 on s1 systemctl is-active containerd && fail "a containerd of Debian's runs before anything was done"
+
+if [ -n "$scenario" ]; then
+    # shellcheck source=/dev/null
+    . "$repository/tests/systemd/$scenario.sh"
+    failed=no
+    say "Passed"
+    exit
+fi
 
 say "What is wrong is refused before anything changes"
 refuses 64 "there is no option or role web" provision s1 web
@@ -338,6 +384,8 @@ await 60 "the service" describe_has '"rolloutState": "COMPLETED"'
 for host in s1 s3; do
     await 30 "an answer from the load balancer on $host" answers "$host" v1
 done
+
+[ -z "$base" ] || check_distribution
 
 say "A restart of the agent's unit leaves all that runs for tasks as it is"
 for host in "${hosts[@]}"; do
@@ -473,6 +521,7 @@ on s3 /vagrant/provision.sh --remove server
 says "nothing to do" on s3 /vagrant/provision.sh --remove server agent lb
 left=$(on s3 sh -c 'ls -d /var/lib/roadstead /etc/roadstead /etc/systemd/system/roadstead* /usr/local/bin/ctl /run/roadstead* /var/log/roadstead 2>/dev/null; getent passwd | grep roadstead' || true)
 [ -z "$left$(of_tasks s3)" ] || fail "left on s3: $left $(of_tasks s3)"
+[ -z "$firewall" ] || check_firewall_is_clean s3
 await 30 "an answer from s1" answers s1 v1
 
 say "A host without a server"
