@@ -4,6 +4,7 @@
 //! anything is bound, and handed to the role by value. No role's logic lives here.
 //! `maintenance` and `program` are about the process of any role; `restore` and `recover` make a server's data directory.
 
+mod address;
 pub(crate) mod agent;
 pub(crate) mod controlplane;
 mod data_dir;

@@ -35,6 +35,7 @@ use crate::worker::{Worker, WorkerError};
 use sockets::{Open, bind, bind_error, by_port, host_addresses};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
 const LONGEST_SAVE: Duration = Duration::from_secs(2);
 /// How long a successor waits for the first probe of each target; one whose host is gone answers none.
 const FIRST_PROBES: Duration = Duration::from_secs(5);
@@ -123,6 +124,7 @@ impl Control {
         let changed = Arc::clone(&self.changed);
         let mut tick = interval(REPORT_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut addresses_read_at = Instant::now();
         loop {
             let deadline = self.registry.next_deadline(Instant::now());
             let follows_tables = self.phase.borrow().follows_tables();
@@ -135,6 +137,10 @@ impl Control {
                 Ok(()) = self.held.changed() => {}
                 _ = tick.tick() => {
                     self.shared.table.load().forget_idle(Instant::now());
+                    if addresses_read_at.elapsed() >= ADDRESS_INTERVAL {
+                        self.host_addresses = host_addresses();
+                        addresses_read_at = Instant::now();
+                    }
                     self.catch_up().await;
                 }
                 () = sleep_until_some(deadline) => {}

@@ -11,6 +11,7 @@ use roadstead_client::{ControlPlane, Credentials};
 use roadstead_lb::{Config, Source};
 use tokio::sync::watch;
 
+use super::address::AddressWatch;
 use super::data_dir::Claim;
 use super::handover::{Handover, Inheritance, Limits, Predecessor};
 use super::maintenance::{Maintenance, Role};
@@ -158,14 +159,15 @@ async fn serve(
         let named = control_plane.named_servers();
         tokio::spawn(join::keep_servers(config.data_dir.clone(), named));
         let id = roadstead_lb::node_id(&config.data_dir).map_err(anyhow::Error::from)?;
-        Maintenance::new(
+        let maintenance = Maintenance::new(
             Role::LoadBalancer,
             id,
             config.data_dir.clone(),
             control_plane.clone(),
             Some(programs),
-        )
-        .begin(&stop);
+        );
+        maintenance.watch_address(AddressWatch::new(&config.data_dir, config.bind));
+        maintenance.begin(&stop);
     }
     let handover = tokio::spawn(handover.keep());
     let reports = watch::Sender::default();

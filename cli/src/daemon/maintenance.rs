@@ -1,15 +1,17 @@
 //! What every role does beside its work: it renews its certificate, takes the leader's orders, and finds a restored control plane.
 
+mod address;
 mod facts;
 mod orders;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use roadstead_client::proto::maintenance::Answer;
 use roadstead_client::proto::maintenance::maintenance_client::MaintenanceClient;
 use roadstead_client::{Backoff, ControlPlane, Credentials, announcement, renewal};
@@ -21,6 +23,8 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tracing::{debug, info, warn};
 
+use self::address::AddressProblem;
+use super::address::AddressWatch;
 use super::program::Programs;
 use crate::error::Error;
 
@@ -62,6 +66,8 @@ pub(super) struct Maintenance {
     /// Cancelled to end the role for a restart.
     restart: CancellationToken,
     is_restarting: AtomicBool,
+    address_watch: OnceLock<AddressWatch>,
+    address_problem: Mutex<Option<AddressProblem>>,
 }
 
 impl Maintenance {
@@ -82,6 +88,8 @@ impl Maintenance {
             renew_now: Notify::new(),
             restart: CancellationToken::new(),
             is_restarting: AtomicBool::new(false),
+            address_watch: OnceLock::new(),
+            address_problem: Mutex::new(None),
         })
     }
 
@@ -95,7 +103,7 @@ impl Maintenance {
                     this.is_restarting.store(true, Ordering::Relaxed);
                     stop.cancel();
                 }
-                _ = Box::pin(async { tokio::join!(this.attend(), this.renew(), this.end_trial()) }) => {}
+                _ = Box::pin(async { tokio::join!(this.attend(), this.renew(), this.end_trial(), this.follow_address()) }) => {}
             }
         });
     }

@@ -29,6 +29,9 @@ pub(crate) struct Args {
     /// Data directory of the surviving server.
     #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = DEFAULT_DATA_DIR)]
     data_dir: PathBuf,
+    /// New address of this server, if the host's address has changed [default port: 7443].
+    #[arg(long, value_name = "HOST[:PORT]")]
+    address: Option<String>,
     /// Grace period before tasks unknown to this server are stopped.
     #[arg(long, default_value = "5m", value_name = "DURATION")]
     grace: String,
@@ -48,12 +51,16 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     );
     let mut record = Record::load(&directory)?;
     let member = record.member.clone();
-    let member = member.ok_or_else(|| {
+    let mut member = member.ok_or_else(|| {
         Error::Unfit(format!(
             "{} is not the data directory of a server that has joined others",
             directory.display()
         ))
     })?;
+    let own_endpoint: Endpoint = match &args.address {
+        Some(address) => config::parse("address", &format!("https://{address}"))?,
+        None => config::parse("endpoint", &member.endpoint)?,
+    };
     data_dir::become_owner(&directory)?;
     program::become_newest(&directory)?;
     let _claim = data_dir::claim(&directory)
@@ -61,7 +68,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     let recovery = Recovery::read(&directory, member.id)
         .with_context(|| format!("cannot recover server {}", member.id))?;
     let others = recovery.others();
-    if others.is_empty() {
+    if others.is_empty() && args.address.is_none() {
         return Err(Error::Unfit(format!(
             "server {} is the only member and needs no recovery; start it normally",
             member.id
@@ -82,13 +89,27 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
             alive.join(" and ")
         )));
     }
-    output::write_line(&losses(member.id, &recovery).context("cannot read the sealing key")?)?;
+    if others.is_empty() {
+        output::write_line(&format!(
+            "Server {} will move to {own_endpoint}. No data is lost.",
+            member.id
+        ))?;
+    } else {
+        output::write_line(&losses(member.id, &recovery).context("cannot read the sealing key")?)?;
+    }
     confirm::ask("Recover", args.yes)?;
     let before = recovery
-        .carry_out(&config::parse("endpoint", &member.endpoint)?, grace)
+        .carry_out(&own_endpoint, grace)
         .context("cannot recover")?;
-    record.servers = vec![member.endpoint];
+    member.endpoint = own_endpoint.to_string();
+    record.servers = vec![member.endpoint.clone()];
+    record.member = Some(member.clone());
     record.save(&directory)?;
+    if args.address.is_some() {
+        output::write_line(&format!(
+            "On each host with a new address, set `endpoints = [\"{own_endpoint}\"]` in agent.toml and lb.toml, and restart those roles."
+        ))?;
+    }
     output::write_line(&format!(
         "Server {} is now the only member; its previous log is in {}.\nStart it, check `ctl status`, and join two new servers.",
         member.id,

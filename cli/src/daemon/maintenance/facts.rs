@@ -44,7 +44,13 @@ impl Maintenance {
         let on_disk = roadstead_client::Credentials::load(
             &roadstead_client::Credentials::directory(&self.data_dir),
         )?;
+        let problem = self.address_problem.lock().clone();
+        let (address_problem, address_advice) = problem
+            .map(|problem| (problem.found, problem.advice))
+            .unzip();
         Ok(RoleFacts {
+            address_problem,
+            address_advice,
             agent: self.of_agent(inspect).await?,
             host_name: Some(system.nodename().to_string_lossy().into_owned()),
             network_namespace: Some(roadstead_client::network_namespace()),

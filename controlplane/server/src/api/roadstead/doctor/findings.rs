@@ -228,6 +228,9 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
 }
 
 fn of_host(findings: &mut Findings, role: &RoleReport, facts: &RoleFacts, now: f64) {
+    if let Some(found) = &facts.address_problem {
+        findings.add(Severity::Problem, "roles", found, facts.address_advice());
+    }
     let offset = role.clock_offset_seconds();
     if offset.abs() > CLOCK_OFFSETS.0 {
         let found = format!(
