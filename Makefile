@@ -23,7 +23,7 @@ nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(n
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-systemd test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -67,9 +67,15 @@ test-long:
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
-# A .deb and a tarball in target/packages, of optimised binaries.
+# `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
+test-bootstrap:
+	tests/setup.sh build run test
+	$(MAKE) build
+	tests/systemd.sh "$(binaries)" --suite trixie --scenario bootstrap
+
+# A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
 package:
-	tests/setup.sh build
+	tests/setup.sh build package
 	$(MAKE) build-optimised
 	vagrant/package.sh "$(optimised)" target/packages
 
@@ -78,6 +84,14 @@ test-systemd:
 	tests/setup.sh build run test
 	$(MAKE) build
 	tests/systemd.sh "$(binaries)"
+
+# The same on another Debian release, once with each firewall, and through a containerd upgrade. The root is cached in target/roots.
+SUITE ?= trixie
+test-distribution:
+	tests/setup.sh build run test
+	$(MAKE) build
+	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
+	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall ufw
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # Some 40 minutes on two cores without KVM. `tests/vagrant.sh` says how to keep the machines and run single steps.
@@ -117,9 +131,9 @@ lint:
 	cargo fmt --all --check
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console
-	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
+	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
 	    tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
-	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh
+	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 

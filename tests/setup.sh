@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  run  test  long  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -76,6 +76,9 @@ for_mode() {
             need_command strip binutils "makes the binaries of a package smaller"
             need_command protoc protobuf-compiler "containerd's API is generated from its protobuf files"
             ;;
+        package)
+            need_command rpmbuild rpm "builds the rpm"
+            ;;
         run)
             need_command containerd containerd "keeps images and containers"
             need_command runc runc "starts containers"
@@ -119,6 +122,8 @@ for_mode() {
             need_package systemd-sysv "what those hosts boot"
             need_package dbus "through which systemd tells those hosts' units"
             need_command mmdebstrap mmdebstrap "makes the Debian in which the package is tried"
+            need_command dnf dnf "installs the rpm"
+            need_command ssh openssh-client "bootstraps a cluster"
             need_browser
             ;;
         long)
@@ -172,7 +177,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 build|run|test|long|vagrant|check|bench ..." >&2
+            echo "usage: $0 build|package|run|test|long|vagrant|check|bench ..." >&2
             exit 2
             ;;
     esac

@@ -64,6 +64,8 @@ pub enum AgentError {
     Records(#[from] RecordError),
     #[error(transparent)]
     Engine(#[from] EngineError),
+    #[error("cannot identify this EC2 instance; remove `ec2_metadata` if the host is not on EC2")]
+    Ec2(#[from] roadstead_aws::Error),
     #[error("cannot set up the network")]
     Network(#[from] NetworkError),
     #[error("cannot use containerd")]
@@ -100,6 +102,7 @@ pub async fn run(
 ) -> Result<(), AgentError> {
     config.check()?;
     let mut config = config;
+    crate::ec2::add_attributes(&mut config).await?;
     let identity = Identity::load(&config.data_dir)?;
     name::claim(&config)?;
     config.subnet = Some(settle(config.subnet, &config.bridge(), &config.data_dir)?);
@@ -252,6 +255,7 @@ async fn serve<R: Runtime>(
             .insert(prefetch::CAPABILITY.to_owned(), String::new());
     }
     let session = Session {
+        gpus: crate::gpu::Monitor::new(config.cdi_spec_dirs.clone()),
         control_plane,
         register,
         identity,

@@ -50,6 +50,9 @@ pub struct Config {
     pub dynamic_ports: RangeInclusive<u16>,
     /// A `config.json` as `docker login` writes it; pulls use its credentials, and ask the helpers that it names.
     pub registry_auth: Option<PathBuf>,
+    /// The credentials for ECR, and the metadata service if this host is an EC2 instance.
+    pub aws: roadstead_aws::Settings,
+    pub metadata_access: crate::MetadataAccess,
     /// Registries, as `HOST` or `HOST:PORT`, that may have any certificate or speak plain HTTP. Those on loopback always may.
     pub insecure_registries: Vec<String>,
     /// 1024 for each core; what the machine has when absent.
@@ -60,6 +63,8 @@ pub struct Config {
     pub process_limit: u32,
     /// Host ports that no task may have.
     pub reserved_ports: Vec<u16>,
+    /// The directories with CDI specifications of GPUs. A later directory overrides an earlier one.
+    pub cdi_spec_dirs: Vec<PathBuf>,
     pub attributes: BTreeMap<String, String>,
     /// Between the stop signal and SIGKILL, for containers that do not say.
     pub stop_timeout: Duration,
@@ -113,11 +118,14 @@ impl Config {
             subnet: None,
             dynamic_ports: 49153..=65535,
             registry_auth: None,
+            aws: roadstead_aws::Settings::default(),
+            metadata_access: crate::MetadataAccess::HostNetwork,
             insecure_registries: Vec::new(),
             cpu_units: None,
             memory_mib: None,
             process_limit: 16_384,
             reserved_ports: vec![22, 2375, 2376, 51678, 51679],
+            cdi_spec_dirs: vec!["/etc/cdi".into(), "/var/run/cdi".into()],
             attributes: BTreeMap::new(),
             stop_timeout: Duration::from_secs(30),
             stopped_task_retention: Duration::from_secs(3600),

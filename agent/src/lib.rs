@@ -8,6 +8,7 @@
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
 //! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
+//! `gpu` discovers GPUs in CDI specifications and adds them to containers.
 //! `host` looks at this host and causes the faults of a drill, beside an agent that runs.
 
 mod agent;
@@ -15,8 +16,10 @@ mod allocation;
 mod cluster_registry;
 mod config;
 mod disk;
+mod ec2;
 mod end_notice;
 mod engine;
+mod gpu;
 mod health;
 pub mod host;
 mod identity;
@@ -50,6 +53,7 @@ pub use agent::{
     AgentError, import_image, kept_volumes, list_images, remove, remove_image, run, run_on,
 };
 pub use config::{Config, ConfigError, Containerd};
+pub use ec2::MetadataAccess;
 pub use end_notice::EndNotice;
 pub use identity::{IdentityError, container_instance_id};
 pub use init::container_init;

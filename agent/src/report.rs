@@ -77,11 +77,20 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
     let failure = health.and_then(health::Health::failure);
     let health = health.map_or(health::Status::Unknown, |health| health.status);
     let image = container.image.as_ref();
+    // The warning must not hide why a container waits or has failed.
+    let is_fine = container.reason.is_empty()
+        && failure.is_none()
+        && (container.phase == Phase::Running
+            || (container.phase >= Phase::Stopped && container.exit_code == Some(0)));
+    let reason = match image.and_then(|image| image.pull_error.as_ref()) {
+        Some(error) if is_fine => format!("CachedImageWarning: {error}"),
+        _ => container.reason.clone(),
+    };
     ObservedContainer {
         name: container.name().to_owned(),
         last_status: last_status.to_owned(),
         exit_code: container.exit_code,
-        reason: container.reason.clone(),
+        reason,
         runtime_id: if container.started_at == 0 {
             String::new()
         } else {

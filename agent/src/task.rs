@@ -110,6 +110,9 @@ pub struct Image {
     pub digest: String,
     /// The signal that asks its process to stop.
     pub stop_signal: i32,
+    /// Why the pull failed, if this is a cached image that may be out of date.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_error: Option<String>,
     /// The absolute paths that it declares with `VOLUME`. A path's position names its directory.
     ///
     /// Empty for a task that an older agent started, whose containers have those files in their writable layers.

@@ -26,6 +26,7 @@ mod doctor;
 mod drill;
 pub(crate) mod environment_file;
 mod exec;
+mod host;
 mod hosts;
 pub(crate) mod import;
 pub(crate) mod instance;
@@ -212,6 +213,9 @@ Examples:
     /// Configure the AWS CLI, Terraform and SDKs for this control plane.
     #[command(subcommand)]
     Aws(aws::Command),
+    /// Add hosts to the cluster over SSH.
+    #[command(subcommand)]
+    Host(host::Command),
     /// Manage container instances (hosts that run tasks).
     #[command(subcommand)]
     Instance(instance::Command),
@@ -306,6 +310,9 @@ pub(crate) fn run(
     {
         return runtime::block_on(Box::pin(apply::regions::run(apply, globals, environment)));
     }
+    if let Command::Cluster(cluster::Command::Bootstrap(args)) = &command {
+        return runtime::block_on(Box::pin(host::bootstrap::run(args, globals, environment)));
+    }
     let alone = match &command {
         Command::Backup(backup) => backup::run_alone(backup, globals.output),
         Command::Restore(restore) => backup::restore::run_alone(restore),
@@ -369,6 +376,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         }
         Command::AccessKey(command) => Box::pin(access_key::run(command, connection)).await,
         Command::Aws(command) => Box::pin(aws::run(&command, connection)).await,
+        Command::Host(command) => Box::pin(host::run(command, connection)).await,
         Command::Instance(command) => Box::pin(instance::run(command, connection)).await,
         Command::Network(command) => Box::pin(network::run(command, connection)).await,
         Command::Daemon(command) => Box::pin(daemon::run(command, connection)).await,

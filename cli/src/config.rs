@@ -224,6 +224,25 @@ pub(crate) fn bytes(key: &'static str, text: &str) -> Result<u64, ConfigError> {
         .ok_or_else(|| wrong("the size is too large".into()))
 }
 
+/// Parses the setting `ec2_metadata`.
+///
+/// # Errors
+/// Fails unless it is an IP address and a port.
+pub(crate) fn ec2_metadata(
+    text: Option<&str>,
+) -> Result<Option<roadstead_aws::Metadata>, ConfigError> {
+    let parse = |text: &str| {
+        text.parse()
+            .map(roadstead_aws::Metadata)
+            .map_err(|_| ConfigError::Value {
+                key: "ec2_metadata",
+                value: text.to_owned(),
+                cause: "expected an IP address and a port, such as 169.254.169.254:80".into(),
+            })
+    };
+    text.map(parse).transpose()
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::IpAddr;

@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use roadstead_client::join::{self, Applicant, Joined, Token};
+use roadstead_client::proto::join::JoinEc2Request;
 use roadstead_client::{Credentials, Endpoint};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -31,7 +32,66 @@ pub(crate) struct Invitation {
     token_file: PathBuf,
 }
 
+/// The alternative to a token for an agent on EC2.
+#[derive(Debug, clap::Args)]
+pub(crate) struct InstanceIdentity {
+    /// Join with the instance identity document from this EC2 metadata service.
+    ///
+    /// On EC2, use 169.254.169.254:80. The instance's Auto Scaling group must be in the setting ec2-join-groups.
+    #[arg(
+        long,
+        value_name = "ADDRESS:PORT",
+        requires = "authority",
+        conflicts_with = "token_file"
+    )]
+    ec2_metadata: Option<String>,
+    /// Digest of the control plane's certificate authority, for --ec2-metadata (not a secret).
+    #[arg(
+        long,
+        value_name = "DIGEST",
+        requires = "ec2_metadata",
+        allow_hyphen_values = true
+    )]
+    authority: Option<String>,
+}
+
 impl Invitation {
+    /// Joins an agent with its instance identity if the flags ask for that, or else with the token.
+    ///
+    /// # Errors
+    /// Fails if the metadata service or the server is unreachable, or if the server rejects the agent.
+    pub(crate) fn join_agent(
+        &self,
+        id: String,
+        identity: &InstanceIdentity,
+    ) -> Result<Joined, Error> {
+        let (Some(metadata), Some(authority)) = (
+            config::ec2_metadata(identity.ec2_metadata.as_deref())?,
+            &identity.authority,
+        ) else {
+            return self.join(Applicant::Agent(id));
+        };
+        let server: Endpoint = config::parse("server", &self.server)?;
+        let digest = join::read_digest(authority.trim()).ok_or_else(|| ConfigError::Value {
+            key: "authority",
+            value: authority.clone(),
+            cause: "expected the digest that `ctl authority describe` shows".into(),
+        })?;
+        runtime::block_on(async {
+            let signed = metadata
+                .signed_identity()
+                .await
+                .map_err(anyhow::Error::from)?;
+            let request = JoinEc2Request {
+                document: signed.document,
+                signature: signed.signature,
+                container_instance_id: id,
+                ..Default::default()
+            };
+            Ok(Box::pin(join::join_ec2(&server, digest, request)).await?)
+        })
+    }
+
     /// Turns the token into credentials.
     ///
     /// # Errors

@@ -78,6 +78,7 @@ async fn says(url: &Url, expected: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes three minutes: `make test-long`"]
 async fn through_deployments_and_a_loss_of_power() -> anyhow::Result<()> {
     let mut cluster = Cluster::start().await?;
     for image in ["postgres", "guestbook"] {

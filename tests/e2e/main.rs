@@ -29,6 +29,8 @@ mod floods_are_bounded;
 #[path = "../../lb/tests/lb/harness/frames.rs"]
 mod frames;
 mod handovers_lose_no_request;
+mod hosts_follow_the_load;
+mod hosts_run_on_ec2;
 mod images_are_kept;
 mod images_come_from_registries;
 mod linearizability;
@@ -48,6 +50,8 @@ mod secrets_reach_containers_alone;
 mod services_scale;
 mod stopped_tasks_say_why;
 mod tasks_are_reached_behind_firewalls;
+mod tasks_find_their_architecture;
+mod tasks_get_their_own_gpus;
 mod tasks_go_where_they_belong;
 mod tasks_outlive_agent_and_containerd;
 mod tasks_reach_each_other;

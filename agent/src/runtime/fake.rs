@@ -137,6 +137,7 @@ impl Runtime for Fake {
             None => Ok(Image {
                 digest: format!("sha256:{image}"),
                 stop_signal: SIGTERM,
+                pull_error: None,
                 volumes: Vec::new(),
             }),
         }

@@ -194,6 +194,7 @@ mod tests {
     fn image() -> Image {
         Image {
             digest: "sha256:1".into(),
+            pull_error: None,
             stop_signal: 15,
             volumes: Vec::new(),
         }

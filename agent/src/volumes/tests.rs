@@ -104,6 +104,7 @@ fn with_images(desired: &DesiredTask, declared: &[&[&str]]) -> Vec<String> {
     for (container, paths) in task.containers.iter_mut().zip(declared) {
         container.image = Some(Image {
             digest: "sha256:1".into(),
+            pull_error: None,
             stop_signal: 15,
             volumes: paths.iter().map(|path| (*path).to_owned()).collect(),
         });

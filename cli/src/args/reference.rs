@@ -199,6 +199,10 @@ fn the_configuration_reference_is_current() {
             .unwrap();
         writeln!(page, "\n## {heading}\n\nSettings of `ctl {role} run`.\n\n| Key | Flag and environment variable | Description |\n|---|---|---|").unwrap();
         for key in keys(&error.unwrap()) {
+            if key == "capacity_providers" {
+                page += "| `capacity_providers` | None | Drivers that [add and remove hosts](../guides/host-scaling.md). |\n";
+                continue;
+            }
             let mut flags = run.get_arguments();
             let flag = flags.find(|flag| flag.get_id() == key).expect(key);
             let variable = flag

@@ -103,9 +103,9 @@ pub(crate) struct Set {
     /// Move all blobs to an S3-compatible bucket, as `https://HOST/BUCKET`.
     ///
     /// You cannot move them back to the servers' disks, or to another bucket.
-    #[arg(long, value_name = "URL", requires = "bucket_secret")]
+    #[arg(long, value_name = "URL")]
     bucket: Option<String>,
-    /// Secret that contains credentials for the bucket.
+    /// Secret that contains credentials for the bucket [default: the servers' AWS credentials].
     ///
     /// Its value must be JSON of the form `{"accessKeyId": "…", "secretAccessKey": "…"}`.
     #[arg(long, value_name = "NAME", requires = "bucket")]

@@ -19,9 +19,10 @@ Examples:
   ctl setting set host-pool shared
   ctl setting set any-region true")]
     Set {
-        /// Name of the setting: any-region, host-pool or load-balancer-domain.
+        /// Name of the setting, as `ctl setting list` shows it.
         name: String,
-        /// New value.
+        /// New value. Separate the items of a list with commas.
+        #[arg(allow_hyphen_values = true)]
         value: String,
     },
     /// Turn a setting off.
@@ -61,8 +62,12 @@ async fn put(connection: &Connection, name: String, value: Option<String>) -> Re
 }
 
 fn table(settings: &[Setting]) -> String {
-    let rows = settings
-        .iter()
-        .map(|one| [&one.name, &one.value, &one.description].map(|field| text(field.as_ref())));
+    let rows = settings.iter().map(|setting| {
+        let value = match setting.value().matches("-----BEGIN CERTIFICATE").count() {
+            0 => setting.value.clone(),
+            count => Some(format!("({count} in PEM form)")),
+        };
+        [&setting.name, &value, &setting.description].map(|field| text(field.as_ref()))
+    });
     grid(["NAME", "VALUE", "DESCRIPTION"], rows)
 }

@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use clap::Subcommand;
 use roadstead_agent::{AgentError, Config, NameError, SubnetTaken};
-use roadstead_client::join::Applicant;
 use roadstead_client::{ControlPlane, Endpoint};
 
 pub(crate) use self::settings::DEFAULT_DATA_DIR;
 pub(super) use self::settings::Settings;
+use super::address::AddressWatch;
 use super::maintenance::{Maintenance, Role};
 use super::program::Programs;
 use super::{absolute, data_dir, open_files, stop};
@@ -23,6 +23,9 @@ use crate::config::{self, ConfigError};
 use crate::context::{self, Environment};
 use crate::error::Error;
 use crate::{join, logging, output, runtime};
+
+/// An empty file in the data directory of an agent that was set up by 0.3.0 or later.
+const BLOCKS_METADATA: &str = "blocks-metadata";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -53,6 +56,8 @@ pub(crate) enum Command {
     Join {
         #[command(flatten)]
         join: join::Invitation,
+        #[command(flatten)]
+        identity: join::InstanceIdentity,
         /// Data directory of the agent.
         #[arg(long, env = "ROADSTEAD_DATA_DIR", default_value = settings::DEFAULT_DATA_DIR)]
         data_dir: PathBuf,
@@ -94,7 +99,11 @@ pub(crate) fn run(
     logging::start(logging::Level::INFO)?;
     let args = match command {
         Command::Run(args) => *args,
-        Command::Join { join, data_dir } => return join_as_agent(&join, &data_dir),
+        Command::Join {
+            join,
+            identity,
+            data_dir,
+        } => return join_as_agent(&join, &identity, &data_dir),
         Command::Delete {
             data_dir,
             name,
@@ -109,7 +118,8 @@ pub(crate) fn run(
     };
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;
     settings.address_control_plane(context::given(globals, environment));
-    let config = settings.resolve()?;
+    let mut config = settings.resolve()?;
+    let address_watch = AddressWatch::for_agent(&mut config);
     let programs = Programs::launch(&config.data_dir)?;
     join::add_servers(&config.data_dir, &mut settings.endpoints)?;
     let endpoints = endpoints(&settings)?;
@@ -128,16 +138,21 @@ pub(crate) fn run(
         control_plane.clone(),
         Some(programs),
     );
+    maintenance.watch_address(address_watch);
     runtime::block_on(work(config, control_plane, &maintenance))?;
     drop(claim);
     maintenance.end()
 }
 
-fn join_as_agent(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> {
+fn join_as_agent(
+    join: &join::Invitation,
+    identity: &join::InstanceIdentity,
+    data_dir: &Path,
+) -> Result<(), Error> {
     let data_dir = absolute("data_dir", data_dir)?;
     let _claim = data_dir::claim(&data_dir).map_err(anyhow::Error::from)?;
     let id = roadstead_agent::container_instance_id(&data_dir).map_err(anyhow::Error::from)?;
-    let joined = join.join(Applicant::Agent(id.clone()))?;
+    let joined = join.join_agent(id.clone(), identity)?;
     join::keep(&data_dir, &joined, None)?;
     output::write_line(&format!(
         "joined as container instance {id}; start it with `ctl agent run --address ADDRESS`, where others reach this host's tasks"
@@ -186,7 +201,15 @@ fn endpoints(settings: &Settings) -> Result<Vec<Endpoint>, ConfigError> {
 /// # Errors
 /// Fails when the data directory cannot be written.
 pub(super) fn record(data_dir: &Path, settings: &Settings) -> Result<(), ConfigError> {
+    if !record_path(data_dir).exists() {
+        config::write_file(&data_dir.join(BLOCKS_METADATA), &toml::Table::new())?;
+    }
     config::write_file(&record_path(data_dir), settings)
+}
+
+/// Up to 0.2.0, the host's role was how tasks called AWS. An upgrade must not cut them off.
+fn predates_metadata_block(data_dir: &Path) -> bool {
+    record_path(data_dir).exists() && !data_dir.join(BLOCKS_METADATA).exists()
 }
 
 /// Returns where the settings in force are kept.

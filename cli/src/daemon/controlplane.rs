@@ -1,5 +1,6 @@
 //! `ctl server run`: one server of the control plane.
 
+mod capacity;
 mod member;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use roadstead_client::{ControlPlane, Endpoint};
 use roadstead_server::Config;
 use serde::{Deserialize, Serialize};
 
+use super::address::AddressWatch;
 use super::maintenance::{Maintenance, Role};
 use super::program::Programs;
 use super::{absolute, data_dir, open_files, stop};
@@ -157,6 +159,15 @@ pub(crate) struct Settings {
     /// Use `syslog://HOST` (UDP), `syslog+tcp://HOST` or `https://HOST/PATH`.
     #[arg(long, env = "ROADSTEAD_AUDIT_URL", value_name = "URL")]
     audit_url: Option<String>,
+    /// Drivers of capacity providers. They can be set only in the file.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    capacity_providers: BTreeMap<String, capacity::ProviderSettings>,
+    /// EC2 metadata service of this host [default: none].
+    ///
+    /// On EC2, use 169.254.169.254:80. The server then calls AWS with the instance role.
+    #[arg(long, env = "ROADSTEAD_EC2_METADATA", value_name = "ADDRESS:PORT")]
+    ec2_metadata: Option<String>,
 }
 
 /// Runs a server until it is told to stop.
@@ -179,6 +190,10 @@ pub(crate) fn run(args: Args) -> Result<(), Error> {
         own,
         Some(programs),
     );
+    let remote = config.remote.as_ref();
+    if let Some(address) = remote.and_then(|remote| remote.endpoint.host()?.parse().ok()) {
+        maintenance.watch_address(AddressWatch::new(&data_dir, address));
+    }
     let served = runtime::block_on(serve(config, &maintenance));
     member::check_log(&data_dir)?;
     drop(claim);
@@ -283,6 +298,10 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
         }
     }
     check_lifetimes(&config)?;
+    config.capacity_providers = capacity::resolve(&settings.capacity_providers)?;
+    let metadata = config::ec2_metadata(settings.ec2_metadata.as_deref())?;
+    config.aws_client =
+        roadstead_aws::Client::new(roadstead_aws::Settings::from_environment(metadata));
     config.audit_destination = settings
         .audit_url
         .map(|url| config::parse("audit_url", &url))

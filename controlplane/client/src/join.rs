@@ -8,7 +8,7 @@ mod pinned;
 mod token;
 
 use roadstead_proto::join::join_client::JoinClient;
-use roadstead_proto::join::{JoinRequest, JoinResponse};
+use roadstead_proto::join::{JoinEc2Request, JoinRequest, JoinResponse};
 use tonic::Status;
 use tonic::transport::Channel;
 
@@ -87,18 +87,47 @@ pub async fn join(
     token: &Token,
     applicant: Applicant,
 ) -> Result<Joined, JoinError> {
+    let call = async |mut client: JoinClient, signing_request| {
+        client.join(applicant.request(token, signing_request)).await
+    };
+    exchange(endpoint, token.authority_digest, call).await
+}
+
+/// Joins as an agent, with an EC2 instance identity document in place of a token.
+///
+/// # Errors
+/// Fails if the server is unreachable, has another authority, or rejects the instance.
+pub async fn join_ec2(
+    endpoint: &Endpoint,
+    authority_digest: [u8; 32],
+    request: JoinEc2Request,
+) -> Result<Joined, JoinError> {
+    let call = async |mut client: JoinClient, certificate_signing_request| {
+        client
+            .join_ec2(JoinEc2Request {
+                certificate_signing_request,
+                ..request
+            })
+            .await
+    };
+    exchange(endpoint, authority_digest, call).await
+}
+
+/// Creates a key, and lets `call` exchange its signing request for a certificate.
+async fn exchange(
+    endpoint: &Endpoint,
+    authority_digest: [u8; 32],
+    call: impl AsyncFnOnce(JoinClient, Vec<u8>) -> Result<tonic::Response<JoinResponse>, Status>,
+) -> Result<Joined, JoinError> {
     let key = rcgen::KeyPair::generate()?;
     let request = rcgen::CertificateParams::default().serialize_request(&key)?;
-    let channel = connect(endpoint, token.authority_digest).await?;
-    let answer = JoinClient::new(channel)
-        .join(applicant.request(token, request.der().to_vec()))
-        .await
-        .map_err(|cause| JoinError::Refused {
-            endpoint: endpoint.clone(),
-            cause,
-        })?
-        .into_inner();
-    joined(answer, &key)
+    let channel = connect(endpoint, authority_digest).await?;
+    let response = call(JoinClient::new(channel), request.der().to_vec()).await;
+    let response = response.map_err(|cause| JoinError::Refused {
+        endpoint: endpoint.clone(),
+        cause,
+    })?;
+    joined(response.into_inner(), &key)
 }
 
 async fn connect(endpoint: &Endpoint, authority_digest: [u8; 32]) -> Result<Channel, JoinError> {

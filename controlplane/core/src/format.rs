@@ -6,6 +6,7 @@
 use crate::Command;
 use crate::action::name_of;
 use crate::document::acme::Order;
+use crate::document::login_provider;
 use crate::document::user::User;
 use crate::document::zone::Zone;
 use crate::scheduler::Constraint;
@@ -107,7 +108,16 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 definition.overcommits_memory(),
                 "container memory above the task's",
             ),
+            (definition.gpus() > 0, "GPUs"),
         ])
+    } else if let Command::RegisterContainerInstance { instance, .. } = command {
+        // A task whose overrides request GPUs can only start on such an instance.
+        (instance.registered.gpus > 0).then_some("GPUs")
+    } else if let Command::StartTasks { tasks, .. } = command {
+        let mut hosts = tasks.iter().map(|task| &task.container_instance);
+        hosts
+            .any(crate::id::ContainerInstanceId::is_unplaced)
+            .then_some("PROVISIONING")
     } else if let Command::CreateRole { role } = command {
         role.permissions_boundary
             .as_ref()
@@ -151,6 +161,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             command,
             Command::ReportInstanceCondition { .. }
                 | Command::UseVolumeCopy { .. }
+                | Command::AvoidArchitecture { .. }
                 | Command::ChangeSetting(_)
                 | Command::ProtectSecret { .. }
                 | Command::SetBorrowsHosts { .. }
@@ -219,7 +230,12 @@ fn is_new_document(kind: DocumentKind, text: Option<&str>) -> bool {
     if kind == DocumentKind::HostedZone {
         serde_json::from_str(text).is_ok_and(|zone: Zone| zone.route53.is_some())
     } else if kind == DocumentKind::User {
-        serde_json::from_str(text).is_ok_and(|user: User| user.permissions_boundary.is_some())
+        serde_json::from_str(text).is_ok_and(|user: User| {
+            user.permissions_boundary.is_some() || user.membership.is_some()
+        })
+    } else if kind == DocumentKind::LoginProvider {
+        serde_json::from_str(text)
+            .is_ok_and(|provider: login_provider::Provider| provider.needs_format_12())
     } else if kind == DocumentKind::CertificateOrder {
         serde_json::from_str(text).is_ok_and(|order: Order| order.dns.is_some())
     } else {

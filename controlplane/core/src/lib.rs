@@ -17,6 +17,7 @@ pub mod document;
 pub mod event;
 pub mod format;
 pub mod health;
+pub mod host_scaling;
 pub mod id;
 pub mod network;
 pub mod no_effect;

@@ -5,9 +5,11 @@
 //! needs is declared in `api`.
 
 pub(crate) mod audit;
+pub(crate) mod aws_roles;
 pub(crate) mod caller;
 pub(crate) mod grant;
 pub(crate) mod permission;
 pub(crate) mod policies;
 mod resource_policy;
 pub(crate) mod task_role;
+pub(crate) mod web_identity;

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Config;
 use crate::access::audit::Audit;
+use crate::access::aws_roles::AwsRoles;
 use crate::backup::{self, resume::Resumption};
 use crate::container_logs::ContainerLogs;
 use crate::error::Refusal;
@@ -48,6 +49,7 @@ pub(crate) struct Services {
     pub(crate) registry: Arc<Registry>,
     pub(crate) hosts: Arc<Hosts>,
     pub(crate) issuers: Issuers,
+    pub(crate) aws_roles: Arc<AwsRoles>,
     pub(crate) log_relay: LogRelay,
     pub(crate) streams: StreamRelay,
     pub(crate) resumption: Resumption,

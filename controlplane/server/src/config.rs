@@ -1,5 +1,7 @@
 //! What a server has to know before it starts.
 
+mod capacity;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -10,6 +12,7 @@ use std::time::Duration;
 use roadstead_client::Endpoint;
 
 use crate::webhook;
+pub use capacity::{DriverUrl, HostDriver, ManagedProvider};
 
 /// The configuration of one server, validated by whoever builds it.
 #[derive(Debug, Clone)]
@@ -58,6 +61,10 @@ pub struct Config {
     pub authority_lifetime: Duration,
     /// Where this server sends its audit log.
     pub audit_destination: Option<AuditDestination>,
+    /// The capacity providers that this server scales while it leads.
+    pub capacity_providers: Vec<ManagedProvider>,
+    /// Calls real AWS with this server's credentials.
+    pub aws_client: roadstead_aws::Client,
 }
 
 /// How other hosts reach a server.
@@ -97,6 +104,8 @@ impl Config {
             certificate_lifetime: Duration::from_hours(90 * 24),
             authority_lifetime: Duration::from_hours(10 * 365 * 24),
             audit_destination: None,
+            capacity_providers: Vec::new(),
+            aws_client: roadstead_aws::Client::default(),
         }
     }
 }

@@ -1,11 +1,12 @@
 //! The front ends: each one speaks a protocol, identifies the caller, and calls operations of the table in `api`.
 //!
-//! `grpc` serves `ctl` and the other roles. `http` listens on one port for `aws`, `console`, `oci`, `prometheus` and `terminal`.
+//! `grpc` serves `ctl` and the other roles. `http` listens on one port for `aws`, `console`, `discovery`, `oci`, `prometheus` and `terminal`.
 //! Containers reach `task_metadata` through their agent. `credentials`, `json_call` and `websocket` are shared.
 
 mod aws;
 mod console;
 mod credentials;
+mod discovery;
 #[cfg(test)]
 mod golden;
 pub(crate) mod grpc;

@@ -60,7 +60,7 @@ pub mod simulation;
 mod store;
 mod webhook;
 
-pub use config::{AuditDestination, Config, Remote};
+pub use config::{AuditDestination, Config, DriverUrl, HostDriver, ManagedProvider, Remote};
 pub use disk::DiskFull;
 pub use raft::RaftError;
 pub use roadstead_core::format::FORMAT;

@@ -12,6 +12,7 @@ const EXITED: Exit = Exit::Code {
 fn image() -> Result<Image, String> {
     Ok(Image {
         digest: "sha256:x".into(),
+        pull_error: None,
         stop_signal: 15,
         volumes: Vec::new(),
     })

@@ -30,7 +30,7 @@ pub(crate) struct Args {
     /// Number of recent backups to keep [default: 14].
     #[arg(long, value_name = "COUNT")]
     keep: Option<u32>,
-    /// Secret that holds the bucket's credentials.
+    /// Secret that holds the bucket's credentials [default: the servers' AWS credentials].
     ///
     /// Its value must be JSON with the fields `accessKeyId` and `secretAccessKey`.
     #[arg(long, value_name = "SECRET")]

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use roadstead_agent::{Config, Containerd, EndNotice};
+use roadstead_agent::{Config, Containerd, EndNotice, MetadataAccess};
 use serde::{Deserialize, Serialize};
 
 use crate::config::{self, ConfigError};
@@ -98,6 +98,17 @@ pub(crate) struct Settings {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) reserved_ports: Vec<u16>,
+    /// Directory with CDI specifications of GPUs [default: /etc/cdi, /var/run/cdi].
+    ///
+    /// Can be repeated. Your list replaces the default, and a later directory overrides an earlier one.
+    #[arg(
+        long = "cdi-spec-dir",
+        env = "ROADSTEAD_CDI_SPEC_DIRS",
+        value_name = "DIR",
+        value_delimiter = ','
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) cdi_spec_dirs: Vec<PathBuf>,
     /// Attribute of the container instance, for placement constraints.
     ///
     /// Can be repeated.
@@ -146,11 +157,23 @@ pub(crate) struct Settings {
     /// The agent runs the program every 2 seconds, without arguments or a shell.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_COMMAND", value_name = "PROGRAM")]
     pub(crate) end_notice_command: Option<PathBuf>,
-    /// Drain this host when this EC2 metadata service reports a spot interruption.
+    /// Drain this host on a spot or Auto Scaling termination notice from this EC2 metadata service.
     ///
     /// On EC2, use 169.254.169.254:80. Off by default.
     #[arg(long, env = "ROADSTEAD_END_NOTICE_EC2", value_name = "ADDRESS:PORT")]
     pub(crate) end_notice_ec2: Option<String>,
+    /// EC2 metadata service of this host [default: none].
+    ///
+    /// On EC2, use 169.254.169.254:80. The agent then pulls from ECR with the instance role, reports its zone and instance type, and
+    /// drains the host before EC2 terminates it.
+    #[arg(long, env = "ROADSTEAD_EC2_METADATA", value_name = "ADDRESS:PORT")]
+    pub(crate) ec2_metadata: Option<String>,
+    /// Tasks that may reach the host's metadata service: none, host or all.
+    ///
+    /// They can use the host's IAM role. `host` allows tasks in the host network mode. The default is `none` with --ec2-metadata,
+    /// and otherwise `host`, or `all` for an agent that was set up before 0.3.0.
+    #[arg(long, env = "ROADSTEAD_METADATA_ACCESS", value_name = "TASKS")]
+    pub(crate) metadata_access: Option<String>,
     /// OCI runtime to use instead of runc.
     #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
     pub(crate) oci_runtime: Option<PathBuf>,
@@ -220,6 +243,13 @@ impl Settings {
         if let Some(text) = &self.stopped_task_share {
             config.stopped_task_share = config::percent("stopped_task_share", text)?;
         }
+        if !self.cdi_spec_dirs.is_empty() {
+            config.cdi_spec_dirs = self
+                .cdi_spec_dirs
+                .iter()
+                .map(|path| absolute("cdi_spec_dirs", path))
+                .collect::<Result<_, _>>()?;
+        }
         if !self.reserved_ports.is_empty() {
             config.reserved_ports.clone_from(&self.reserved_ports);
         }
@@ -236,6 +266,15 @@ impl Settings {
             .iter()
             .map(|text| config::parse("publish_addresses", text));
         config.publish_addresses = published.collect::<Result<_, _>>()?;
+        config.aws = roadstead_aws::Settings::from_environment(config::ec2_metadata(
+            self.ec2_metadata.as_deref(),
+        )?);
+        config.metadata_access = match &self.metadata_access {
+            Some(text) => config::parse("metadata_access", text)?,
+            None if self.ec2_metadata.is_some() => MetadataAccess::None,
+            None if super::predates_metadata_block(&config.data_dir) => MetadataAccess::All,
+            None => MetadataAccess::HostNetwork,
+        };
         config.end_notices = self.end_notices()?;
         config.attributes = attributes(&self.attributes)?;
         config.check().map_err(ConfigError::Agent)?;
@@ -250,7 +289,7 @@ impl Settings {
         if let Some(program) = &self.end_notice_command {
             sources.push(EndNotice::Command(absolute("end_notice_command", program)?));
         }
-        if let Some(text) = &self.end_notice_ec2 {
+        if let Some(text) = self.end_notice_ec2.as_ref().or(self.ec2_metadata.as_ref()) {
             let refused = |_| {
                 wrong(
                     "end_notice_ec2",
@@ -259,6 +298,13 @@ impl Settings {
                 )
             };
             sources.push(EndNotice::Spot(text.parse().map_err(refused)?));
+        }
+        // `end_notice_ec2` selects only the notices that are certain to end the instance.
+        if self.end_notice_ec2.is_none() {
+            sources.extend(
+                config::ec2_metadata(self.ec2_metadata.as_deref())?
+                    .map(|metadata| EndNotice::Rebalance(metadata.0)),
+            );
         }
         Ok(sources)
     }
@@ -316,6 +362,32 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[test]
+    fn an_upgrade_does_not_take_the_hosts_role_from_tasks() {
+        use crate::daemon::agent::{record, record_path};
+
+        let (new, upgraded) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        std::fs::write(record_path(upgraded.path()), "").unwrap();
+        for (directory, default) in [
+            (&new, MetadataAccess::HostNetwork),
+            (&upgraded, MetadataAccess::All),
+        ] {
+            let mut settings = Settings {
+                data_dir: Some(directory.path().into()),
+                ..Settings::default()
+            };
+            for _start in 0..2 {
+                assert_eq!(settings.resolve().unwrap().metadata_access, default);
+                record(directory.path(), &settings).unwrap();
+            }
+            settings.ec2_metadata = Some("127.0.0.1:9".to_owned());
+            assert_eq!(
+                settings.resolve().unwrap().metadata_access,
+                MetadataAccess::None
+            );
+        }
+    }
 
     #[test]
     fn without_settings_the_agent_has_its_own_containerd_and_roadsteads_defaults() {

@@ -1,5 +1,6 @@
 //! Capacity providers: names of groups of hosts. A host says in an attribute which group it is in.
 
+use crate::document::host_group::HostGroup;
 use crate::id::ClusterName;
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
@@ -35,13 +36,16 @@ pub fn groups<'a>(
     }
 }
 
-/// Returns whether any host of the cluster says that it is in this group.
+/// Returns whether any host of the cluster is in this group, or a driver can add one.
 #[must_use]
 pub fn has_hosts(state: &ClusterState, cluster: &ClusterName, group: &str) -> bool {
     let cluster = state.host_cluster(cluster);
-    state.container_instances.values().any(|host| {
-        host.cluster == *cluster && host.status != InstanceStatus::Inactive && is_in(host, group)
-    })
+    HostGroup::providers(state, cluster).any(|provider| provider == group)
+        || state.container_instances.values().any(|host| {
+            host.cluster == *cluster
+                && host.status != InstanceStatus::Inactive
+                && is_in(host, group)
+        })
 }
 
 /// Returns which of these groups a host is in.

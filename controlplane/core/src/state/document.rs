@@ -62,6 +62,9 @@ pub enum DocumentKind {
     KmsAlias,
     PrivateAuthority,
     FlowLog,
+    HostGroup,
+    Ec2Join,
+    RoleFailure,
 }
 
 /// A document, by its kind and its name.

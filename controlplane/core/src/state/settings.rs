@@ -1,5 +1,7 @@
 //! The settings of the whole control plane that an admin changes with `ctl setting`.
 
+pub mod aws;
+
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
@@ -17,6 +19,7 @@ pub struct Settings {
     pub host_pool: Option<ClusterName>,
     /// An internet-facing load balancer is named `NAME.DOMAIN`.
     pub load_balancer_domain: Option<String>,
+    pub aws: std::sync::Arc<aws::AwsSettings>,
 }
 
 impl Default for Settings {
@@ -24,6 +27,7 @@ impl Default for Settings {
         Self {
             host_pool: Some(ClusterName::new("default")),
             load_balancer_domain: None,
+            aws: std::sync::Arc::default(),
         }
     }
 }
@@ -34,6 +38,7 @@ pub enum SettingChange {
     LoadBalancerDomain(Option<String>),
     /// See [`super::Identity::any_region`].
     AnyRegion(bool),
+    Aws(aws::AwsChange),
 }
 
 impl ClusterState {
@@ -59,6 +64,11 @@ impl ClusterState {
                 self.routing_version = self.version;
             }
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
+            SettingChange::Aws(change) => {
+                self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)
+                    .changed(change)?
+                    .into();
+            }
         }
         Ok(vec![Event::SettingChanged])
     }

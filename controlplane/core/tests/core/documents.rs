@@ -109,9 +109,12 @@ fn released_documents_keep_every_field() {
         IpSet: document::waf::IpSet,
         WebAcl: document::waf::WebAcl,
         FlowLog: document::vpc::FlowLog,
+        HostGroup: document::host_group::HostGroup,
         KmsKey: document::kms::KmsKey,
         KmsAlias: document::kms::KmsAlias,
         PrivateAuthority: document::acme::PrivateAuthority,
+        Ec2Join: document::ec2_join::Ec2Join,
+        RoleFailure: document::role_failure::RoleFailure,
     }
 }
 

@@ -51,12 +51,21 @@ impl<'a> Variables<'a> {
             ("ECS_CONTAINER_METADATA_URI_V4", address("/v4/")),
             ("ECS_AGENT_URI", address("/api/")),
         ];
-        if role_of(self.state, task, definition).is_some() {
+        let is_in_aws = aws_role_of(self.state, task, definition).is_some();
+        if is_in_aws || role_of(self.state, task, definition).is_some() {
             let whole = endpoint_id(&self.key, &task.id, WHOLE_TASK);
             let path = format!("/v2/credentials/{whole}");
             variables.push(("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path));
-            variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
-            variables.push(("AWS_REGION", self.state.identity.region.clone()));
+            if is_in_aws {
+                // Some SDKs read only the first name, and others only the second.
+                variables.extend(
+                    ["AWS_REGION", "AWS_DEFAULT_REGION"]
+                        .map(|name| (name, self.state.aws_region().to_owned())),
+                );
+            } else {
+                variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
+                variables.push(("AWS_REGION", self.state.identity.region.clone()));
+            }
         }
         variables
     }
@@ -68,6 +77,15 @@ pub(crate) fn role_of<'a>(
     definition: &TaskDefinition,
 ) -> Option<&'a Role> {
     role(state, wanted_role(task, definition)?)
+}
+
+/// Returns the ARN of the task's role if the role is in real AWS.
+pub(crate) fn aws_role_of<'a>(
+    state: &ClusterState,
+    task: &'a Task,
+    definition: &'a TaskDefinition,
+) -> Option<&'a str> {
+    wanted_role(task, definition).filter(|role| state.is_aws_role(role))
 }
 
 fn wanted_role<'a>(task: &'a Task, definition: &'a TaskDefinition) -> Option<&'a str> {

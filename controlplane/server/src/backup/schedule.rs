@@ -6,15 +6,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
 use roadstead_client::{durable, with_causes};
 use roadstead_core::ClusterState;
 use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::id::VolumeId;
 use roadstead_proto::console as wire;
 use roadstead_store::backup::{Key, Writer};
-use roadstead_store::blobs::{Bucket, CHUNK};
-use tokio::io::AsyncReadExt as _;
+use roadstead_store::blobs::Bucket;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -161,11 +159,7 @@ async fn write(
             write_file(sources, schedule, left_out, draft.clone()).await?;
             let file = tokio::fs::File::open(&draft).await?;
             fs::remove_file(draft)?;
-            let chunks = stream::try_unfold(file, async |mut file| {
-                let mut chunk = Vec::with_capacity(CHUNK);
-                Ok((file.read_buf(&mut chunk).await? > 0).then(|| (chunk.into(), file)))
-            });
-            bucket.write(&name, chunks.boxed()).await?;
+            Box::pin(bucket.write_file(&name, &file)).await?;
             let names = bucket.list().await?.into_iter().map(|(name, _)| name);
             for old in surplus(names.collect(), &prefix, keep) {
                 bucket.remove(&old).await?;
@@ -182,11 +176,14 @@ pub(crate) async fn bucket(
     region: &str,
     secret: &str,
 ) -> Result<Bucket, Refusal> {
-    let key = sources
-        .registry
-        .secret(state, secret, "accessKeyId and secretAccessKey")
-        .await?;
-    let bucket = Bucket::new(url, region, &key, "roadstead/backups".to_owned());
+    let key = sources.registry.bucket_key(state, secret).await?;
+    let bucket = Bucket::new(
+        url,
+        region,
+        key.as_ref(),
+        &sources.config.aws_client,
+        "roadstead/backups".to_owned(),
+    );
     Ok(bucket.map_err(|error| {
         roadstead_core::Rejection::invalid(format!("Bucket {url:.200} cannot be used: {error}."))
     })?)

@@ -212,6 +212,9 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
     if is_allowed && terminal::is_wanted(&request) {
         return terminal::begin(server, request, &served.terminals);
     }
+    if is_allowed && super::discovery::is_wanted(&request) {
+        return super::discovery::respond(&server.api, request.uri().path());
+    }
     if console::is_wanted(&request) {
         return served.console.respond(from, request);
     }

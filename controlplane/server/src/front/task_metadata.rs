@@ -9,14 +9,14 @@ use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::principal::Session;
-use roadstead_core::state::task::{HealthStatus, Task};
+use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
 use roadstead_core::{ClusterState, Command, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::access::permission::Origin;
-use crate::access::task_role::{WHOLE_TASK, endpoint_id, key, role_of};
+use crate::access::task_role::{WHOLE_TASK, aws_role_of, endpoint_id, key, role_of};
 use crate::api::Api;
 use crate::api::aws::sts;
 use crate::clock;
@@ -73,7 +73,7 @@ pub(crate) async fn answer(
         return respond(api, from, head, body).await;
     }
     let Ok(state) = api.read().await else {
-        return told(
+        return json_response(
             StatusCode::SERVICE_UNAVAILABLE,
             &json!("the control plane is not reached"),
         );
@@ -85,10 +85,13 @@ pub(crate) async fn answer(
     };
     let asking = id.and_then(|id| Asking::find(&state, instance, id));
     let Some(asking) = asking else {
-        return told(StatusCode::NOT_FOUND, &json!("there is no such container"));
+        return json_response(StatusCode::NOT_FOUND, &json!("there is no such container"));
     };
     let found = match parts[..] {
         ["v2", "credentials", _] if asking.is(&state, WHOLE_TASK) => {
+            if let Some(role) = aws_role_of(&state, asking.task, asking.definition) {
+                return Box::pin(aws_credentials(api, &state, asking.task, role)).await;
+            }
             credentials(api, &state, &asking).await
         }
         ["v3" | "v4", _, ..] => metadata(&state, &asking, &parts[2..]),
@@ -98,12 +101,12 @@ pub(crate) async fn answer(
         _ => None,
     };
     match found {
-        Some(found) => told(StatusCode::OK, &found),
-        None => told(StatusCode::NOT_FOUND, &json!("there is nothing here")),
+        Some(found) => json_response(StatusCode::OK, &found),
+        None => json_response(StatusCode::NOT_FOUND, &json!("there is nothing here")),
     }
 }
 
-fn told(status: StatusCode, value: &Value) -> Response<Vec<u8>> {
+pub(super) fn json_response(status: StatusCode, value: &Value) -> Response<Vec<u8>> {
     let mut response = Response::new(value.to_string().into_bytes());
     *response.status_mut() = status;
     let json = http::HeaderValue::from_static("application/json");
@@ -124,6 +127,49 @@ async fn credentials(api: &Api, state: &ClusterState, asking: &Asking<'_>) -> Op
         "Token": made.session_token,
         "Expiration": made.expiration,
     }))
+}
+
+/// SDKs show the `code` and `message` of an error, and retry after a server error.
+async fn aws_credentials(
+    api: &Api,
+    state: &ClusterState,
+    task: &Task,
+    role: &str,
+) -> Response<Vec<u8>> {
+    let failure = |status, message: String| {
+        json_response(
+            status,
+            &json!({"code": "AssumeRoleFailed", "message": message}),
+        )
+    };
+    if task.last_status == LastStatus::Stopped {
+        return failure(StatusCode::FORBIDDEN, "the task has stopped".to_owned());
+    }
+    match api
+        .services
+        .aws_roles
+        .credentials(api, state, task, role)
+        .await
+    {
+        Ok(credentials) => {
+            let body = json!({
+                "RoleArn": role,
+                "AccessKeyId": credentials.value.access_key,
+                "SecretAccessKey": credentials.value.secret_key,
+                "Token": credentials.value.session_token,
+                "Expiration": humantime::format_rfc3339_seconds(credentials.expires_at).to_string(),
+            });
+            json_response(StatusCode::OK, &body)
+        }
+        Err(error) => {
+            let status = if error.is_transient() {
+                StatusCode::SERVICE_UNAVAILABLE
+            } else {
+                StatusCode::FORBIDDEN
+            };
+            failure(status, format!("cannot assume {role}: {error}"))
+        }
+    }
 }
 
 /// Writes a time, which an agent may have told. One that no calendar has is none.

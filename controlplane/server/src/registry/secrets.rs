@@ -14,7 +14,7 @@ use crate::error::Refusal;
 use crate::sealing;
 
 /// The bucket that was opened last, which keeps its connections.
-pub(super) type OpenBucket = Mutex<Option<(BucketSettings, AccessKey, Bucket)>>;
+pub(super) type OpenBucket = Mutex<Option<(BucketSettings, Option<AccessKey>, Bucket)>>;
 
 impl Registry {
     /// Reads a secret that is a JSON object with these members.
@@ -49,6 +49,38 @@ impl Registry {
         )
     }
 
+    /// Reads a bucket's access key from a secret. An empty name selects the server's own AWS credentials.
+    pub(crate) async fn bucket_key(
+        &self,
+        state: &ClusterState,
+        secret: &str,
+    ) -> Result<Option<AccessKey>, Refusal> {
+        if secret.is_empty() {
+            return Ok(None);
+        }
+        self.secret(state, secret, "accessKeyId and secretAccessKey")
+            .await
+            .map(Some)
+    }
+
+    /// Rejects a new bucket without a secret unless the servers can use their own credentials.
+    pub(crate) async fn check_bucket_credentials(&self, secret: &str) -> Result<(), Rejection> {
+        if !secret.is_empty() {
+            return Ok(());
+        }
+        if self.node.has_member_before_format(12) {
+            return Err(Rejection::client(
+                "A bucket needs --bucket-secret until all servers run version 0.3.0.",
+            ));
+        }
+        let credentials = self.config.aws_client.credentials().await;
+        credentials.map(drop).map_err(|error| {
+            Rejection::invalid(format!(
+                "Use --bucket-secret, or give the servers AWS credentials ({error})."
+            ))
+        })
+    }
+
     /// Returns the registry's bucket, if it has one.
     pub(super) async fn bucket(&self) -> Result<Option<Bucket>, Refusal> {
         let state = self.node.newest();
@@ -65,6 +97,7 @@ impl Registry {
         settings: &BucketSettings,
     ) -> Result<(), Refusal> {
         const PROBE: &str = "probe";
+        self.check_bucket_credentials(&settings.secret).await?;
         let bucket = self.open_bucket(state, settings).await?;
         let tried = async {
             bucket
@@ -85,9 +118,7 @@ impl Registry {
         state: &ClusterState,
         settings: &BucketSettings,
     ) -> Result<Bucket, Refusal> {
-        let key = self
-            .secret(state, &settings.secret, "accessKeyId and secretAccessKey")
-            .await?;
+        let key = self.bucket_key(state, &settings.secret).await?;
         let mut open = self.bucket.lock();
         if let Some((.., bucket)) = open
             .as_ref()
@@ -97,8 +128,14 @@ impl Registry {
         }
         // Control planes that share a bucket must not collect each other's blobs.
         let prefix = format!("roadstead/{}/blobs", state.identity.control_plane_id);
-        let bucket = Bucket::new(&settings.url, &settings.region, &key, prefix)
-            .map_err(|error| unusable(settings, &error))?;
+        let bucket = Bucket::new(
+            &settings.url,
+            &settings.region,
+            key.as_ref(),
+            &self.config.aws_client,
+            prefix,
+        )
+        .map_err(|error| unusable(settings, &error))?;
         *open = Some((settings.clone(), key, bucket.clone()));
         Ok(bucket)
     }

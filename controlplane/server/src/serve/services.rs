@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::access::audit::Audit;
+use crate::access::aws_roles::AwsRoles;
 use crate::api::{Api, Services};
 use crate::backup::resume::Resumption;
 use crate::container_logs::ContainerLogs;
@@ -38,6 +39,7 @@ pub(crate) fn start(
         registry: Arc::new(Registry::new(node, &sealing, config, stop.clone())),
         hosts: Arc::new(Hosts::new(node, &reigns, config, stop.clone())),
         issuers: Issuers::default(),
+        aws_roles: Arc::new(AwsRoles::new(&config.aws_client, &sealing)),
         log_relay: LogRelay::default(),
         streams: StreamRelay::default(),
         resumption: Resumption::default(),
@@ -46,6 +48,7 @@ pub(crate) fn start(
         reigns,
         sealing,
     };
+    reconcile::capacity::spawn(node, config, &services.hosts, &services.reigns, tasks, stop);
     let api = Api::new(node, services);
     for job in jobs(&api) {
         tasks.spawn(job);

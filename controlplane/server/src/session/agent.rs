@@ -27,6 +27,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
 use super::{Half, LogRelay, StreamRelay, agent_convert};
+use crate::access::aws_roles::AwsRoles;
 use crate::access::caller;
 use crate::container_logs::ContainerLogs;
 use crate::error;
@@ -35,6 +36,7 @@ use crate::metrics::UsageRelay;
 use crate::raft::Node;
 use crate::raft::log::Log;
 use crate::sealing::Sealing;
+use crate::session::agent_secrets::SecretSources;
 use crate::{clock, network};
 use open::Session;
 
@@ -56,7 +58,7 @@ pub(crate) struct Agents<L = Node> {
     streams: StreamRelay,
     usage: UsageRelay,
     logs: Option<Arc<ContainerLogs>>,
-    sealing: Option<Arc<Sealing>>,
+    secrets: Option<Arc<SecretSources>>,
     containers: Option<Arc<dyn ContainerRequests>>,
     stop: CancellationToken,
 }
@@ -75,7 +77,7 @@ impl<L: Log> Agents<L> {
             streams: StreamRelay::default(),
             usage: UsageRelay::default(),
             logs: None,
-            sealing: None,
+            secrets: None,
             containers: None,
             stop,
         }
@@ -90,9 +92,9 @@ impl<L: Log> Agents<L> {
 
     /// Lets agents have the secrets of their tasks.
     #[must_use]
-    pub(crate) fn sealed_by(self, sealing: &Arc<Sealing>) -> Self {
-        let sealing = Some(Arc::clone(sealing));
-        Self { sealing, ..self }
+    pub(crate) fn with_secrets(self, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
+        let secrets = Some(Arc::new(SecretSources::new(sealing, roles)));
+        Self { secrets, ..self }
     }
 
     /// Lets containers ask by way of their agents.
@@ -137,6 +139,10 @@ impl<L: Log> Agents<L> {
             }
         };
         let report = register.network.take();
+        let withholds_gpus = !register.gpu_ids.is_empty() && self.log.has_member_before_format(12);
+        if withholds_gpus {
+            register.gpu_ids.clear();
+        }
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
         itself(id.as_str())?;
@@ -153,13 +159,14 @@ impl<L: Log> Agents<L> {
         let session = Session {
             log: Arc::clone(&self.log),
             reign: Arc::clone(&reign),
-            sealing: self.sealing.clone(),
+            secrets: self.secrets.clone(),
             id: id.clone(),
             instructions: instructions.clone(),
             changed,
             sent: None,
             views: reign.network.join(&id),
             has_view: false,
+            withholds_gpus,
         };
         if let Some(report) = &report {
             reign.network.note_report(&id, report);

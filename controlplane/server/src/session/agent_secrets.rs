@@ -1,6 +1,9 @@
 //! The values that the tasks of one agent need to begin: opened here, sent to that agent alone, and written nowhere.
 
+mod aws;
+
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
@@ -16,10 +19,26 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::agent_convert::names_variable;
+use crate::access::aws_roles::AwsRoles;
 use crate::sealing::{self, Sealing, SealingError};
 
 /// A session that waits for a key longer than this could make its agent seem lost.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct SecretSources {
+    sealing: Arc<Sealing>,
+    aws: Arc<aws::Fetcher>,
+}
+
+impl SecretSources {
+    pub(super) fn new(sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
+        Self {
+            sealing: Arc::clone(sealing),
+            aws: Arc::new(aws::Fetcher::new(roles)),
+        }
+    }
+}
 
 /// Why a task does not get its values.
 #[derive(Debug)]
@@ -28,6 +47,8 @@ enum Failure {
     Missing(String),
     /// The sealing key is not to be had at the moment.
     Later(SealingError),
+    /// AWS has not responded yet.
+    Fetching,
 }
 
 impl From<SealingError> for Failure {
@@ -43,13 +64,15 @@ impl From<SealingError> for Failure {
 /// Adds the values of the tasks that have not begun. Returns whether all could be had that there are.
 pub(super) async fn add(
     desired: &mut DesiredTasks,
-    state: &ClusterState,
-    sealing: &Sealing,
+    state: &Arc<ClusterState>,
+    sources: &SecretSources,
 ) -> bool {
     let opened = timeout(PATIENCE, async {
+        let mut is_complete = true;
         for task in desired.tasks.iter_mut().filter(|task| begins(task)) {
-            match of_task(task, state, sealing).await {
+            match of_task(task, state, sources).await {
                 Ok(secrets) => task.secrets = secrets,
+                Err(Failure::Fetching) => is_complete = false,
                 Err(Failure::Missing(what)) => {
                     task.secrets_error = format!(
                         "ResourceInitializationError: unable to pull secrets or registry auth: {what}"
@@ -62,7 +85,7 @@ pub(super) async fn add(
                 }
             }
         }
-        true
+        is_complete
     });
     opened.await.unwrap_or(false)
 }
@@ -74,9 +97,12 @@ fn begins(task: &DesiredTask) -> bool {
 
 async fn of_task(
     task: &DesiredTask,
-    state: &ClusterState,
-    sealing: &Sealing,
+    state: &Arc<ClusterState>,
+    sources: &SecretSources,
 ) -> Result<Vec<ContainerSecrets>, Failure> {
+    let sealing = &*sources.sealing;
+    let from_aws = sources.aws.values(state, &TaskId::new(&task.task_id))?;
+    let from_aws = from_aws.as_ref();
     let mut all = Vec::new();
     for container in &task.containers {
         let pull = container.repository_credentials.as_ref();
@@ -86,7 +112,10 @@ async fn of_task(
             continue;
         }
         let registry_credentials = match pull {
-            Some(secret) => Some(credentials(secret, state, sealing).await?),
+            Some(secret) => Some(credentials(
+                secret,
+                &value(secret, from_aws, state, sealing).await?,
+            )?),
             None => None,
         };
         let mut secrets = ContainerSecrets {
@@ -98,7 +127,7 @@ async fn of_task(
         for secret in &container.secrets {
             let name = secret.name.clone().unwrap_or_default();
             let value_from = secret.value_from.as_deref().unwrap_or_default();
-            let value = value(value_from, state, sealing).await?;
+            let value = value(value_from, from_aws, state, sealing).await?;
             // No variable begins so: a secret with a path for a name is a file there.
             if name.starts_with('/') {
                 secrets.files.insert(name, value);
@@ -139,9 +168,16 @@ fn variable(value_from: &str, value: Vec<u8>) -> Result<String, Failure> {
 
 async fn value(
     value_from: &str,
+    from_aws: Option<&aws::Values>,
     state: &ClusterState,
     sealing: &Sealing,
 ) -> Result<Vec<u8>, Failure> {
+    if let Some(values) = from_aws {
+        return values
+            .get(value_from)
+            .cloned()
+            .ok_or_else(|| Failure::Missing(format!("AWS did not return {value_from}")));
+    }
     let source = state.value_source(value_from);
     let source = source.map_err(|missing| Failure::Missing(missing.to_string()))?;
     let (value, name, json_key) = match source {
@@ -190,18 +226,13 @@ fn number_text(text: &[u8], key: &str) -> Option<String> {
     }
 }
 
-async fn credentials(
-    secret: &str,
-    state: &ClusterState,
-    sealing: &Sealing,
-) -> Result<RegistryCredentials, Failure> {
+fn credentials(secret: &str, value: &[u8]) -> Result<RegistryCredentials, Failure> {
     #[derive(Deserialize)]
     struct Credentials {
         username: String,
         password: String,
     }
-    let value = value(secret, state, sealing).await?;
-    let credentials: Credentials = serde_json::from_slice(&value).map_err(|_| {
+    let credentials: Credentials = serde_json::from_slice(value).map_err(|_| {
         Failure::Missing(format!(
             "the credentials in {secret} must be {{\"username\": \"…\", \"password\": \"…\"}}"
         ))

@@ -5,19 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AwsCredential, Checksum};
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
 use object_store::{
-    ClientOptions, GetOptions, GetRange, ObjectStore, ObjectStoreExt as _, RetryConfig,
+    ClientOptions, CredentialProvider, GetOptions, GetRange, ObjectStore, ObjectStoreExt as _,
+    RetryConfig,
 };
 use serde::Deserialize;
-use tokio::io::AsyncWriteExt as _;
+use tokio::fs::File;
+use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _, AsyncWriteExt as _};
 
-use super::Chunks;
+use super::{CHUNK, Chunks};
 
-/// S3 takes 10,000 parts, so this allows more than the largest blob.
-const PART: usize = 8 << 20;
+/// Enough for 78 GiB, which is more than the largest blob. Larger files use larger parts.
+const MIN_PART_BYTES: usize = 8 << 20;
+/// S3's limit.
+const MAX_PARTS: u64 = 10_000;
 const PARTS_AT_ONCE: usize = 2;
 /// A download that takes longer goes on with a new request.
 const REQUEST_DEADLINE: Duration = Duration::from_mins(5);
@@ -39,19 +43,48 @@ impl std::fmt::Debug for AccessKey {
     }
 }
 
+/// Takes credentials from the server's AWS credential chain for each request, so that they can expire during an upload.
+#[derive(Debug)]
+struct Chain(roadstead_aws::Client);
+
+#[async_trait::async_trait]
+impl CredentialProvider for Chain {
+    type Credential = AwsCredential;
+
+    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+        let credentials = self.0.credentials().await;
+        let credentials = credentials.map_err(|error| object_store::Error::Generic {
+            store: "S3",
+            source: error.into(),
+        })?;
+        Ok(Arc::new(AwsCredential {
+            key_id: credentials.access_key,
+            secret_key: credentials.secret_key,
+            token: credentials.session_token,
+        }))
+    }
+}
+
 /// The objects below one prefix of a bucket.
 #[derive(Debug, Clone)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
+    builder: Arc<AmazonS3Builder>,
     prefix: String,
 }
 
 impl Bucket {
-    /// Returns the bucket at `https://HOST/BUCKET`; nothing is connected yet.
+    /// Returns the bucket at `https://HOST/BUCKET`, without connecting. Without a key, it uses the credentials of `aws`.
     ///
     /// # Errors
     /// Fails when the URL, the region or the key cannot be one.
-    pub fn new(url: &str, region: &str, key: &AccessKey, prefix: String) -> io::Result<Self> {
+    pub fn new(
+        url: &str,
+        region: &str,
+        key: Option<&AccessKey>,
+        aws: &roadstead_aws::Client,
+        prefix: String,
+    ) -> io::Result<Self> {
         let unfit = || io::Error::other("its URL must be https://HOST/BUCKET");
         let parsed = url::Url::parse(url)
             .ok()
@@ -67,18 +100,34 @@ impl Bucket {
                     .bytes()
                     .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:@+=[]".contains(&byte))
         };
-        if ![parsed.authority(), name, region, &key.access_key_id]
-            .into_iter()
-            .all(is_plain)
+        if ![
+            parsed.authority(),
+            name,
+            region,
+            key.map_or("", |key| &key.access_key_id),
+        ]
+        .into_iter()
+        .all(is_plain)
         {
             return Err(io::Error::other(
                 "its host, name, region and accessKeyId must be of letters, digits and -_.",
             ));
         }
-        let store = AmazonS3Builder::new()
+        let aws = key.map_or_else(
+            || aws.clone(),
+            |key| {
+                aws.with_credentials(roadstead_aws::Credentials {
+                    access_key: key.access_key_id.clone(),
+                    secret_key: key.secret_access_key.clone(),
+                    session_token: None,
+                })
+            },
+        );
+        let builder = AmazonS3Builder::new()
             .with_client_options(
                 ClientOptions::new()
                     .with_timeout(REQUEST_DEADLINE)
+                    .with_no_system_certificates(parsed.scheme() == "http")
                     .with_allow_http(parsed.scheme() == "http"),
             )
             .with_retry(RetryConfig {
@@ -88,11 +137,11 @@ impl Bucket {
             .with_endpoint(parsed.origin().ascii_serialization())
             .with_bucket_name(name)
             .with_region(region)
-            .with_access_key_id(&key.access_key_id)
-            .with_secret_access_key(&key.secret_access_key)
+            .with_credentials(Arc::new(Chain(aws)))
             .with_disable_bulk_delete(true);
         Ok(Self {
-            store: Arc::new(store.build()?),
+            store: Arc::new(builder.clone().build().map_err(client_error)?),
+            builder: Arc::new(builder),
             prefix,
         })
     }
@@ -101,8 +150,50 @@ impl Bucket {
     ///
     /// # Errors
     /// Fails when the chunks or the storage do.
-    pub async fn write(&self, name: &str, mut chunks: Chunks) -> io::Result<()> {
-        let mut writer = BufWriter::with_capacity(Arc::clone(&self.store), self.path(name), PART)
+    pub async fn write(&self, name: &str, chunks: Chunks) -> io::Result<()> {
+        self.upload(Arc::clone(&self.store), name, chunks, MIN_PART_BYTES)
+            .await
+    }
+
+    /// Writes a file of any size, also to a bucket with Object Lock.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, or if the storage rejects it.
+    pub async fn write_file(&self, name: &str, file: &File) -> io::Result<()> {
+        let part_bytes = part_size(file.metadata().await?.len());
+        match self
+            .upload(
+                Arc::clone(&self.store),
+                name,
+                from_start(file).await?,
+                part_bytes,
+            )
+            .await
+        {
+            // Object Lock requires checksums, but some S3-compatible stores reject them. The first part already fails.
+            Err(error)
+                if ["content-md5", "checksum"]
+                    .iter()
+                    .any(|word| error.to_string().to_lowercase().contains(word)) =>
+            {
+                let store = AmazonS3Builder::clone(&self.builder)
+                    .with_checksum_algorithm(Checksum::SHA256)
+                    .build()?;
+                self.upload(Arc::new(store), name, from_start(file).await?, part_bytes)
+                    .await
+            }
+            result => result,
+        }
+    }
+
+    async fn upload(
+        &self,
+        store: Arc<dyn ObjectStore>,
+        name: &str,
+        mut chunks: Chunks,
+        part_bytes: usize,
+    ) -> io::Result<()> {
+        let mut writer = BufWriter::with_capacity(store, self.path(name), part_bytes)
             .with_max_concurrency(PARTS_AT_ONCE);
         let written = async {
             while let Some(chunk) = chunks.try_next().await? {
@@ -166,5 +257,47 @@ impl Bucket {
 
     fn path(&self, name: &str) -> Path {
         format!("{}/{name}", self.prefix).into()
+    }
+}
+
+/// object_store builds its own HTTPS client, which fails on a host without CA certificates.
+fn client_error(error: object_store::Error) -> io::Error {
+    if format!("{error:?}").contains("No CA certificates") {
+        return io::Error::other(
+            "this host has no CA certificates; install the ca-certificates package",
+        );
+    }
+    error.into()
+}
+
+fn part_size(file_bytes: u64) -> usize {
+    usize::try_from(file_bytes.div_ceil(MAX_PARTS))
+        .unwrap_or(usize::MAX)
+        .max(MIN_PART_BYTES)
+}
+
+async fn from_start(file: &File) -> io::Result<Chunks> {
+    let mut file = file.try_clone().await?;
+    file.rewind().await?;
+    let chunks = futures_util::stream::try_unfold(file, async |mut file| {
+        let mut chunk = Vec::with_capacity(CHUNK);
+        Ok((file.read_buf(&mut chunk).await? > 0).then(|| (chunk.into(), file)))
+    });
+    Ok(chunks.boxed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_object_fits_into_the_part_limit() {
+        for bytes in [0, 1, 78 << 30, 80_000 << 20, (80_000 << 20) + 1, 5 << 40] {
+            let part = part_size(bytes) as u64;
+            assert!(
+                bytes.div_ceil(part) <= 10_000 && (5 << 20..=5 << 30).contains(&part),
+                "{bytes}"
+            );
+        }
     }
 }

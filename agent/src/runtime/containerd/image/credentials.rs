@@ -13,13 +13,13 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use oci_client::secrets::RegistryAuth;
+use roadstead_aws::ecr;
+use roadstead_client::registry::IDENTITY_TOKEN;
 use serde::Deserialize;
 use tracing::warn;
 
 use helper::HelperError;
 
-/// The user name that Docker writes where the password is an identity token.
-pub(super) const IDENTITY_TOKEN: &str = "<token>";
 const DOCKER_HUB: &str = "docker.io";
 /// What Docker Hub is called among credentials.
 const DOCKER_HUB_SERVER: &str = "https://index.docker.io/v1/";
@@ -56,6 +56,22 @@ pub(super) async fn find(path: &Path, registry: &str) -> Result<RegistryAuth, An
         None => None,
     };
     Ok(asked.or(written).unwrap_or(RegistryAuth::Anonymous))
+}
+
+/// Logs in to Amazon ECR with the agent's AWS credentials, unless the task or the file has a login.
+pub(super) async fn or_ecr(
+    auth: RegistryAuth,
+    registry: &str,
+    logins: &ecr::Logins,
+) -> Result<RegistryAuth, roadstead_aws::Error> {
+    Ok(
+        match ecr::region(registry).filter(|_| auth == RegistryAuth::Anonymous) {
+            Some(region) => {
+                RegistryAuth::Basic(ecr::USER.to_owned(), logins.password(region).await?)
+            }
+            None => auth,
+        },
+    )
 }
 
 /// Asks a helper. One that is not installed knows nothing: files come from other machines, and many images are public.

@@ -105,10 +105,11 @@ async fn destination(
         )
         .into());
     }
-    let secret = given(
-        request.bucket_secret.as_deref(),
-        "The secret with the bucket's access key",
-    )?;
+    let secret = request.bucket_secret();
+    api.services
+        .registry
+        .check_bucket_credentials(secret)
+        .await?;
     let region = request.bucket_region.as_deref().unwrap_or("us-east-1");
     let listed = schedule::bucket(
         &api.backup_sources(),

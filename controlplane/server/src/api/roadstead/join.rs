@@ -1,5 +1,7 @@
 //! What needs no certificate, because it hands them out: for a token, for a login, or for one that is shown again.
 
+mod ec2;
+
 use std::time::Duration;
 
 use rcgen::PublicKey;
@@ -8,8 +10,8 @@ use roadstead_core::id::{ContainerInstanceId, JoinTokenId, NodeId};
 use roadstead_core::state::join::{JoinToken, Role, Server};
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::join::{
-    BeginLoginRequest, BeginLoginResponse, FinishLoginRequest, FinishLoginResponse, JoinRequest,
-    JoinResponse, RenewRequest, RenewResponse, join_server,
+    BeginLoginRequest, BeginLoginResponse, FinishLoginRequest, FinishLoginResponse, JoinEc2Request,
+    JoinRequest, JoinResponse, RenewRequest, RenewResponse, join_server,
 };
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -64,6 +66,16 @@ impl join_server::Join for Join {
             .begin(who, from, "roadstead:Join".to_owned(), token)
             .end(audit::DONE);
         Ok(Response::new(answer))
+    }
+
+    async fn join_ec2(
+        &self,
+        request: Request<JoinEc2Request>,
+    ) -> Result<Response<JoinResponse>, Status> {
+        let (_place, from) = (self.place()?, request.remote_addr());
+        Ok(Response::new(
+            Box::pin(ec2::join(&self.api, from, request.into_inner())).await?,
+        ))
     }
 
     async fn renew(

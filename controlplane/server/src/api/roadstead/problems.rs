@@ -10,6 +10,7 @@ use roadstead_proto::console::{
 };
 
 use super::{control_plane, metrics};
+use crate::access::aws_roles;
 use crate::api::table::prelude::{Global, InCluster, Viewer, on, read};
 use crate::api::table::{Check, Request, Requirement, Spec};
 use crate::api::{Api, operations};
@@ -90,6 +91,9 @@ async fn observe_clusters(api: &Api, observed: &mut Observed) {
     note_failure(observed, "metrics", traffic);
     let alarms = observe_alarms(api, observed).await;
     note_failure(observed, "alarms", alarms);
+    observed
+        .problems
+        .insert("task roles", aws_roles::problems(&api.newest()));
 }
 
 fn note_failure(observed: &mut Observed, part: &'static str, outcome: Result<(), Refusal>) {

@@ -1,9 +1,12 @@
 //! The settings of the whole control plane, by the names that `ctl setting` uses.
 
+use roadstead_aws::IdentityCertificates;
 use roadstead_core::state::settings::SettingChange;
+use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 
+use crate::access::web_identity;
 use crate::api::{Api, operations};
 use crate::convert::name;
 use crate::error::Refusal;
@@ -22,15 +25,79 @@ struct Setting {
     parse: fn(Option<&str>) -> Result<SettingChange, Rejection>,
 }
 
-const SETTINGS: [Setting; 3] = [
+const MAX_VALUE_BYTES: usize = 64 << 10;
+const ISSUER: &str = "aws-issuer";
+
+const SETTINGS: [Setting; 9] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
         get: |state| Some(state.identity.any_region.to_string()),
+        parse: |value| boolean("any-region", value).map(SettingChange::AnyRegion),
+    },
+    Setting {
+        name: "aws-accounts",
+        description: "AWS accounts whose IAM roles tasks can use",
+        get: |state| join_list(&state.settings.aws.accounts),
         parse: |value| {
-            let on = value.map_or(Ok(false), |text| text.to_ascii_lowercase().parse());
-            on.map(SettingChange::AnyRegion)
-                .map_err(|_| Rejection::invalid("any-region must be true or false."))
+            Ok(SettingChange::Aws(AwsChange::Accounts(
+                split_list(value).map(str::to_owned).collect(),
+            )))
+        },
+    },
+    Setting {
+        name: ISSUER,
+        description: "OpenID Connect issuer URL, to assume AWS roles without an access key",
+        get: |state| Some(state.settings.aws.issuer.as_ref()?.url.clone()),
+        // `put` handles a value, which needs a key.
+        parse: |_| Ok(SettingChange::Aws(AwsChange::Issuer(None))),
+    },
+    Setting {
+        name: "aws-region",
+        description: "Default AWS region of tasks that have a role in AWS",
+        get: |state| state.settings.aws.region.clone(),
+        parse: |value| match value.map(str::to_ascii_lowercase) {
+            Some(region) if !roadstead_aws::is_region(&region) => Err(Rejection::invalid(
+                "aws-region must be a region, such as eu-west-1.",
+            )),
+            region => Ok(SettingChange::Aws(AwsChange::Region(region))),
+        },
+    },
+    Setting {
+        name: "aws-secrets",
+        description: "Whether tasks with an execution role in AWS read their secrets there",
+        get: |state| Some(state.settings.aws.reads_secrets.to_string()),
+        parse: |value| {
+            Ok(SettingChange::Aws(AwsChange::ReadsSecrets(boolean(
+                "aws-secrets",
+                value,
+            )?)))
+        },
+    },
+    Setting {
+        name: "ec2-certificates",
+        description: "AWS's certificates for instance identity documents",
+        get: |state| state.settings.aws.identity_certificates.clone(),
+        parse: |value| match value.map(IdentityCertificates::parse) {
+            Some(Err(error)) => Err(Rejection::invalid(format!("ec2-certificates: {error}."))),
+            Some(Ok(_)) | None => Ok(SettingChange::Aws(AwsChange::IdentityCertificates(
+                value.map(str::to_owned),
+            ))),
+        },
+    },
+    Setting {
+        name: "ec2-join-groups",
+        description: "Auto Scaling groups whose instances join without a token",
+        get: |state| join_list(&state.settings.aws.join_groups),
+        parse: |value| {
+            let groups = split_list(value).map(|text| {
+                let (account, name) = text.split_once('/').unwrap_or((text, ""));
+                JoinGroup {
+                    account: account.to_owned(),
+                    name: name.to_owned(),
+                }
+            });
+            Ok(SettingChange::Aws(AwsChange::JoinGroups(groups.collect())))
         },
     },
     Setting {
@@ -55,6 +122,24 @@ const SETTINGS: [Setting; 3] = [
         },
     },
 ];
+
+fn boolean(name: &str, value: Option<&str>) -> Result<bool, Rejection> {
+    let parsed = value.map_or(Ok(false), |text| text.to_ascii_lowercase().parse());
+    parsed.map_err(|_| Rejection::invalid(format!("{name} must be true or false.")))
+}
+
+fn split_list(value: Option<&str>) -> impl Iterator<Item = &str> {
+    value
+        .unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .filter(|item| !item.is_empty())
+}
+
+fn join_list(items: impl IntoIterator<Item: ToString>) -> Option<String> {
+    Some(Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(","))
+        .filter(|list| !list.is_empty())
+}
 
 impl Setting {
     fn describe(&self, state: &ClusterState) -> wire::Setting {
@@ -86,7 +171,23 @@ async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Settin
         return Err(Rejection::invalid(message).into());
     };
     let value = Some(request.value().trim()).filter(|value| !value.is_empty());
-    let command = Command::ChangeSetting((setting.parse)(value)?);
+    let change = match value {
+        Some(value) if value.len() > MAX_VALUE_BYTES => {
+            return Err(Rejection::invalid("A setting can have at most 64 KiB.").into());
+        }
+        Some(url) if setting.name == ISSUER => {
+            let state = api.read().await?;
+            let issuer = web_identity::issuer(
+                url,
+                state.settings.aws.issuer.as_ref(),
+                &api.services.sealing,
+            )
+            .await?;
+            SettingChange::Aws(AwsChange::Issuer(Some(Box::new(issuer))))
+        }
+        _ => (setting.parse)(value)?,
+    };
+    let command = Command::ChangeSetting(change);
     // This rejects an invalid value before it reaches the log.
     let state = api.write_whole(vec![command]).await?;
     Ok(setting.describe(&state))

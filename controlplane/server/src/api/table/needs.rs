@@ -90,8 +90,10 @@ pub(crate) fn to_run(subject: &Subject<'_>) -> Vec<Need> {
         return roles.map(|role| pass_role(state, &role)).collect();
     };
     let mut content = definition.content.clone();
-    content.task_role_arn = overrides.task_role_arn.or(content.task_role_arn);
-    content.execution_role_arn = overrides.execution_role_arn.or(content.execution_role_arn);
+    // An empty override leaves the definition's role in effect.
+    let given = |role: Option<String>| role.filter(|role| !role.is_empty());
+    content.task_role_arn = given(overrides.task_role_arn).or(content.task_role_arn);
+    content.execution_role_arn = given(overrides.execution_role_arn).or(content.execution_role_arn);
     of(state, &content)
 }
 

@@ -249,3 +249,27 @@ async fn a_secret_policy_applies_to_callers_and_to_execution_roles() {
         )
         .await;
 }
+
+#[tokio::test]
+async fn an_empty_override_does_not_skip_pass_role() {
+    let server = Server::start().await;
+    let (dev, arn) = (
+        user(&server, "dev", &["ecs:*", "iam:PassRole"], &[]).await,
+        role(&server, "*").await,
+    );
+    let deny = policy(&[json!({"Effect": "Deny", "Action": "iam:PassRole", "Resource": arn})]);
+    server
+        .ok(
+            "iam:PutUserPolicy",
+            json!({"UserName": "dev", "PolicyName": "deny", "PolicyDocument": deny}),
+        )
+        .await;
+    for field in ["taskRoleArn", "executionRoleArn"] {
+        let definition = json!({"family": "app", field: arn, "containerDefinitions": [{"name": "app", "image": "app", "memory": 32}]});
+        server.ok("ecs:RegisterTaskDefinition", definition).await;
+        let request = json!({"taskDefinition": "app", "overrides": {field: ""}});
+        server
+            .expect(&dev, "ecs:RunTask", &request, Err("iam:PassRole"))
+            .await;
+    }
+}

@@ -69,7 +69,7 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
         .answering_by(Arc::<Api>::clone(&api))
         .with_logs(&services.logs)
         .with_clients(&services.streams, &services.metrics.usage)
-        .sealed_by(&services.sealing);
+        .with_secrets(&services.sealing, &services.aws_roles);
     let load_balancers =
         LoadBalancers::new(node, &services.reigns, stop.clone()).sealed_by(&services.sealing);
     let raft = RaftService {
