@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::warn;
 
-pub(crate) use author::{author, by};
+pub(crate) use author::{author, by, spawn_for_author};
 
 const RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 const MOST_BYTES: u64 = 64 << 20;

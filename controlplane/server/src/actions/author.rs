@@ -16,3 +16,10 @@ pub(crate) fn by<F: Future>(author: String, work: F) -> impl Future<Output = F::
 pub(crate) fn author() -> Option<String> {
     AUTHOR.try_with(Clone::clone).ok().flatten()
 }
+
+/// Spawns a task that works for the current task's author.
+pub(crate) fn spawn_for_author<F: Future<Output: Send> + Send + 'static>(
+    work: F,
+) -> tokio::task::JoinHandle<F::Output> {
+    tokio::spawn(AUTHOR.scope(author(), work))
+}

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::error::{ClientWriteError, RaftError as OpenraftError};
-use openraft::raft::ClientWriteResponse;
+use openraft::error::{ClientWriteError, Fatal, RaftError as OpenraftError};
 use openraft::{BasicNode, ChangeMembers, LogId, Membership, RaftMetrics};
 use roadstead_client::{Backoff, Endpoint, EndpointError};
 use roadstead_proto::raft::{AddMemberRequest, ProgressRequest};
@@ -56,7 +55,7 @@ impl Node {
             }
             self.until_caught_up(id, &endpoint).await;
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
-            self.raft.change_membership(voter, false).await
+            self.change_membership(vec![voter]).await
         };
         outcome(timeout(CATCH_UP, change).await)
     }
@@ -91,13 +90,26 @@ impl Node {
             self.step_down().await;
         }
         let gone = BTreeSet::from([id]);
-        let change = async {
-            let voters = ChangeMembers::RemoveVoters(gone.clone());
-            self.raft.change_membership(voters, false).await?;
-            let learners = ChangeMembers::RemoveNodes(gone);
-            self.raft.change_membership(learners, false).await
-        };
-        outcome(timeout(CATCH_UP, change).await)
+        let changes = vec![
+            ChangeMembers::RemoveVoters(gone.clone()),
+            ChangeMembers::RemoveNodes(gone),
+        ];
+        outcome(timeout(CATCH_UP, self.change_membership(changes)).await)
+    }
+
+    /// Applies the changes in order, even if the caller is cancelled.
+    ///
+    /// openraft commits a joint membership and then the final one. Stopping between the two would leave the joint one until the next term.
+    async fn change_membership(&self, changes: Vec<ChangeMembers<MemberId, BasicNode>>) -> Changed {
+        let raft = self.raft.clone();
+        let task = tokio::spawn(async move {
+            for change in changes {
+                raft.change_membership(change, false).await?;
+            }
+            Ok(())
+        });
+        task.await
+            .unwrap_or(Err(OpenraftError::Fatal(Fatal::Stopped)))
     }
 
     /// Lets another server lead, which then finds that it can remove this one: openraft ends when a leader removes itself. The
@@ -270,10 +282,7 @@ fn is_left_over(metrics: &RaftMetrics<MemberId, BasicNode>) -> bool {
         && !membership.log_id().as_ref().is_some_and(of_this_term)
 }
 
-type Changed = Result<
-    ClientWriteResponse<TypeConfig>,
-    OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>,
->;
+type Changed = Result<(), OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>>;
 
 /// While it lives, this server sends no heartbeats.
 struct Quiet<'a>(&'a openraft::Raft<TypeConfig>);
@@ -293,7 +302,7 @@ impl Drop for Quiet<'_> {
 
 fn outcome(changed: Result<Changed, Elapsed>) -> Result<Result<(), Leader>, RaftError> {
     match changed {
-        Ok(Ok(_)) => Ok(Ok(())),
+        Ok(Ok(())) => Ok(Ok(())),
         Ok(Err(OpenraftError::APIError(ClientWriteError::ForwardToLeader(leader)))) => {
             Ok(Err(Leader(leader)))
         }

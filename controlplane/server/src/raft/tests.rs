@@ -106,6 +106,31 @@ async fn a_change_of_the_membership_that_was_left_half_done_is_finished() {
 }
 
 #[tokio::test]
+async fn a_membership_change_finishes_after_its_request_is_cancelled() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name| directory.path().join(name);
+    std::fs::create_dir(path("data")).unwrap();
+    let node = Node::start(&Config::new(1, path("data"), path("s")))
+        .await
+        .unwrap();
+    node.read().await.unwrap();
+    let learner = BasicNode::new(format!("unix:{}", path("learner").display()));
+    node.raft.add_learner(2, learner, false).await.unwrap();
+    let wait = node.raft.wait(Some(DEADLINE));
+    let has_members = |count| {
+        move |metrics: &RaftMetrics<MemberId, BasicNode>| {
+            metrics.membership_config.nodes().count() == count
+        }
+    };
+    wait.metrics(has_members(2), "added").await.unwrap();
+
+    // Polls the request once, and drops it.
+    assert!(futures_util::FutureExt::now_or_never(node.remove_member(2)).is_none());
+    wait.metrics(has_members(1), "removed").await.unwrap();
+    node.shutdown().await;
+}
+
+#[tokio::test]
 async fn a_new_server_is_reported_as_a_voter_only_when_its_promotion_is_committed() {
     let directory = tempfile::tempdir().unwrap();
     let node = start_follower(directory.path()).await.unwrap();

@@ -1,5 +1,6 @@
 //! Who may join, and which servers are members: what operators decide.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::join::Token;
@@ -44,15 +45,22 @@ async fn remove_member(
     // First, so that it does not come back by itself in between.
     let dismissed = api.node.write(Command::DismissServer { id }).await?;
     dismissed.map_err(|rejection| crate::error::rejected(&rejection))?;
-    let was_member = api.node.members().iter().any(|member| member.id == id);
-    if let Err(leader) = api.node.remove_member(id).await? {
+    // A client that disconnects must not leave a removed server with a valid certificate.
+    let removal = crate::actions::spawn_for_author(remove_and_revoke(Arc::clone(&api.node), id));
+    removal
+        .await
+        .map_err(|error| Status::internal(error.to_string()))?
+}
+
+async fn remove_and_revoke(node: Arc<Node>, id: u64) -> Result<RemoveMemberResponse, Status> {
+    let was_member = node.members().iter().any(|member| member.id == id);
+    if let Err(leader) = node.remove_member(id).await? {
         return Err(roadstead_client::not_leader(leader.endpoint().as_ref()));
     }
     // Last, because the change of the membership may need its answer.
     let holder = Role::Server.holder(&id.to_string());
     if was_member
-        && let Err(rejection) = api
-            .node
+        && let Err(rejection) = node
             .write(super::authority::command(TrustChange::Revoke { holder }))
             .await?
     {
