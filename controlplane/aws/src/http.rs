@@ -26,10 +26,14 @@ pub fn client(ca_bundle: Option<&str>) -> Result<ClientBuilder, Error> {
             ));
         }
     };
-    Ok(builder(trust)
+    Ok(client_with(trust))
+}
+
+pub fn client_with(trust: Trust) -> ClientBuilder {
+    builder(trust)
         .http1_only()
         .connect_timeout(CONNECT_TIMEOUT)
-        .timeout(TIMEOUT))
+        .timeout(TIMEOUT)
 }
 
 /// # Errors

@@ -20,6 +20,8 @@ const NO_AUTHORITIES: &str =
 pub enum Trust {
     /// Certificates from the host's authorities, or from those in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
     Host,
+    /// Certificates from these authorities, or from the host's.
+    HostAnd(Vec<Certificate>),
     /// Certificates from these authorities only.
     Only(Vec<Certificate>),
     /// Any certificate.
@@ -32,6 +34,7 @@ pub fn builder(trust: Trust) -> ClientBuilder {
     let _ = ring::default_provider().install_default();
     let builder = Client::builder().user_agent("roadstead");
     match trust {
+        Trust::HostAnd(authorities) => builder.tls_certs_merge(authorities),
         Trust::Only(authorities) => builder.tls_certs_only(authorities),
         Trust::Unverified => builder.danger_accept_invalid_certs(true),
         Trust::Host => {

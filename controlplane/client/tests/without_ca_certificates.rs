@@ -57,6 +57,9 @@ async fn only_https_with_the_hosts_authorities_needs_the_package() {
     host.get(format!("http://{address}")).send().await.unwrap();
     let https = |client: &reqwest::Client| client.get(format!("https://{address}")).send();
     let private = Certificate::from_der(own.cert.der()).unwrap();
+    https(&client(Trust::HostAnd(vec![private.clone()])))
+        .await
+        .unwrap();
     https(&client(Trust::Only(vec![private]))).await.unwrap();
     https(&client(Trust::Unverified)).await.unwrap();
     let error = with_causes(&https(&host).await.unwrap_err());

@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
 use roadstead_aws::api::ECR;
 use roadstead_aws::{Client as Aws, http, sha256};
+use roadstead_client::http::Trust;
 use roadstead_client::proto::console::{GetRegistryLoginRequest, PutRepositoryRequest};
 use serde_json::{Value as Json, json};
 
@@ -137,8 +138,7 @@ async fn create_repository(connection: &Connection, name: &str) -> Result<(Strin
     // A registry with its own domain can have a public certificate, so the system's authorities stay trusted.
     let authority = reqwest::Certificate::from_pem_bundle(login.authority().as_bytes())?;
     let repository = Repository {
-        http: http::client(None)?
-            .tls_certs_merge(authority)
+        http: http::client_with(Trust::HostAnd(authority))
             .no_proxy()
             .build()?,
         url: Url::parse(&format!("https://{}/v2/{name}/", login.address()))?,
