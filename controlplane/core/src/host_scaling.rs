@@ -12,7 +12,9 @@ mod shrink;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::document::capacity_provider::{CapacityProvider, ManagedScaling};
+use crate::document::capacity_provider::{
+    AutoScalingGroupProvider, CapacityProvider, ManagedScaling,
+};
 use crate::document::host_group::{HostGroup, Phase};
 use crate::id::ClusterName;
 use crate::scheduler::{Demand, Kind};
@@ -47,6 +49,12 @@ impl Policy {
     pub fn group(&self, state: &ClusterState) -> Result<HostGroup, crate::Rejection> {
         let new = HostGroup::new(self.cluster.clone(), self.provider.clone());
         Ok(document::find(state, &new.key())?.unwrap_or(new))
+    }
+
+    /// Returns whether the platform must not choose hosts to terminate when its group shrinks.
+    #[must_use]
+    pub fn has_termination_protection(&self, state: &ClusterState) -> bool {
+        group_settings(state, &self.provider).has_termination_protection()
     }
 }
 
@@ -215,12 +223,16 @@ impl HostGroup {
     }
 }
 
-/// A provider that was not created through the API scales with the defaults.
 fn managed_scaling(state: &ClusterState, provider: &str) -> ManagedScaling {
+    group_settings(state, provider)
+        .managed_scaling
+        .unwrap_or_default()
+}
+
+/// A provider that was not created through the API has the defaults.
+fn group_settings(state: &ClusterState, provider: &str) -> AutoScalingGroupProvider {
     let provider = document::find::<CapacityProvider>(state, provider)
         .ok()
         .flatten();
-    provider
-        .and_then(|provider| provider.group.managed_scaling)
-        .unwrap_or_default()
+    provider.map(|provider| provider.group).unwrap_or_default()
 }

@@ -108,10 +108,7 @@ fn capacity_providers(state: &ClusterState) -> Vec<Note> {
             .as_ref()
             .is_some_and(ManagedScaling::is_enabled)
     });
-    driven.retain(|provider| {
-        provider.group.managed_termination_protection.as_deref() == Some("ENABLED")
-            || provider.group.managed_draining.as_deref() == Some("DISABLED")
-    });
+    driven.retain(|provider| provider.group.managed_draining.as_deref() == Some("DISABLED"));
     vec![
         note(
             "managed scaling of capacity providers without a driver",
@@ -119,8 +116,8 @@ fn capacity_providers(state: &ClusterState) -> Vec<Note> {
             manual.into_iter().map(|provider| provider.name),
         ),
         note(
-            "managedTerminationProtection and managedDraining of capacity providers",
-            "Roadstead always drains a host before it removes it. To stop EC2 from terminating hosts, enable scale-in protection on the group.",
+            "disabled managedDraining of capacity providers",
+            "Roadstead always drains a host before it removes it.",
             driven.into_iter().map(|provider| provider.name),
         ),
     ]

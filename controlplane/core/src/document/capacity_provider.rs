@@ -99,6 +99,13 @@ pub struct AutoScalingGroupProvider {
     pub managed_draining: Option<String>,
 }
 
+impl AutoScalingGroupProvider {
+    #[must_use]
+    pub fn has_termination_protection(&self) -> bool {
+        self.managed_termination_protection.as_deref() == Some("ENABLED")
+    }
+}
+
 /// A provider as it is kept.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CapacityProvider {

@@ -95,15 +95,17 @@ impl<'a> Pass<'a> {
         if target == 100 {
             return self.policy.min_hosts;
         }
-        let (mut cpu, mut memory) = (0, 0);
+        let percent = |reserved: u32, total: u32| 100 * reserved as usize / total.max(1) as usize;
+        let (mut cpu, mut memory, mut gpus) = (0, 0, 0);
         for host in self.decision.group.ready(self.state) {
             let mut reserved = host.reserved.clone();
             reserved.release(&daemon_reservation(self.state, host));
-            cpu += 100 * reserved.cpu_units as usize / host.registered.cpu_units.max(1) as usize;
-            memory +=
-                100 * reserved.memory_mib as usize / host.registered.memory_mib.max(1) as usize;
+            cpu += percent(reserved.cpu_units, host.registered.cpu_units);
+            memory += percent(reserved.memory_mib, host.registered.memory_mib);
+            gpus += percent(reserved.gpus, host.registered.gpus);
         }
-        usize::max(cpu, memory)
+        cpu.max(memory)
+            .max(gpus)
             .div_ceil(target)
             .min(self.policy.max_hosts)
             .max(self.policy.min_hosts)
@@ -197,7 +199,11 @@ fn batches(state: &ClusterState) -> Vec<Batch<'_>> {
     let mut tasks = state.provisioning_tasks();
     tasks.sort_by_key(|&task| {
         (
-            Reverse((task.reserved.memory_mib, task.reserved.cpu_units)),
+            Reverse((
+                task.reserved.gpus,
+                task.reserved.memory_mib,
+                task.reserved.cpu_units,
+            )),
             &task.group,
         )
     });

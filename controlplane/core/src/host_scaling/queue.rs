@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::deployment::{Outside, provisioning};
 use crate::id::ContainerInstanceId;
-use crate::scheduler::{Demand, Scratch};
+use crate::scheduler::{Demand, Scratch, architecture};
 use crate::state::document::DocumentKind;
 use crate::state::task::{NewTask, StopCode, Task, TaskSettings};
 use crate::{ClusterState, Command, Timestamp};
@@ -32,10 +32,13 @@ pub fn decide(state: &ClusterState, now: Timestamp, outside: &mut impl Outside) 
             && let Some(demand) = Demand::of_task(state, task)
         {
             match scratch.places(&demand).take() {
-                Ok(host) => commands.push(Command::StartTasks {
-                    tasks: vec![placed(task, host)],
-                    at: now,
-                }),
+                Ok(host) => {
+                    let fallbacks = architecture::fallbacks(state, &demand, &host);
+                    commands.push(Command::StartTasks {
+                        tasks: vec![placed(task, host, fallbacks)],
+                        at: now,
+                    });
+                }
                 Err(_) => unplaceable.push(task),
             }
         }
@@ -51,7 +54,11 @@ pub(super) fn have_same_needs(a: &Task, b: &Task) -> bool {
             == (&b.settings.placement, &b.settings.subnets)
 }
 
-fn placed(task: &Task, container_instance: ContainerInstanceId) -> NewTask {
+fn placed(
+    task: &Task,
+    container_instance: ContainerInstanceId,
+    fallback_instances: Vec<ContainerInstanceId>,
+) -> NewTask {
     NewTask {
         id: task.id.clone(),
         cluster: task.cluster.clone(),
@@ -63,6 +70,7 @@ fn placed(task: &Task, container_instance: ContainerInstanceId) -> NewTask {
         overrides: task.overrides.clone(),
         settings: TaskSettings {
             placement: None,
+            fallback_instances,
             ..task.settings.clone()
         },
     }

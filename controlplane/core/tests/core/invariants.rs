@@ -59,7 +59,11 @@ pub(crate) fn no_overcommit(state: &ClusterState) {
 
 /// No task is where its definition's requirements are not met.
 pub(crate) fn requirements_met(state: &ClusterState) {
-    for task in state.tasks.values().filter(|task| !task.stopped()) {
+    for task in state
+        .tasks
+        .values()
+        .filter(|task| !task.stopped() && !task.is_provisioning())
+    {
         let instance = &state.container_instances[&task.container_instance];
         for required in state.task_definitions[&task.task_definition].requirements() {
             assert!(

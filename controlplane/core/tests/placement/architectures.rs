@@ -1,6 +1,7 @@
 //! Tasks find the CPU architecture that their image supports.
 
 use roadstead_core::Command;
+use roadstead_core::host_scaling::queue;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::scheduler::architecture::correction;
 use roadstead_core::state::service::{ManagedDaemon, Scheduling, ServiceUpdate};
@@ -166,10 +167,19 @@ fn a_volume_follows_its_task_only_if_it_was_never_used() {
 
 #[test]
 fn a_standalone_task_moves_once_and_keeps_its_id() {
+    moves_once(false);
+}
+
+#[test]
+fn a_standalone_task_also_moves_after_it_has_waited_for_a_host() {
+    moves_once(true);
+}
+
+fn moves_once(waits: bool) {
     let mut fleet = mixed();
     let [first, second] = ["arm64", "x86_64"].map(ContainerInstanceId::new);
     let id = TaskId::new("job");
-    let task = NewTask {
+    let mut task = NewTask {
         id: id.clone(),
         cluster: cluster(),
         task_definition: fleet.register("job", |_| {}),
@@ -183,10 +193,20 @@ fn a_standalone_task_moves_once_and_keeps_its_id() {
             ..TaskSettings::default()
         },
     };
+    if waits {
+        task.container_instance = ContainerInstanceId::unplaced();
+        task.settings = TaskSettings {
+            placement: Some(Box::default()),
+            ..TaskSettings::default()
+        };
+    }
     fleet.apply(Command::StartTasks {
         tasks: vec![task],
         at: fleet.now,
     });
+    for command in queue::decide(&fleet.state, fleet.now, &mut fleet.ids) {
+        fleet.apply(command);
+    }
     reject_on(&mut fleet, "arm64");
     assert_eq!(fleet.state.tasks[&id].container_instance, second);
     assert_eq!(

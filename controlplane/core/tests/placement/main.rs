@@ -10,6 +10,7 @@ mod host_pool;
 mod network;
 mod plans;
 mod prefetch;
+mod properties;
 mod rebalancing;
 mod releases;
 mod running;

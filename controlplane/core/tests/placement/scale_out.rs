@@ -256,3 +256,25 @@ fn a_standalone_task_keeps_its_constraints_while_it_waits() {
     );
     assert_eq!((cloud.added.len(), cloud.removed.len()), (1, 1));
 }
+
+#[test]
+fn the_target_capacity_counts_gpus() {
+    let mut cloud = Cloud::new(&[]);
+    cloud.list("p1");
+    cloud
+        .fleet
+        .join_with("p1", &["roadstead.capability.advanced-parameters"]);
+    cloud.fleet.rejoin("p1", |host| {
+        host.registered.gpus = 1;
+        host.registered.gpu_ids.insert("x".to_owned());
+    });
+    set_scaling(&mut cloud, &json!({"targetCapacity": 50}));
+    let definition = cloud.fleet.register("llm", |definition| {
+        definition.containers[0].advanced.gpus = Some(1);
+    });
+    cloud
+        .fleet
+        .create("llm", 1, |spec| spec.task_definition = definition);
+    cloud.run(3);
+    assert_eq!(cloud.added.len(), 1);
+}

@@ -13,7 +13,7 @@ use roadstead_client::Endpoint;
 use roadstead_client::join::Token;
 use roadstead_core::document::host_group::Phase;
 use roadstead_core::host_scaling::{
-    self, Decision, ListedHost, MAX_HOSTS, MAX_ID_LENGTH, Observation,
+    self, Decision, ListedHost, MAX_HOSTS, MAX_ID_LENGTH, Observation, Policy,
 };
 use roadstead_core::state::join::{JoinToken, Role};
 use roadstead_core::{Command, document};
@@ -78,6 +78,26 @@ enum Driver<'a> {
     AutoScaling(AutoScaling<'a>),
 }
 
+/// The result of a driver's list call.
+#[derive(Debug)]
+struct Listing {
+    hosts: Vec<ListedHost>,
+    /// The configured policy, within the platform's own limits.
+    policy: Policy,
+    /// Faults that do not stop scaling.
+    problems: Vec<String>,
+}
+
+impl Listing {
+    fn new(policy: &Policy, hosts: Vec<ListedHost>) -> Self {
+        Self {
+            hosts,
+            policy: policy.clone(),
+            problems: Vec::new(),
+        }
+    }
+}
+
 impl Scaler {
     /// A pass that has committed its intent finishes even after the term: the next leader will not repeat its calls.
     async fn run(self, terms: Reigns) {
@@ -100,7 +120,11 @@ impl Scaler {
         term_ended: &CancellationToken,
         term_age: Duration,
     ) -> Result<(), PassError> {
-        let (hosts, servers) = tokio::join!(limited(self.list()), self.servers());
+        let (listing, servers) = tokio::join!(limited(self.list()), self.servers());
+        let (hosts, policy, problems) = match listing {
+            Ok(listing) => (Ok(listing.hosts), listing.policy, listing.problems),
+            Err(error) => (Err(error), self.provider.policy.clone(), Vec::new()),
+        };
         let state = self.node.read().await?;
         if term_ended.is_cancelled() {
             return Ok(());
@@ -118,11 +142,12 @@ impl Scaler {
             .flatten()
             .filter(|host| !host.terminating)
             .count();
-        let (snapshot, policy) = (Arc::clone(&state), self.provider.policy.clone());
+        let snapshot = Arc::clone(&state);
         let before = policy.group(&state)?;
         let group = before.clone();
-        let decision =
+        let mut decision =
             blocking(move || host_scaling::decide(&snapshot, &policy, group, &observation)).await;
+        decision.group.problems.extend(problems);
         if decision.group != before {
             // Rejected if another leader has changed the record, so only one of them calls the driver.
             let intent = document::replacement(&state, &before.key(), &decision.group)?;
@@ -145,6 +170,10 @@ impl Scaler {
                 client: &self.aws,
                 group,
                 lifecycle_hook: lifecycle_hook.as_deref(),
+                protects_instances: self
+                    .provider
+                    .policy
+                    .has_termination_protection(&self.node.newest()),
             }),
         }
     }
@@ -153,11 +182,14 @@ impl Scaler {
         self.node.servers().borrow().to_vec()
     }
 
-    async fn list(&self) -> Result<Vec<ListedHost>, String> {
-        check_list(match self.driver() {
-            Driver::Custom(driver) => driver.list(&self.provider.policy).await?,
-            Driver::AutoScaling(driver) => driver.list(&self.provider.policy).await?,
-        })
+    async fn list(&self) -> Result<Listing, String> {
+        let policy = &self.provider.policy;
+        let mut listing = match self.driver() {
+            Driver::Custom(driver) => Listing::new(policy, driver.list(policy).await?),
+            Driver::AutoScaling(driver) => driver.list(policy).await?,
+        };
+        listing.hosts = check_list(listing.hosts)?;
+        Ok(listing)
     }
 
     /// Asks each server where it runs. Its address is not enough, because the agent on its host may use another one.

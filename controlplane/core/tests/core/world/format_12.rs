@@ -1,11 +1,12 @@
 //! The data that format 12 adds, for its fixture.
 
 use roadstead_core::Command;
-use roadstead_core::id::{ClusterName, VolumeId};
+use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
 use roadstead_core::state::service::{CircuitBreaker, ServiceUpdate};
 use roadstead_core::state::settings::SettingChange;
+use roadstead_core::state::task::{NewTask, TaskSettings};
 
 use super::World;
 
@@ -71,6 +72,47 @@ impl World {
         });
         self.keep_settings_and_a_borrower();
         self.keep_a_registered_target();
+        self.keep_a_waiting_and_a_relocated_task();
+    }
+
+    fn keep_a_waiting_and_a_relocated_task(&mut self) {
+        let hosts = [self.register_instance(), self.register_instance()];
+        let definition = self.service(0).spec.task_definition.clone();
+        let task = |id, container_instance, settings| NewTask {
+            id: TaskId::new(id),
+            cluster: super::cluster(),
+            task_definition: definition.clone(),
+            container_instance,
+            service: None,
+            group: None,
+            started_by: None,
+            overrides: Vec::new(),
+            settings,
+        };
+        let waiting = TaskSettings {
+            placement: Some(Box::default()),
+            ..TaskSettings::default()
+        };
+        let movable = TaskSettings {
+            fallback_instances: vec![hosts[1].clone()],
+            ..TaskSettings::default()
+        };
+        let tasks = vec![
+            task("waiting", ContainerInstanceId::unplaced(), waiting),
+            task("relocated", hosts[0].clone(), movable),
+        ];
+        self.must(&Command::StartTasks {
+            tasks,
+            at: self.now,
+        });
+        self.must(&Command::AvoidArchitecture {
+            task: TaskId::new("relocated"),
+            container: self.state.task_definitions[&definition].content.containers[0]
+                .name
+                .clone(),
+            move_to: Some(hosts[1].clone()),
+            at: self.now,
+        });
     }
 
     fn keep_a_registered_target(&mut self) {

@@ -1,13 +1,20 @@
 //! The driver for EC2 Auto Scaling groups. It never lowers the desired capacity directly, because EC2 would choose the instance.
 
 use roadstead_aws::{Client, api};
-use roadstead_core::host_scaling::{ListedHost, Policy};
+use roadstead_core::host_scaling::{ListedHost, MAX_HOSTS, Policy};
 use serde_json::{Value, json};
+
+use super::{Listing, limited};
+
+/// The limit of `SetInstanceProtection`.
+const MAX_PROTECTED_PER_CALL: usize = 50;
 
 pub(super) struct AutoScaling<'a> {
     pub(super) client: &'a Client,
     pub(super) group: &'a str,
     pub(super) lifecycle_hook: Option<&'a str>,
+    /// Whether `list` turns on scale-in protection for instances that lack it. Protection does not prevent `remove`.
+    pub(super) protects_instances: bool,
 }
 
 struct Description {
@@ -22,34 +29,64 @@ struct Description {
 struct Instance {
     instance_id: String,
     lifecycle_state: String,
+    #[serde(default)]
+    protected_from_scale_in: String,
 }
 
 impl Instance {
+    fn to_host(&self) -> ListedHost {
+        ListedHost {
+            id: self.instance_id.clone(),
+            terminating: self.is_terminating(),
+        }
+    }
+
     fn is_terminating(&self) -> bool {
         self.lifecycle_state.starts_with("Terminat")
     }
 }
 
 impl AutoScaling<'_> {
-    pub(super) async fn list(&self, policy: &Policy) -> Result<Vec<ListedHost>, String> {
+    pub(super) async fn list(&self, policy: &Policy) -> Result<Listing, String> {
         let Description {
             min,
             max,
             instances,
             ..
         } = self.describe().await?;
+        let mut listing = Listing::new(policy, instances.iter().map(Instance::to_host).collect());
         // Otherwise EC2 could refuse to terminate a host that is already deregistered.
         if policy.min_hosts < min || policy.max_hosts > max {
-            return Err(format!(
-                "Auto Scaling group {} allows {min} to {max} instances; set min_hosts and max_hosts within that range",
+            listing.policy.min_hosts = policy.min_hosts.max(min).min(max).min(MAX_HOSTS);
+            listing.policy.max_hosts = policy.max_hosts.max(min).min(max).min(MAX_HOSTS);
+            listing.problems.push(format!(
+                "Auto Scaling group {} allows only {min} to {max} instances. Set min_hosts and max_hosts within that range.",
                 self.group
             ));
         }
-        let host = |instance: Instance| ListedHost {
-            terminating: instance.is_terminating(),
-            id: instance.instance_id,
-        };
-        Ok(instances.into_iter().map(host).collect())
+        if self.protects_instances
+            && let Err(error) = limited(self.protect(&instances)).await
+        {
+            listing.problems.push(format!(
+                "Cannot apply managedTerminationProtection: {error}."
+            ));
+        }
+        Ok(listing)
+    }
+
+    async fn protect(&self, instances: &[Instance]) -> Result<(), String> {
+        let unprotected = instances.iter().filter(|instance| {
+            instance.lifecycle_state == "InService" && instance.protected_from_scale_in != "true"
+        });
+        for batch in Vec::from_iter(unprotected).chunks(MAX_PROTECTED_PER_CALL) {
+            let mut input =
+                json!({"AutoScalingGroupName": self.group, "ProtectedFromScaleIn": true});
+            for (number, instance) in (1..).zip(batch) {
+                input[format!("InstanceIds.member.{number}")] = json!(instance.instance_id);
+            }
+            self.call("SetInstanceProtection", input).await?;
+        }
+        Ok(())
     }
 
     /// The size is absolute, so a repeated request adds nothing.

@@ -92,10 +92,13 @@ async fn an_auto_scaling_group_grows_to_a_size_and_shrinks_by_instance() {
         ("i-2", "Terminating:Wait"),
         ("i-3", "Terminating"),
         ("i-4", "Standby"),
+        ("i-5", "InService"),
     ]
     .map(|(id, state)| {
+        let protected = id == "i-5";
         format!(
-            "<member><InstanceId>{id}</InstanceId><LifecycleState>{state}</LifecycleState></member>"
+            "<member><InstanceId>{id}</InstanceId><LifecycleState>{state}</LifecycleState>\
+             <ProtectedFromScaleIn>{protected}</ProtectedFromScaleIn></member>"
         )
     })
     .concat();
@@ -117,6 +120,7 @@ async fn an_auto_scaling_group_grows_to_a_size_and_shrinks_by_instance() {
         client: &client,
         group: "agents",
         lifecycle_hook: Some("drain"),
+        protects_instances: false,
     };
     let writes = || {
         requests
@@ -126,10 +130,10 @@ async fn an_auto_scaling_group_grows_to_a_size_and_shrinks_by_instance() {
             .collect::<String>()
     };
 
-    let listed = driver.list(&policy()).await.unwrap();
+    let listed = driver.list(&policy()).await.unwrap().hosts;
     assert_eq!(
         Vec::from_iter(listed.iter().map(|host| host.terminating)),
-        [false, true, true, false]
+        [false, true, true, false, false]
     );
     driver.grow_to(2).await.unwrap();
     driver.remove("i-3").await.unwrap();
@@ -142,17 +146,28 @@ async fn an_auto_scaling_group_grows_to_a_size_and_shrinks_by_instance() {
     driver.remove("i-2").await.unwrap();
     assert!(writes().starts_with("Action=CompleteLifecycleAction"));
 
+    let protecting = AutoScaling {
+        protects_instances: true,
+        ..driver
+    };
+    protecting.list(&policy()).await.unwrap();
+    let request = writes();
+    for part in [
+        "Action=SetInstanceProtection",
+        "InstanceIds.member.1=i-1",
+        "ProtectedFromScaleIn=true",
+    ] {
+        assert!(request.contains(part), "{request}");
+    }
+    assert!(!request.contains("member.2"), "{request}");
+
     let too_large = Policy {
         max_hosts: 6,
         ..policy()
     };
-    assert!(
-        driver
-            .list(&too_large)
-            .await
-            .unwrap_err()
-            .contains("allows 0 to 5")
-    );
+    let listing = driver.list(&too_large).await.unwrap();
+    assert_eq!((listing.hosts.len(), listing.policy.max_hosts), (5, 5));
+    assert!(listing.problems[0].contains("allows only 0 to 5"));
     let missing = AutoScaling {
         group: "other",
         ..driver

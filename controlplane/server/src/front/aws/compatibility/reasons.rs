@@ -244,7 +244,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 36] = [
         "ecs",
         &["*CapacityProvider"],
         &["autoScalingGroupProvider"],
-        "only managedScaling applies, and only to a provider that has a driver in the servers' settings",
+        "only managedScaling and managedTerminationProtection apply, and only to a provider that has a driver in the servers' settings",
     ),
     (
         "ecs",
