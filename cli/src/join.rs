@@ -44,7 +44,7 @@ pub(crate) struct InstanceIdentity {
         requires = "authority",
         conflicts_with = "token_file"
     )]
-    ec2_metadata: Option<String>,
+    pub(crate) ec2_metadata: Option<String>,
     /// Digest of the control plane's certificate authority, for --ec2-metadata (not a secret).
     #[arg(
         long,

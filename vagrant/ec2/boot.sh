@@ -103,6 +103,7 @@ boot_server() {
     [ -e "$STATE_DIRECTORY/first" ] || return 0
     operator setting set aws-accounts "$ACCOUNTS"
     operator setting set aws-region "$REGION"
+    operator setting set aws-secrets "$AWS_SECRETS"
     operator setting set ec2-certificates "$(<$settings/ec2.pem)"
     operator setting set ec2-join-groups "$JOIN_GROUP"
     invite

@@ -40,6 +40,7 @@ locals {
   }
   server_environment = {
     ACCOUNTS         = join(",", distinct(concat([local.account], [for arn in var.task_role_arns : split(":", arn)[4]])))
+    AWS_SECRETS      = var.aws_secrets
     BACKUP_BUCKET    = var.backup == null ? "" : var.backup.bucket
     BACKUP_RECIPIENT = var.backup == null ? "" : var.backup.recipient
     JOIN_GROUP       = "${local.account}/${local.group.name}"
@@ -48,10 +49,11 @@ locals {
   }
   user_data = {
     for role in local.roles : role => base64encode(templatefile("${path.module}/cloud-init.yaml.tftpl", {
-      certificate = var.identity_certificate
-      environment = merge(local.environment, { ROLE = role }, role == "server" ? local.server_environment : {})
-      group       = local.group
-      script      = file("${path.module}/boot.sh")
+      certificate     = var.identity_certificate
+      environment     = merge(local.environment, { ROLE = role }, role == "server" ? local.server_environment : {})
+      group           = local.group
+      metadata_access = var.metadata_access
+      script          = file("${path.module}/boot.sh")
     }))
   }
 }

@@ -38,7 +38,7 @@ locals {
       { from = "server", to = "agent", protocol = "-1", port = null },
       { from = "agent", to = "agent", protocol = "-1", port = null },
     ],
-    [for port in var.listener_ports : { from = "agent", to = "server", protocol = "tcp", port = port }],
+    [for port in setunion(var.listener_ports, var.internal_listener_ports) : { from = "agent", to = "server", protocol = "tcp", port = port }],
   )
   cidr_rules = flatten([
     [for cidr in var.operator_cidrs : [for port in [22, 7443, 7480] : { from = cidr, to = "server", port = port }]],

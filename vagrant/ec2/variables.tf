@@ -92,6 +92,35 @@ variable "listener_ports" {
   }
 }
 
+variable "internal_listener_ports" {
+  description = "TCP ports of the load balancers that only tasks may reach."
+  type        = set(number)
+  default     = []
+  nullable    = false
+  validation {
+    condition     = alltrue([for port in var.internal_listener_ports : port >= 1 && port <= 65535 && !contains(concat([22, 7443, 7480], tolist(var.listener_ports)), port)])
+    error_message = "Use ports from 1 to 65535, except listener_ports and the operator ports 22, 7443 and 7480."
+  }
+}
+
+variable "aws_secrets" {
+  description = "Whether tasks with an execution role read their secrets from AWS instead of Roadstead's store."
+  type        = bool
+  default     = true
+  nullable    = false
+}
+
+variable "metadata_access" {
+  description = "Tasks that may use the agents' instance role. With none, tasks in the host network mode cannot start."
+  type        = string
+  default     = "none"
+  nullable    = false
+  validation {
+    condition     = contains(["none", "host"], var.metadata_access)
+    error_message = "Use none or host."
+  }
+}
+
 variable "task_role_arns" {
   description = "Task and execution roles that the servers may assume."
   type        = list(string)

@@ -26,6 +26,8 @@ use crate::{join, logging, output, runtime};
 
 /// An empty file in the data directory of an agent that was set up by 0.3.0 or later.
 const BLOCKS_METADATA: &str = "blocks-metadata";
+/// Defaults that `ctl agent join` leaves in the data directory.
+const JOIN_SETTINGS: &str = "join-settings.toml";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -118,6 +120,7 @@ pub(crate) fn run(
     };
     let mut settings = config::layered(args.config.as_deref(), args.settings)?;
     settings.address_control_plane(context::given(globals, environment));
+    add_join_settings(&mut settings)?;
     let mut config = settings.resolve()?;
     let address_watch = AddressWatch::for_agent(&mut config);
     let programs = Programs::launch(&config.data_dir)?;
@@ -153,10 +156,30 @@ fn join_as_agent(
     let _claim = data_dir::claim(&data_dir).map_err(anyhow::Error::from)?;
     let id = roadstead_agent::container_instance_id(&data_dir).map_err(anyhow::Error::from)?;
     let joined = join.join_agent(id.clone(), identity)?;
+    if let Some(address) = &identity.ec2_metadata {
+        let settings = Settings {
+            ec2_metadata: Some(address.clone()),
+            ..Settings::default()
+        };
+        config::write_file(&data_dir.join(JOIN_SETTINGS), &settings)?;
+    }
     join::keep(&data_dir, &joined, None)?;
     output::write_line(&format!(
         "joined as container instance {id}; start it with `ctl agent run --address ADDRESS`, where others reach this host's tasks"
     ))
+}
+
+/// An agent that has joined by instance identity keeps using that metadata service, and keeps tasks away from it.
+fn add_join_settings(settings: &mut Settings) -> Result<(), ConfigError> {
+    let data_dir = settings
+        .data_dir
+        .as_deref()
+        .unwrap_or(Path::new(settings::DEFAULT_DATA_DIR));
+    let file = data_dir.join(JOIN_SETTINGS);
+    if settings.ec2_metadata.is_none() && file.exists() {
+        settings.ec2_metadata = config::read_file::<Settings>(&file)?.ec2_metadata;
+    }
+    Ok(())
 }
 
 async fn work(

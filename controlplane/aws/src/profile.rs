@@ -22,9 +22,11 @@ pub(crate) fn read(name: &str, environment: &BTreeMap<String, String>) -> Result
         let Some(path) = given.cloned().or_else(in_home) else {
             continue;
         };
+        // A mistyped path must not fall back to the instance role.
+        let is_optional = given.is_none() || file == "config";
         match fs::read_to_string(&path) {
             Ok(content) => profile.extend(section(content.trim_start_matches('\u{feff}'), name)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) if error.kind() == io::ErrorKind::NotFound && is_optional => {}
             // systemd hides the home directories from a service.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied && given.is_none() => {}
             Err(error) => return Err(Error::Invalid(format!("cannot read {path}: {error}"))),

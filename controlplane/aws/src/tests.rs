@@ -81,6 +81,8 @@ fn the_environment_comes_before_the_profile() {
         Err(error) => error.to_string(),
     };
     assert_eq!(key(&files), "None");
+    let mistyped = Settings::default().with("AWS_SHARED_CREDENTIALS_FILE", "/no/such/file");
+    assert!(key(&mistyped).contains("cannot read /no/such/file"));
     let incomplete = files
         .with("AWS_PROFILE", "old")
         .with("AWS_ACCESS_KEY_ID", "env");

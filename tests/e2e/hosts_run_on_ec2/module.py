@@ -146,6 +146,8 @@ def check_hosts(outputs):
     assert [disk["Encrypted"] for disk in [*volumes, template["BlockDeviceMappings"][0]["Ebs"]]] == [True] * 4
     rules = ec2.describe_security_group_rules(Filters=[{"Name": "group-id", "Values": list(outputs["security_group_ids"].values())}])["SecurityGroupRules"]
     assert [rule["ToPort"] for rule in rules if not rule["IsEgress"] and rule.get("CidrIpv4") == "0.0.0.0/0"] == [80]
+    internal = [rule["ReferencedGroupInfo"]["GroupId"] for rule in rules if rule.get("ToPort") == 8081]
+    assert internal == [outputs["security_group_ids"]["agent"]], rules
     for instance in [servers[0], group()["Instances"][0]["InstanceId"]]:
         assert 0 < len(user_data(instance).encode()) < 16 << 10
 

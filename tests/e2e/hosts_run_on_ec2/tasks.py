@@ -117,9 +117,12 @@ def main(image):
         cluster.allow("agents")
         ctl(cluster.join_command(address))
         try:
+            # Without this file, the agent is like one that has joined with a token.
+            saved = Path("agent/join-settings.toml").rename("saved.toml")
             with agent(""):
                 fails(task("pull", "pass"), "CannotPullContainerError", "cannot log in to ECR", "ec2_metadata")
-            with agent(f"--ec2-metadata {address}"):
+            saved.rename("agent/join-settings.toml")
+            with agent(""):
                 (arn,) = json.loads(ctl("instance list -o json"))["containerInstanceArns"]
                 described = ctl(f"instance describe {arn} -o json")
                 assert all(value in described for value in [instance, f"{REGION}b", "m7i.large"]), described
