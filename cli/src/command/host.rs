@@ -5,7 +5,7 @@
 //! No progress is stored. Every run reads the state of the hosts, so the same command continues after a failure.
 
 mod add;
-mod binary;
+pub(super) mod binary;
 pub(crate) mod bootstrap;
 mod facts;
 mod install;

@@ -3,11 +3,12 @@
 //! Nothing depends on this command staying alive: a role whose trial nobody keeps goes back by itself, and a second run leaves out those
 //! that have the program already.
 
+mod binaries;
 mod order;
 
 use std::fs::File;
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -20,9 +21,9 @@ use tokio::time::{Instant, sleep};
 use super::hosts::{self, name};
 use crate::config;
 use crate::connection::Connection;
-use crate::daemon::program::digest_of;
 use crate::error::Error;
 use crate::output::progress::Progress;
+use binaries::Binary;
 use order::{has, plan, why_it_stays};
 
 const PART: u64 = 1 << 20;
@@ -43,9 +44,9 @@ Examples:
   ctl upgrade --binary ./ctl --dry-run
   ctl upgrade --binary ./ctl")]
 pub(crate) struct Upgrade {
-    /// New `ctl` binary, built for the hosts' CPU architecture.
-    #[arg(long, value_name = "FILE")]
-    binary: PathBuf,
+    /// New `ctl` binary. Repeat it for each CPU architecture in the cluster.
+    #[arg(long, value_name = "FILE", required = true)]
+    binary: Vec<PathBuf>,
     /// Timeout for each role to become healthy, up to 30m.
     #[arg(long, default_value = "2m", value_name = "DURATION")]
     patience: String,
@@ -59,18 +60,18 @@ pub(crate) struct Upgrade {
 
 struct Run<'a> {
     connection: &'a Connection,
-    binary: &'a Path,
-    digest: String,
     patience: Duration,
     settle: Duration,
 }
 
 pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(), Error> {
+    let binaries = upgrade
+        .binary
+        .iter()
+        .map(|path| Binary::read(path).with_context(|| format!("cannot read {}", path.display())))
+        .collect::<Result<Vec<_>, _>>()?;
     let run = Run {
         connection,
-        binary: &upgrade.binary,
-        digest: digest_of(&upgrade.binary)
-            .with_context(|| format!("cannot read {}", upgrade.binary.display()))?,
         patience: config::duration("patience", &upgrade.patience)?,
         settle: config::duration("settle", &upgrade.settle)?,
     };
@@ -80,17 +81,17 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         ));
     }
     let roles = Box::pin(inspect(connection, run.patience)).await?;
-    let planned = plan(&roles, &run.digest)
+    let planned = plan(&roles, &binaries)
         .map_err(|why| Error::Unfit(format!("nothing was upgraded: {why}")))?;
-    let names = Vec::from_iter(planned.iter().copied().map(name));
+    let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));
     if upgrade.dry_run {
         return connection.show(&json!({"planned": names}), |_| {
             format!("would upgrade, in this order:\n  {}", names.join("\n  "))
         });
     }
-    for (number, role) in planned.iter().enumerate() {
+    for (number, (role, binary)) in planned.iter().enumerate() {
         eprintln!("[{}/{}] {}", number + 1, planned.len(), name(role));
-        if let Err(why) = Box::pin(run.upgrade(role)).await {
+        if let Err(why) = Box::pin(run.upgrade(role, binary)).await {
             eprintln!("{} failed: {why}", name(role));
             let left = Box::pin(run.go_back(&planned[..=number])).await;
             return Err(Error::Unfit(format!(
@@ -99,12 +100,14 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
             )));
         }
     }
-    let shown = json!({"programDigest": run.digest, "upgraded": names});
+    let digests = Vec::from_iter(binaries.iter().map(|binary| &binary.digest));
+    let shown =
+        json!({"programDigest": digests.first(), "programDigests": digests, "upgraded": names});
     connection.show(&shown, |_| {
         format!(
-            "all {} roles run binary {:.12}; upgraded now: {}",
+            "all {} roles run binary {}; upgraded now: {}",
             roles.len(),
-            run.digest,
+            Vec::from_iter(digests.iter().map(|digest| format!("{digest:.12}"))).join(" or "),
             names.len()
         )
     })
@@ -142,7 +145,7 @@ async fn inspect_until_well(
 }
 
 impl Run<'_> {
-    async fn upgrade(&self, role: &RoleReport) -> Result<(), String> {
+    async fn upgrade(&self, role: &RoleReport, binary: &Binary) -> Result<(), String> {
         let order = async |kind| {
             hosts::order(self.connection, role, kind)
                 .await
@@ -158,14 +161,14 @@ impl Run<'_> {
         };
         // The last role may have been well only by itself. If it was the leader, this one takes no orders before it has found the new one.
         hosts::until_well(self.patience, Duration::ZERO, all).await?;
-        self.send(role)
+        self.send(role, binary)
             .await
             .map_err(|error| roadstead_client::with_causes(&error))?;
         // Sending takes a while, and a second server must not go while one is away.
         hosts::until_well(self.patience, Duration::ZERO, all).await?;
         let seconds = (self.patience + self.settle + MARGIN).as_secs();
         order(Kind::TryProgram(TryProgram {
-            digest: self.digest.clone(),
+            digest: binary.digest.clone(),
             seconds,
         }))
         .await?;
@@ -174,11 +177,11 @@ impl Run<'_> {
                 role,
                 self.settle,
                 "it is not running the new binary",
-                |facts| facts.program_digest() == self.digest,
+                |facts| facts.program_digest() == binary.digest,
             )
             .await?;
         order(Kind::KeepProgram(KeepProgram {
-            digest: self.digest.clone(),
+            digest: binary.digest.clone(),
         }))
         .await?;
         // A server or an agent starts once more, in the place of the process that has watched its trial.
@@ -189,16 +192,16 @@ impl Run<'_> {
             role,
             Duration::ZERO,
             "it did not keep the new binary",
-            |facts| facts.program_digest() == self.digest && is_final(facts),
+            |facts| facts.program_digest() == binary.digest && is_final(facts),
         )
         .await
         .map(drop)
     }
 
-    async fn send(&self, role: &RoleReport) -> Result<(), Error> {
-        let cannot = || format!("cannot read {}", self.binary.display());
+    async fn send(&self, role: &RoleReport, binary: &Binary) -> Result<(), Error> {
+        let cannot = || format!("cannot read {}", binary.path.display());
         let mut file =
-            Progress::new("sent").into_count(File::open(self.binary).with_context(cannot)?);
+            Progress::new("sent").into_count(File::open(&binary.path).with_context(cannot)?);
         let mut offset = 0;
         loop {
             let mut data = Vec::new();
@@ -253,18 +256,18 @@ impl Run<'_> {
     }
 
     /// Takes roles back to the programs that they had, the last first, and says where that has left them.
-    async fn go_back(&self, touched: &[&RoleReport]) -> String {
+    async fn go_back(&self, touched: &[(&RoleReport, &Binary)]) -> String {
         // Without an answer no server is known to be of the older format, and none goes back.
         let now = hosts::inspect(self.connection, InspectHostsRequest::default())
             .await
             .unwrap_or_default();
         let (mut left, mut is_server_away) = (Vec::new(), false);
-        for role in touched.iter().rev() {
+        for (role, binary) in touched.iter().rev() {
             let outcome = if let Some(why) = why_it_stays(role, &now, is_server_away) {
                 Err(why.to_owned())
             } else {
                 eprintln!("rolling back: {}", name(role));
-                let outcome = Box::pin(self.undo(role)).await;
+                let outcome = Box::pin(self.undo(role, binary)).await;
                 is_server_away |= role.role() == "server" && outcome.is_err();
                 outcome
             };
@@ -276,17 +279,17 @@ impl Run<'_> {
         format!("These roles were not rolled back: {}", left.join(", "))
     }
 
-    async fn undo(&self, role: &RoleReport) -> Result<(), String> {
+    async fn undo(&self, role: &RoleReport, binary: &Binary) -> Result<(), String> {
         let trouble = async || {
             let Some(now) = self.look(role).await? else {
                 return Ok(Some("it is no longer in the cluster".to_owned()));
             };
-            if has(&now, |facts| facts.program_digest() == self.digest) {
+            if has(&now, |facts| facts.program_digest() == binary.digest) {
                 hosts::order(
                     self.connection,
                     role,
                     Kind::UndoProgram(UndoProgram {
-                        digest: self.digest.clone(),
+                        digest: binary.digest.clone(),
                     }),
                 )
                 .await?;

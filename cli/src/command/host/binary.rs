@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 
 const MAX_BYTES: u64 = 2 << 30;
 /// The type of the ELF program header that names a dynamic loader.
@@ -84,10 +84,15 @@ fn architecture(elf: &[u8]) -> anyhow::Result<&'static str> {
             "it is dynamically linked; `make package` builds a static binary"
         );
     }
-    match number(18, 2)? {
-        62 => Ok("x86_64"),
-        183 => Ok("aarch64"),
-        _ => bail!("it is built for neither x86_64 nor aarch64"),
+    machine(elf).context("it is built for neither x86_64 nor aarch64")
+}
+
+/// Returns the architecture in the first 20 bytes of an ELF file, if it is a supported one.
+pub(in crate::command) fn machine(header: &[u8]) -> Option<&'static str> {
+    match header.strip_prefix(b"\x7fELF")?.get(14..16)? {
+        [62, 0] => Some("x86_64"),
+        [183, 0] => Some("aarch64"),
+        _ => None,
     }
 }
 

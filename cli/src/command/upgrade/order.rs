@@ -2,13 +2,14 @@
 
 use roadstead_client::proto::console::{RoleFacts, RoleReport};
 
+use super::binaries::{Binary, choose};
 use crate::command::hosts::{self, name};
 
-/// Returns the roles that lack the program, in the order in which they get it.
+/// Returns the roles that need an upgrade, in order, each with its new binary.
 pub(super) fn plan<'a>(
     roles: &'a [RoleReport],
-    digest: &str,
-) -> Result<Vec<&'a RoleReport>, String> {
+    binaries: &'a [Binary],
+) -> Result<Vec<(&'a RoleReport, &'a Binary)>, String> {
     if let Some(trouble) = roles.iter().find_map(hosts::trouble) {
         return Err(format!(
             "every role must be healthy first; {trouble}. Run `ctl doctor` for details"
@@ -23,12 +24,14 @@ pub(super) fn plan<'a>(
     if !roles.iter().all(|role| has(role, RoleFacts::restarts)) {
         return Err("to upgrade `ctl dev`, stop it and start the new binary".to_owned());
     }
-    let mut planned = Vec::from_iter(
-        roles
-            .iter()
-            .filter(|role| !has(role, |facts| facts.program_digest() == digest)),
-    );
-    planned.sort_by_key(|role| {
+    let mut planned = Vec::new();
+    for role in roles {
+        let binary = choose(binaries, role)?;
+        if !has(role, |facts| facts.program_digest() == binary.digest) {
+            planned.push((role, binary));
+        }
+    }
+    planned.sort_by_key(|(role, _)| {
         (
             role.role() != "server",
             role.role() == "agent",
@@ -118,11 +121,21 @@ mod tests {
             ("server", "3", "old"),
         ];
         let mut roles = all.map(|(kind, id, digest)| role(kind, id, digest));
+        let new = [Binary {
+            path: "ctl".into(),
+            digest: "new".to_owned(),
+            architecture: None,
+        }];
         assert_eq!(
-            Vec::from_iter(plan(&roles, "new").unwrap().into_iter().map(RoleReport::id)),
+            Vec::from_iter(
+                plan(&roles, &new)
+                    .unwrap()
+                    .into_iter()
+                    .map(|(role, _)| role.id())
+            ),
             ["3", "1", "l", "a"]
         );
         roles[3].trouble = Some("it is behind the leader".to_owned());
-        assert!(plan(&roles, "new").unwrap_err().contains("server 2"));
+        assert!(plan(&roles, &new).unwrap_err().contains("server 2"));
     }
 }

@@ -57,6 +57,7 @@ impl Maintenance {
             kernel: Some(system.release().to_string_lossy().into_owned()),
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             format: Some(roadstead_server::FORMAT),
+            architecture: Some(std::env::consts::ARCH.to_owned()),
             program_digest,
             on_trial: Some(self.programs.as_ref().and_then(Programs::trial).is_some()),
             restarts: Some(self.programs.is_some()),
