@@ -1,7 +1,13 @@
 # The jobs of a developer and of CI. `make demo` and `make test` install what is missing and say what and why.
 
 SHELL := /bin/bash
-machine := $(shell uname -m)-unknown-linux-gnu
+# `make package ARCH=aarch64` cross-compiles.
+native := $(shell uname -m)
+ARCH := $(native)
+machine := $(ARCH)-unknown-linux-gnu
+ifneq ($(native),aarch64)
+export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER ?= aarch64-linux-gnu-gcc
+endif
 # For the demo and the tests.
 binaries := $(CURDIR)/target/$(machine)/debug
 # For packages and benchmarks.
@@ -23,7 +29,7 @@ nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(n
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -76,8 +82,12 @@ test-bootstrap:
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
 package:
 	tests/setup.sh build package
+ifneq ($(ARCH),$(native))
+	tests/setup.sh $(ARCH)
+	$(MAKE) build ARCH=$(native)
+endif
 	$(MAKE) build-optimised
-	vagrant/package.sh "$(optimised)" target/packages
+	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) vagrant/package.sh "$(optimised)" target/packages
 
 # The second part of `make test` alone: the provisioning script on three hosts that run systemd.
 test-systemd:
@@ -92,6 +102,13 @@ test-distribution:
 	$(MAKE) build
 	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
 	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall ufw
+
+# The arm64 package in an emulated machine: `ctl dev`, and then a cluster together with this machine.
+test-arm64:
+	tests/setup.sh build package run test aarch64 emulator
+	$(MAKE) build
+	$(MAKE) build ARCH=aarch64
+	tests/arm64.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # Some 40 minutes on two cores without KVM. `tests/vagrant.sh` says how to keep the machines and run single steps.

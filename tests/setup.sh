@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  aarch64  emulator  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -136,6 +136,16 @@ for_mode() {
             need_program cosign 'cosign>=3' "signs them"
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
             ;;
+        aarch64)
+            need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu "links arm64 binaries"
+            need_package libc6-dev-arm64-cross "the C library that they contain"
+            [ -d "$("${RUSTC:-rustc}" --print target-libdir --target aarch64-unknown-linux-gnu)" ] ||
+                rustup target add aarch64-unknown-linux-gnu
+            ;;
+        emulator)
+            need_command qemu-system-aarch64 qemu-system-arm "emulates an arm64 host"
+            need_command depmod kmod "indexes its kernel modules"
+            ;;
         vagrant)
             need_command vagrant vagrant "starts the virtual machines"
             need_package vagrant-libvirt "by libvirt"
@@ -177,7 +187,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 build|package|run|test|long|vagrant|check|bench ..." >&2
+            echo "usage: $0 build|package|run|test|long|aarch64|emulator|vagrant|check|bench ..." >&2
             exit 2
             ;;
     esac
@@ -220,7 +230,7 @@ install_packages() {
     forbid_daemons
     export DEBIAN_FRONTEND=noninteractive
     local apt=(apt-get -qq -o DPkg::Lock::Timeout=120)
-    [[ " ${packages[*]} " != *" qemu-system-x86 "* ]] || allow_backports
+    [[ " ${packages[*]} " != *" qemu-system-"* ]] || allow_backports
     "${apt[@]}" update
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons

@@ -66,18 +66,9 @@ readonly subnet=10.77.7
 declare -A leader=() keeper=()
 failed=yes
 
-say() { printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
-fail() { printf 'systemd.sh: %s\n' "$*" >&2; exit 1; }
-
-# await SECONDS WHAT COMMAND...: until COMMAND succeeds.
-await() {
-    local until=$((SECONDS + $1)) what=$2
-    shift 2
-    until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt "$until" ] || fail "not within time: $what"
-        sleep 0.1
-    done
-}
+poll_interval=0.1
+# shellcheck source=tests/assertions.sh
+. "$repository/tests/assertions.sh"
 
 # ---- hosts --------------------------------------------------------------------------------------------------------
 
@@ -240,21 +231,6 @@ of_tasks() {
 
 # ---- the story ----------------------------------------------------------------------------------------------------
 
-# says TEXT COMMAND...: succeeds and says so.
-says() {
-    local text=$1 output
-    shift
-    output=$("$@" 2>&1) || fail "failed: $*: $output"
-    grep -qF -- "$text" <<<"$output" || fail "did not say \`$text\`: $*: $output"
-}
-# refuses CODE TEXT COMMAND...: ends with this code and says why.
-refuses() {
-    local code=$1 text=$2 output status=0
-    shift 2
-    output=$("$@" 2>&1) || status=$?
-    [ $status = "$code" ] || fail "ended with $status, not $code: $*: $output"
-    grep -qF -- "$text" <<<"$output" || fail "did not say \`$text\`: $*: $output"
-}
 token() { on s1 ctl token create --role "$1"; }
 describe_has() { on s1 ctl service describe web --output json | grep -q "$1"; }
 has_voters() { [ "$(on s1 ctl status --output json | grep -c '"voter": true')" = "$1" ]; }

@@ -1,12 +1,13 @@
 #!/bin/bash
 # Roadstead on three virtual machines, as most users have them: `vagrant up` with vagrant/Vagrantfile, systemd, cgroup v2.
+# s1 runs Debian 12 with AppArmor. s2 and s3 run Debian 13, and s3 enforces SELinux.
 #
 #   tests/vagrant.sh DIRECTORY            DIRECTORY has ctl, load and sample-service: all steps, on new machines
 #   tests/vagrant.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
 #   tests/vagrant.sh DIRECTORY STEP...    these files of tests/vagrant/steps, on the machines that another shell keeps
 #
 # libvirt, the machines and their networks live in namespaces of processes, mounts and networks that end with this script,
-# however it ends. Its files are in target/vagrant-test; the box and its copy in libvirt's pool stay there for the next run.
+# however it ends. Its files are in target/vagrant-test; the boxes and their copies in libvirt's pool stay there for the next run.
 # The machines use KVM where a kernel boots by it. Elsewhere they are programs, and all deadlines are made for those.
 set -euo pipefail
 
@@ -19,6 +20,7 @@ readonly binaries repository
 readonly own=$repository/tests/vagrant
 readonly work=$repository/target/vagrant-test
 readonly run=$work/run
+declare -rA security_module=([bookworm]=apparmor [trixie]=selinux)
 
 if [ -z "${ROADSTEAD_IN_NAMESPACES-}" ]; then
     export ROADSTEAD_IN_NAMESPACES=yes
@@ -34,10 +36,12 @@ if [ -z "${ROADSTEAD_IN_NAMESPACES-}" ]; then
     flock --nonblock 9 || { echo "$0: another run has the machines" >&2; exit 1; }
     echo $$ >"$work/lock"
     rm -rf --one-file-system "$run" "$work"/pool/vagrant_* # of a run that was killed
-    if [ ! "$work/box/metadata.json" -nt "$own/box.sh" ] || [ ! "$work/box/metadata.json" -nt "$own/Vagrantfile" ]; then
-        rm -rf --one-file-system "${work:?}"/{box,home,pool}
-        "$own/box.sh" "$work/box"
-    fi
+    for suite in "${!security_module[@]}"; do
+        if [ ! "$work/$suite/metadata.json" -nt "$own/box.sh" ] || [ ! "$work/$suite/metadata.json" -nt "$own/Vagrantfile" ]; then
+            rm -rf --one-file-system "${work:?}"/{"$suite",home,pool}
+            "$own/box.sh" "$work/$suite" "$suite" "${security_module[$suite]}"
+        fi
+    done
     exec unshare --mount --propagation private --pid --fork --kill-child --mount-proc --net "$BASH" "$0" "$binaries" "$@"
 fi
 unset ROADSTEAD_IN_NAMESPACES ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CONTEXT ROADSTEAD_CONFIG
@@ -45,18 +49,8 @@ unset ROADSTEAD_IN_NAMESPACES ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CON
 readonly hosts=(s1 s2 s3)
 declare -rA address=([s1]=192.168.56.11 [s2]=192.168.56.12 [s3]=192.168.56.13)
 
-say() { printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
-fail() { printf 'vagrant.sh: %s\n' "$*" >&2; exit 1; }
-
-# await SECONDS WHAT COMMAND...: until COMMAND succeeds.
-await() {
-    local until=$((SECONDS + $1)) what=$2
-    shift 2
-    until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt "$until" ] || fail "not within time: $what"
-        sleep 0.5
-    done
-}
+# shellcheck source=tests/assertions.sh
+. "$repository/tests/assertions.sh"
 
 # on HOST COMMAND...: as root of that machine. One connection serves all commands: a handshake takes seconds there.
 on() {
@@ -70,23 +64,7 @@ ctl() { on $operator ctl "$@"; }
 machines() { (cd "$repository/vagrant" && vagrant "$@"); }
 
 export VAGRANT_HOME=$work/home VAGRANT_DOTFILE_PATH=$run/machines VAGRANT_CHECKPOINT_DISABLE=1 VAGRANT_DEFAULT_PROVIDER=libvirt
-export ROADSTEAD_BOX=roadstead-test ROADSTEAD_CTL=$run/ctl LIBVIRT_DEFAULT_URI=qemu:///system
-
-# says TEXT COMMAND...: succeeds and says so.
-says() {
-    local text=$1 output
-    shift
-    output=$("$@" 2>&1) || fail "failed: $*: $output"
-    grep -qF -- "$text" <<<"$output" || fail "did not say \`$text\`: $*: $output"
-}
-# refuses CODE TEXT COMMAND...: ends with this code and says why.
-refuses() {
-    local code=$1 text=$2 output status=0
-    shift 2
-    output=$("$@" 2>&1) || status=$?
-    [ $status = "$code" ] || fail "ended with $status, not $code: $*: $output"
-    grep -qF -- "$text" <<<"$output" || fail "did not say \`$text\`: $*: $output"
-}
+export ROADSTEAD_BOX=trixie ROADSTEAD_BOX_S1=bookworm ROADSTEAD_CTL=$run/ctl LIBVIRT_DEFAULT_URI=qemu:///system
 
 has_voters() { [ "$(ctl status --output json | grep -c '"voter": true')" = "$1" ]; }
 answers() { [[ $(curl --silent --max-time 20 "http://${address[$1]}/") == "$2 "* ]]; }
@@ -214,13 +192,13 @@ start_libvirt() {
 # Whether a kernel boots by KVM: it says so before it finds no disk.
 boots_by_kvm() {
     [ -w /dev/kvm ] && timeout 10 qemu-system-x86_64 -accel kvm -m 256 -nodefaults -display none -serial stdio -no-reboot \
-        -kernel "$work/box/vmlinuz" -append "console=ttyS0 panic=-1" </dev/null 2>/dev/null | grep "Kernel panic" >/dev/null
+        -kernel "$work/bookworm/vmlinuz" -append "console=ttyS0 panic=-1" </dev/null 2>/dev/null | grep "Kernel panic" >/dev/null
 }
 
 add_box() {
-    if ! machines box list | grep -q "^$ROADSTEAD_BOX "; then
-        tar --create --directory "$work/box" --file "$run/box" .
-        machines box add --no-tty --name "$ROADSTEAD_BOX" "$run/box"
+    if ! machines box list | grep -q "^$1 "; then
+        tar --create --directory "$work/$1" --file "$run/box" .
+        machines box add --no-tty --name "$1" "$run/box"
         rm "$run/box"
     fi
 }
@@ -233,7 +211,8 @@ write_ssh_settings() {
     cat <<TEXT
 Host *
     User vagrant
-    IdentityFile $work/box/key
+    IdentityFile $work/bookworm/key
+    IdentityFile $work/trixie/key
     StrictHostKeyChecking no
     UserKnownHostsFile /dev/null
     LogLevel ERROR
@@ -252,17 +231,11 @@ mkdir -p "$run"
 write_ssh_settings >"$run/ssh"
 strip -o "$run/ctl" "$binaries/ctl"
 start_libvirt
-add_box
+for suite in "${!security_module[@]}"; do add_box "$suite"; done
 if boots_by_kvm; then export ROADSTEAD_KVM=yes; fi
 
 say "vagrant up: three machines${ROADSTEAD_KVM:+ by KVM}"
 machines up --no-tty --provision-with shell
-
-say "One command makes them a cluster, and another adds a load balancer"
-export ROADSTEAD_CONTEXT=$run/bootstrap.toml
-"$run/ctl" cluster bootstrap --ssh-config "$run/ssh" --timeout 10m --load-balancer s1 "${hosts[@]}"
-"$run/ctl" host add --ssh-config "$run/ssh" --timeout 10m --role load-balancer s3
-unset ROADSTEAD_CONTEXT
 
 if [ "${1-}" = keep ]; then
     say "They stay until this is interrupted; \`tests/vagrant.sh $binaries STEP\` runs a step"

@@ -264,34 +264,43 @@ install_with_dnf() {
         fail "dnf cannot install $*: enable a repository that has them (on RHEL, Docker's has containerd), then run this again"
 }
 
+# No package may start a service: the agent starts its own containerd.
+install_with_apt() (
+    local apt=(apt-get -qq -o DPkg::Lock::Timeout=120)
+    export DEBIAN_FRONTEND=noninteractive
+    if [ ! -e $policy ]; then
+        trap 'rm -f $policy' EXIT
+        printf '#!/bin/sh\nexit 101\n' >$policy
+        chmod 0755 $policy
+    fi
+    { "${apt[@]}" update && "${apt[@]}" install --yes --no-install-recommends "$@" >/dev/null; } ||
+        fail "apt cannot install $*: check this host's package sources, then run this again"
+)
+
+# A host without access to package sources may not need public authorities either, so a failure is only a warning.
+install_trust_store() {
+    local installer=install_with_apt
+    # Distributions without apt or dnf keep their certificates elsewhere.
+    ! has_trust_store && command -v apt-get dnf >/dev/null || return 0
+    command -v apt-get >/dev/null || installer=install_with_dnf
+    say "installing ca-certificates"
+    if ($installer ca-certificates) 2>/dev/null; then
+        changed "installed ca-certificates"
+    else
+        say "warning: cannot install ca-certificates; this host needs that package to use public registries and other HTTPS services"
+    fi
+}
+
 install_packages() {
     local missing=() command
     local -A package=([containerd]=containerd [runc]=runc [nft]=nftables)
     for command in containerd runc nft; do
         [ -z "${asked[agent]-}" ] || command -v $command >/dev/null || missing+=("${package[$command]}")
     done
-    # Other distributions keep their certificates elsewhere.
-    if ! has_trust_store && command -v apt-get dnf >/dev/null; then
-        missing+=(ca-certificates)
-    fi
     [ ${#missing[@]} -gt 0 ] || return 0
     say "installing ${missing[*]}"
     if command -v apt-get >/dev/null; then
-        # Nothing that comes with them shall start, now or at the next boot: the agent starts a containerd of its own.
-        local ours=''
-        [ -e $policy ] || {
-            ours=yes
-            trap 'rm -f $policy' EXIT
-            printf '#!/bin/sh\nexit 101\n' >$policy
-            chmod 0755 $policy
-        }
-        DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 update
-        DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install --yes --no-install-recommends \
-            "${missing[@]}" >/dev/null
-        [ -z "$ours" ] || {
-            rm -f $policy
-            trap - EXIT
-        }
+        install_with_apt "${missing[@]}"
     elif command -v dnf >/dev/null; then
         install_with_dnf "${missing[@]}"
     else
@@ -380,6 +389,11 @@ write_settings() {
         [ "$role" != server ] || printf '\n# Where the AWS CLI, Terraform and the SDKs on this host reach it.\naws_bind = "127.0.0.1:7480"\n'
         [ "$role" = server ] || [ -z "$servers" ] || printf '\nendpoints = [%s]\n' "$(endpoints)"
     } | put "$file" 0644
+    # A host driver's URL can contain a password.
+    if [ "$role" = server ]; then
+        chgrp "$(user_of server)" "$file"
+        chmod 0640 "$file"
+    fi
     changed "wrote $file"
 }
 
@@ -604,6 +618,7 @@ provision() {
     local role
     # Standard input may hold a token, which a package manager would consume.
     install_packages </dev/null
+    install_trust_store </dev/null
     install_binary
     for role in server agent lb; do
         [ -n "${asked[$role]-}" ] || continue

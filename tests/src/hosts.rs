@@ -164,8 +164,11 @@ impl Hosts {
             self.hosts[host].import(&sample::image(version, &binary)?)?;
         }
         let client = self.client()?;
-        let id = self.hosts[host].container_instance_id()?;
         eventually(START_DEADLINE, "the container instance", async || {
+            // The agent writes the file after it has started.
+            let Ok(id) = self.hosts[host].container_instance_id() else {
+                return Ok(None);
+            };
             let instances = client.container_instances().await?;
             let ours = instances.into_iter().find(|one| {
                 let arn = one.container_instance_arn.as_deref();

@@ -1,22 +1,30 @@
 #!/bin/bash
 # Makes the box of the test: a Debian with systemd and cgroup v2, and what an agent needs, so that nothing is downloaded later.
 #
-#   tests/vagrant/box.sh DIRECTORY     gets metadata.json, Vagrantfile, box.img, the kernel, and the key to the machines
+#   tests/vagrant/box.sh DIRECTORY SUITE apparmor|selinux
+#
+# DIRECTORY gets metadata.json, Vagrantfile, box.img, the kernel, the SSH key and the release's containerd.deb. SELinux starts in
+# permissive mode.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
+[ $# -eq 3 ] || { echo "usage: $0 DIRECTORY SUITE apparmor|selinux" >&2; exit 2; }
+suite=$2 security=$3
 own=$(realpath "$(dirname "$0")")
 mkdir -p "$1"
 cd "$1"
 root=$(mktemp -d "$PWD/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 
-packages=systemd,systemd-sysv,dbus,udev,libpam-systemd,linux-image-cloud-amd64,initramfs-tools,openssh-server,sudo,apparmor
+packages=systemd,systemd-sysv,dbus,udev,libpam-systemd,linux-image-cloud-amd64,initramfs-tools,openssh-server,sudo
 packages+=,containerd,runc,nftables,iproute2,procps,curl,e2fsprogs,wireguard-tools
+if [ "$security" = selinux ]; then packages+=,selinux-policy-default,policycoreutils; else packages+=,apparmor; fi
+# shellcheck disable=SC2016 # mmdebstrap expands it
 mmdebstrap --quiet --variant=minbase --include="$packages" \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
     --aptopt='APT::Install-Recommends "false"' \
-    "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$root"
+    --skip=essential/unlink --customize-hook='cp "$1"/var/cache/apt/archives/containerd_*.deb containerd.deb' \
+    "$suite" "$root"
+echo "$security" >security
 
 rm -f key key.pub
 ssh-keygen -q -t ed25519 -N '' -C vagrant -f key
@@ -48,6 +56,7 @@ TEXT
 chroot "$root" systemctl --quiet enable systemd-networkd ssh
 # As provision.sh leaves them where it installs them.
 chroot "$root" systemctl --quiet disable containerd nftables
+[ "$security" != selinux ] || chroot "$root" setfiles -m -F /etc/selinux/default/contexts/files/file_contexts /
 
 cp "$root"/boot/vmlinuz-* vmlinuz
 cp "$root"/boot/initrd.img-* initrd.img

@@ -37,7 +37,11 @@ impl Life {
     pub(super) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         match self {
             Self::Started(child) => child.try_wait(),
-            Self::Adopted(pid) => Ok(status(waitpid(raw(*pid)?, Some(WaitPidFlag::WNOHANG))?)),
+            Self::Adopted(pid) => match waitpid(raw(*pid)?, Some(WaitPidFlag::WNOHANG)) {
+                // It becomes our child only when its predecessor has exited.
+                Err(nix::errno::Errno::ECHILD) if kill(raw(*pid)?, None).is_ok() => Ok(None),
+                waited => Ok(status(waited?)),
+            },
         }
     }
 
