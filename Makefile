@@ -111,7 +111,7 @@ test-arm64:
 	tests/arm64.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
-# Some 40 minutes on two cores without KVM. `tests/vagrant.sh` says how to keep the machines and run single steps.
+# `tests/vagrant.sh` says how to keep the machines and run single steps.
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build

@@ -330,7 +330,7 @@ put() {
         return 1
     fi
     mv -f "$new" "$file"
-    ! command -v restorecon >/dev/null || restorecon "$file"
+    ! command -v restorecon >/dev/null || restorecon "$file" 9>&-
 }
 
 install_binary() {
@@ -348,7 +348,7 @@ install_binary() {
     sync "$new"
     # A rename: whoever starts it, a container's log writer for one, finds the old one or the new one.
     mv -f "$new" "$binary"
-    ! command -v restorecon >/dev/null || restorecon "$binary"
+    ! command -v restorecon >/dev/null || restorecon "$binary" 9>&-
     changed "installed $version as $binary"
 }
 
@@ -397,15 +397,22 @@ write_settings() {
     changed "wrote $file"
 }
 
+# Debian's SELinux policy moves a containerd that a service starts into Docker's domain, which cannot access the agent's files.
+policy_confines_containerd() { [[ $(stat --dereference --format %C "$(command -v containerd)" 2>/dev/null) == *:dockerd_exec_t:* ]]; }
+
 reload=''
 install_unit() {
-    local role=$1 unit
+    local role=$1 unit edits=(-e "s|/usr/local/bin/ctl|$binary|") note=''
     unit=$(unit_of "$role").service
     [ -r "$own_units/$unit" ] || fail "$own_units/$unit is missing: the folder units/ belongs beside provision.sh"
-    if sed "s|/usr/local/bin/ctl|$binary|" "$own_units/$unit" | put "$units/$unit" 0644; then
+    if [ "$role" = agent ] && policy_confines_containerd; then
+        edits+=(-e '/^ExecStart=/a SELinuxContext=system_u:system_r:unconfined_t:s0')
+        note=", which runs the agent, its containerd and containers in the SELinux domain unconfined_t"
+    fi
+    if sed "${edits[@]}" "$own_units/$unit" | put "$units/$unit" 0644; then
         reload=yes
         renewed[$role]=yes
-        changed "wrote $units/$unit"
+        changed "wrote $units/$unit$note"
     fi
 }
 

@@ -107,6 +107,20 @@ async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
 }
 
 #[tokio::test]
+async fn a_containerd_that_exits_during_startup_is_reported() {
+    let mut instance = Instance::start().await;
+    instance.kill_agent();
+    instance.kill_containerd();
+    instance.install_containerd("exit 1");
+    let mut agent = instance.agent_in(&instance.config.data_dir);
+    let stderr = String::from_utf8(agent.output().unwrap().stderr).unwrap();
+    assert!(stderr.contains("exited during startup"), "{stderr}");
+
+    instance.install_containerd(r#"PATH=${PATH#*:}; exec containerd "$@""#);
+    instance.remove().await;
+}
+
+#[tokio::test]
 async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);

@@ -176,8 +176,7 @@ impl Programs {
             self.draft.digest().context("no binary was sent")? == digest,
             "the binary arrived incomplete or corrupted"
         );
-        let format = format_of(draft)?
-            .context("the binary does not run on this host, or is too old for `ctl upgrade`")?;
+        let format = format_of(draft)?;
         ensure!(
             format >= FORMAT,
             "the new binary reads data format {format}, but the running one has written format {FORMAT}"
@@ -282,8 +281,7 @@ pub(super) fn become_newest(data_dir: &Path) -> anyhow::Result<()> {
     let Some(kept) = choice.kept.map(|kept| directory.join(kept).join("ctl")) else {
         return Ok(());
     };
-    let format = format_of(&kept)?;
-    let format = format.with_context(|| {
+    let format = format_of(&kept).with_context(|| {
         format!(
             "{} does not report its data format; if this binary is at least as new, remove {}",
             kept.display(),
@@ -297,11 +295,26 @@ pub(super) fn become_newest(data_dir: &Path) -> anyhow::Result<()> {
         .with_context(|| format!("cannot run {}, which wrote this data", kept.display()))
 }
 
-/// Returns the format that a program writes, if it runs here and says it.
-fn format_of(program: &Path) -> io::Result<Option<u32>> {
+/// Runs a binary to ask which data format it writes.
+fn format_of(binary: &Path) -> anyhow::Result<u32> {
+    const TIMEOUT_SECONDS: &str = "10";
+    const TIMED_OUT: i32 = 124;
     let mut command = Command::new("timeout");
-    let asked = command.arg("10").arg(program).arg("format").output()?;
-    Ok(String::from_utf8_lossy(&asked.stdout).trim().parse().ok())
+    command.arg(TIMEOUT_SECONDS).arg(binary).arg("format");
+    let output = command.output().context("cannot run `timeout`")?;
+    ensure!(
+        output.status.code() != Some(TIMED_OUT),
+        "the binary did not respond within {TIMEOUT_SECONDS} s; try again when the host is less busy"
+    );
+    let format = String::from_utf8_lossy(&output.stdout).trim().parse();
+    format.ok().with_context(|| {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let cause: String = match stderr.lines().next() {
+            Some(line) => line.chars().take(200).collect(),
+            None => output.status.to_string(),
+        };
+        format!("the binary does not run on this host, or is too old for `ctl upgrade` ({cause})")
+    })
 }
 
 #[derive(PartialEq)]
@@ -367,6 +380,13 @@ fn as_started(program: &Path) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_error_says_why_a_binary_reports_no_format() {
+        let error = |binary: &str| format_of(Path::new(binary)).unwrap_err().to_string();
+        assert!(error("/bin/false").ends_with("(exit status: 1)"));
+        assert!(error("/dev/null").ends_with("Permission denied)"));
+    }
 
     #[test]
     fn a_trial_is_started_once_and_then_the_kept_program_again() {

@@ -12,7 +12,8 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use containerd_client::services::v1::SubscribeRequest;
@@ -48,6 +49,12 @@ pub enum OwnError {
     },
     #[error("cannot start containerd; is it installed?")]
     Spawn(#[source] io::Error),
+    #[error("containerd exited during startup; see {0}")]
+    Exited(PathBuf),
+    #[error(
+        "containerd exited during startup; see {0}. SELinux is enforcing: if the audit log shows denials for containerd, run roadstead-provision again to update the agent's unit"
+    )]
+    ExitedUnderSelinux(PathBuf),
     #[error("containerd was started but does not answer; see {log}")]
     Silent {
         log: PathBuf,
@@ -149,9 +156,16 @@ impl Own {
     async fn restart(&self) -> Result<(), OwnError> {
         // One that is there and hangs would keep a new one from its root.
         self.stop().await?;
-        self.spawn()?;
+        let reaper = self.spawn()?;
         let started = Instant::now();
         while let Err(cause) = self.answers().await {
+            if reaper.is_finished() {
+                return Err(if selinux_is_enforcing() {
+                    OwnError::ExitedUnderSelinux(self.log())
+                } else {
+                    OwnError::Exited(self.log())
+                });
+            }
             if started.elapsed() > START_DEADLINE {
                 let log = self.log();
                 return Err(OwnError::Silent { log, cause });
@@ -234,7 +248,8 @@ impl Own {
         client.version().await.map(drop)
     }
 
-    fn spawn(&self) -> Result<(), OwnError> {
+    /// Returns a thread that finishes when the daemon exits.
+    fn spawn(&self) -> Result<JoinHandle<io::Result<ExitStatus>>, OwnError> {
         let config_file = self.config_file();
         fs::write(&config_file, self.config()).map_err(failed("write", &config_file))?;
         let log = self.log();
@@ -271,8 +286,7 @@ impl Own {
             .name("containerd".to_owned())
             .stack_size(64 << 10)
             .spawn(move || child.wait())
-            .map_err(OwnError::Spawn)?;
-        Ok(())
+            .map_err(OwnError::Spawn)
     }
 
     /// Waits on a stream of events that never has any: it ends with containerd.
@@ -345,6 +359,10 @@ pub(super) async fn listener(socket: &Path) -> Option<Pid> {
 fn command_line(pid: Pid) -> String {
     let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     String::from_utf8_lossy(&line).into_owned()
+}
+
+fn selinux_is_enforcing() -> bool {
+    fs::read_to_string("/sys/fs/selinux/enforce").is_ok_and(|mode| mode.trim() == "1")
 }
 
 fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OwnError + use<> {
