@@ -115,8 +115,6 @@ async fn a_containerd_that_exits_during_startup_is_reported() {
     let mut agent = instance.agent_in(&instance.config.data_dir);
     let stderr = String::from_utf8(agent.output().unwrap().stderr).unwrap();
     assert!(stderr.contains("exited during startup"), "{stderr}");
-
-    instance.install_containerd(r#"PATH=${PATH#*:}; exec containerd "$@""#);
     instance.remove().await;
 }
 

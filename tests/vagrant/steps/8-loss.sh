@@ -19,4 +19,5 @@ start_load s1 s3
 machines up --no-tty s2
 await 300 "three voters" has_voters 3
 await 300 "three agents" has_instances 3
+await 300 "the service with a volume" is_steady data
 end_load

@@ -54,7 +54,7 @@ kill "$provider"
 
 say "A drill"
 ctl drill --yes --limit 5m
-[ "$(ctl status | grep -c 'survived, well')" = 4 ] || fail "the status lacks a receipt"
+[ "$(ctl status | grep -c 'survived, healthy')" = 4 ] || fail "the status lacks a receipt"
 
 say "A majority is lost, and then the last server; containers serve on"
 start_load s1 s3
