@@ -2,6 +2,7 @@
 
 use crate::document::{self, acme::Order, host_group::HostGroup};
 use crate::host_scaling::report;
+use crate::network::nodes;
 use crate::state::alarm::AlarmState;
 use crate::state::certificate::Certificate;
 use crate::{ClusterState, Timestamp};
@@ -80,10 +81,7 @@ fn servers(observed: &Observed) -> impl Iterator<Item = Row> {
 fn load_balancers(state: &ClusterState, observed: &Observed) -> impl Iterator<Item = Row> {
     let is_needed = state.load_balancer_nodes.len() == 1 && !state.listeners.is_empty();
     state.load_balancer_nodes.values().map(move |node| {
-        let address = node
-            .location
-            .bind
-            .or(node.location.addresses.first().copied());
+        let address = nodes::client_address(state, node);
         let row = Row {
             name: format!("{:.8}", node.id.as_str()),
             risk: is_needed.then(|| "No other load balancer takes requests.".to_owned()),

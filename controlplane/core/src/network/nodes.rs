@@ -27,6 +27,16 @@ pub fn host_of<'a>(state: &'a ClusterState, node: &LoadBalancerNode) -> Option<M
     })
 }
 
+/// Returns the address at which clients reach the node. Its agent's address wins, because the node also reports those of bridges.
+#[must_use]
+pub fn client_address(state: &ClusterState, node: &LoadBalancerNode) -> Option<Ipv4Addr> {
+    let location = &node.location;
+    location
+        .bind
+        .or_else(|| host_of(state, node)?.address())
+        .or(location.addresses.first().copied())
+}
+
 /// Returns the addresses from which load balancers come to tasks.
 #[must_use]
 pub fn sources(state: &ClusterState) -> BTreeSet<Ipv4Addr> {

@@ -124,13 +124,10 @@ fn balancer_records(
 }
 
 fn node_addresses(state: &ClusterState) -> BTreeSet<IpAddr> {
-    let addresses = state.load_balancer_nodes.values().filter_map(|node| {
-        let location = &node.location;
-        location
-            .bind
-            .or_else(|| nodes::host_of(state, node)?.address())
-            .or(location.addresses.first().copied())
-    });
+    let addresses = state
+        .load_balancer_nodes
+        .values()
+        .filter_map(|node| nodes::client_address(state, node));
     addresses.map(IpAddr::V4).collect()
 }
 

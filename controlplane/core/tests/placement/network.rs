@@ -8,7 +8,7 @@ use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId, TaskId};
 use roadstead_core::network::links::{Judge, Received};
 use roadstead_core::network::{names, nodes, problems};
 use roadstead_core::state::network::{HostFacts, Link, NetworkChange, NetworkSettings, Transport};
-use roadstead_core::state::node::Location;
+use roadstead_core::state::node::{LoadBalancerNode, Location};
 use roadstead_core::state::service::{
     DeploymentChange, Failure, NetworkConfiguration, ServiceUpdate,
 };
@@ -290,6 +290,26 @@ fn containers_use_a_load_balancer_of_their_zone_unless_it_is_silent() {
         NodeId::new("a"),
     )));
     assert!(!nodes::sources(&fleet.state).contains(&address(8)));
+}
+
+#[test]
+fn a_load_balancer_has_the_address_of_its_host_and_not_of_a_bridge() {
+    let mut fleet = Fleet::of_two();
+    let instance = fleet.state.container_instances.get_mut(&id("b")).unwrap();
+    let instance = std::sync::Arc::make_mut(instance);
+    instance.network_namespace = "b".to_owned();
+    let address = Ipv4Addr::new(192, 168, 56, 11);
+    instance.address = address.to_string();
+    let node = LoadBalancerNode {
+        id: NodeId::new("lb"),
+        registered_at: fleet.now,
+        location: Location {
+            addresses: vec![Ipv4Addr::new(10, 208, 0, 1), address],
+            ..Location::default()
+        },
+        network_namespace: "b".to_owned(),
+    };
+    assert_eq!(nodes::client_address(&fleet.state, &node), Some(address));
 }
 
 #[test]

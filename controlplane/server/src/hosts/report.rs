@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, stream};
 use roadstead_core::ClusterState;
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::network::nodes;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
 use roadstead_proto::console::{InspectHostsRequest, RoleReport};
@@ -91,7 +92,7 @@ impl Hosts {
             report(
                 Role::LoadBalancer,
                 &node.id,
-                node.location.addresses.first().map(ToString::to_string),
+                nodes::client_address(state, node).map(|address| address.to_string()),
                 trouble,
             )
         });
