@@ -176,7 +176,7 @@ impl<'a> Pass<'a> {
     /// Returns whether the service lacks healthy tasks, has some on a silent host, and cannot replace them anywhere else.
     ///
     /// Those tasks may be running well. Stopping them would gain nothing, and would kill them when their agent returns.
-    fn is_stranded(&self) -> bool {
+    pub(super) fn is_stranded(&self) -> bool {
         let (state, service) = (self.state, self.service);
         let is_silent = |one: &Member<'_>| !one.healthy() && self.is_on_silent_host(one);
         if self.healthy_home() >= self.desired || !self.members.iter().any(is_silent) {

@@ -1,10 +1,10 @@
 //! Keeps one PROVISIONING task for each task that a service cannot place, if a capacity provider could add a host for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Outside, Pass, new_task, sides, stop};
 use crate::host_scaling::can_wait;
-use crate::id::{ContainerInstanceId, DeploymentId};
+use crate::id::{ContainerInstanceId, DeploymentId, ServiceId};
 use crate::scheduler::{Demand, Scratch};
 use crate::state::service::{Deployment, Service, ServiceStatus};
 use crate::state::task::{MAX_PROVISIONING, NewTask, Task};
@@ -27,10 +27,13 @@ pub(crate) fn reconcile(
         .filter(|task| task.service.is_some())
         .collect();
     let mut commands = Vec::new();
+    let on_silent_hosts = services_on_silent_hosts(state);
     for service in state.services.values() {
         let is_replicated =
             service.status == ServiceStatus::Active && !service.spec.settings.is_daemon();
-        if !is_replicated || (service.steady && service.problem.is_none()) {
+        let is_complete =
+            service.steady && service.problem.is_none() && !on_silent_hosts.contains(&service.id);
+        if !is_replicated || is_complete {
             continue;
         }
         for (deployment, count) in missing(state, service, now).into_values() {
@@ -80,6 +83,16 @@ pub(crate) fn reconcile(
     commands
 }
 
+/// Such a service stays marked as steady while it can neither start nor stop a task.
+fn services_on_silent_hosts(state: &ClusterState) -> BTreeSet<ServiceId> {
+    let hosts = state.container_instances.values();
+    hosts
+        .filter(|host| !host.agent_connected)
+        .flat_map(|host| state.live_tasks_on(&host.id))
+        .filter_map(|task| task.service_id())
+        .collect()
+}
+
 /// Counts the tasks that each deployment would start now if there were room.
 fn missing(
     state: &ClusterState,
@@ -87,13 +100,20 @@ fn missing(
     now: Timestamp,
 ) -> BTreeMap<DeploymentId, (Deployment, usize)> {
     let mut counts = BTreeMap::new();
+    let mut add = |deployment: &Deployment, count: usize| {
+        let entry = counts.entry(deployment.id);
+        entry.or_insert_with(|| (deployment.clone(), 0)).1 += count;
+    };
     let old_side = sides::old_side(state, service);
     for side in old_side.iter().chain([service]) {
-        for start in Pass::new(state, side, now).may_start() {
-            counts
-                .entry(start.deployment.id)
-                .or_insert_with(|| (start.deployment.clone(), 0))
-                .1 += start.count;
+        let pass = Pass::new(state, side, now);
+        for start in pass.may_start() {
+            add(start.deployment, start.count);
+        }
+        // Tasks on a silent host count against `maximumPercent`, and are stopped only once another host has room.
+        let blocked = pass.missing().saturating_sub(pass.room());
+        if blocked > 0 && pass.is_stranded() {
+            add(side.primary(), blocked);
         }
     }
     counts

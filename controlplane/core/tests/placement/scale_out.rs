@@ -140,6 +140,37 @@ fn the_join_timeout_spares_a_rebooting_host_and_a_host_from_a_backup() {
 }
 
 #[test]
+fn a_service_at_its_maximum_gets_a_new_host_when_its_own_falls_silent() {
+    let mut cloud = Cloud::new(&["p1"]);
+    cloud.fleet.create("web", 2, |spec| {
+        spec.deployment_configuration.minimum_healthy_percent = 50;
+        spec.deployment_configuration.maximum_percent = 100;
+    });
+    cloud.run(1);
+    let hosts = |cloud: &Cloud| {
+        let tasks = cloud.fleet.wanted("web");
+        let placed = tasks.iter().filter(|task| !task.is_provisioning());
+        Vec::from_iter(placed.map(|task| task.container_instance.to_string()))
+    };
+    cloud.fleet.apply(Command::SetAgentConnected {
+        id: ContainerInstanceId::new("p1"),
+        connected: false,
+        at: cloud.fleet.now,
+    });
+    cloud.delivers = false;
+    cloud.run(3);
+    assert_eq!(cloud.added.len(), 1);
+    assert_eq!(hosts(&cloud), ["p1", "p1"], "they may still be serving");
+
+    let new = cloud.added[0].clone();
+    cloud.list(&new);
+    cloud.fleet.join(&new);
+    cloud.run(2);
+    assert_eq!(hosts(&cloud), [new.clone(), new]);
+    assert!(cloud.fleet.state.provisioning_tasks().is_empty());
+}
+
+#[test]
 fn a_second_provider_grows_only_when_the_first_one_fails() {
     let mut cloud = Cloud::new(&[]);
     let mut first = cloud.group();
