@@ -21,6 +21,7 @@ use crate::config::{self, Config, ConfigError};
 use crate::disk;
 use crate::end_notice;
 use crate::engine::{Engine, EngineError};
+use crate::forwarding::Forwarding;
 use crate::identity::{Identity, IdentityError, lock};
 use crate::image_retention::ImageRetention;
 use crate::machine;
@@ -254,7 +255,11 @@ async fn serve<R: Runtime>(
             .attributes
             .insert(prefetch::CAPABILITY.to_owned(), String::new());
     }
+    let forwarding = Arc::new(Forwarding::default());
+    let forward =
+        Box::pin(Arc::clone(&forwarding).run(records.clone(), register.host_name.clone()));
     let session = Session {
+        forwarding,
         gpus: crate::gpu::Monitor::new(config.cdi_spec_dirs.clone()),
         control_plane,
         register,
@@ -295,6 +300,7 @@ async fn serve<R: Runtime>(
             end_notice::watch(&config.end_notices, announce)
         ),
         until(&ending.now, disk.run()),
+        until(&ending.now, forward),
         session.run(&ending.now),
         streams.run(asked, &ending.now),
         usage::answer(sampled, config, newest, usage_asked, &ending.now)

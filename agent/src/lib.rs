@@ -8,6 +8,7 @@
 //! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
 //! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
+//! `logs` reads and writes log files, and `forwarding` sends them to other log systems and to `firelens` routers.
 //! `gpu` discovers GPUs in CDI specifications and adds them to containers.
 //! `host` looks at this host and causes the faults of a drill, beside an agent that runs.
 
@@ -19,6 +20,8 @@ mod disk;
 mod ec2;
 mod end_notice;
 mod engine;
+mod firelens;
+mod forwarding;
 mod gpu;
 mod health;
 pub mod host;

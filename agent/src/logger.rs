@@ -7,8 +7,8 @@
 //! A pipe that nobody reads any more ends most programs at their next line. So there are two processes: one writes, and the
 //! other only holds the pipes and begins another writer when that one dies.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::fs::File;
+use std::io::{self, Read};
 use std::os::fd::{AsFd, FromRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,11 +19,10 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork};
 
 use crate::logs::line::{Splitter, Stream};
+use crate::logs::writer::{MAX_FILE_BYTES, Writer};
 
-/// A log has at most two files of this size.
-const LARGEST_FILE: u64 = 10 << 20;
-/// A log has two files.
-pub(crate) const LARGEST_LOG: u64 = 2 * LARGEST_FILE;
+/// A log has two files once its lines are delivered.
+pub(crate) const LARGEST_LOG: u64 = 2 * MAX_FILE_BYTES;
 const BUFFER: usize = 16 << 10;
 /// Between a writer's death and the next one: what kills it may do so again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -54,7 +53,10 @@ pub fn container_logger(directory: &Path) -> Result<(), LoggerError> {
     signals
         .thread_block()
         .map_err(|errno| LoggerError::Wait(errno.into()))?;
-    let mut log = ContainerLog::open(directory)?;
+    let mut log = Writer::open(directory).map_err(|cause| LoggerError::Open {
+        path: directory.join(crate::logs::FILE),
+        cause,
+    })?;
     let pipes = [inherited(3), inherited(4)];
     let mut ready = Some(inherited(5));
     while let Some(writer) = begin_writer()? {
@@ -67,7 +69,7 @@ pub fn container_logger(directory: &Path) -> Result<(), LoggerError> {
         }
         std::thread::sleep(PAUSE);
         // The dead one may have begun a new file. Without another one, its own does.
-        if let Ok(newest) = ContainerLog::open(directory) {
+        if let Ok(newest) = Writer::open(directory) {
             log = newest;
         }
     }
@@ -86,7 +88,7 @@ fn begin_writer() -> Result<Option<Pid>, LoggerError> {
     }
 }
 
-fn write(mut log: ContainerLog, [stdout, stderr]: [OwnedFd; 2]) -> Result<(), LoggerError> {
+fn write(mut log: Writer, [stdout, stderr]: [OwnedFd; 2]) -> Result<(), LoggerError> {
     let mut inputs = [
         Some((Input::new(stdout), Stream::Stdout)),
         Some((Input::new(stderr), Stream::Stderr)),
@@ -97,7 +99,7 @@ fn write(mut log: ContainerLog, [stdout, stderr]: [OwnedFd; 2]) -> Result<(), Lo
                 continue;
             };
             let lines = input.read(now(), *stream);
-            log.write(&input.out);
+            log.write(&input.out, now());
             if !lines {
                 inputs[index] = None;
             }
@@ -169,64 +171,7 @@ impl Input {
     }
 }
 
-struct ContainerLog {
-    path: PathBuf,
-    file: File,
-    size: u64,
-}
-
-impl ContainerLog {
-    fn open(directory: &Path) -> Result<Self, LoggerError> {
-        let path = directory.join(crate::logs::FILE);
-        open(&path)
-            .map(|(file, size)| Self {
-                path: path.clone(),
-                file,
-                size,
-            })
-            .map_err(|cause| LoggerError::Open { path, cause })
-    }
-
-    /// Writes lines, in a new file if the old one is full. What cannot be written is lost: there is
-    /// nobody to tell, and waiting would stop the container.
-    fn write(&mut self, lines: &[u8]) {
-        if self.size + lines.len() as u64 > LARGEST_FILE && self.size > 0 {
-            let old = self.path.with_file_name(crate::logs::OLD_FILE);
-            if fs::rename(&self.path, old).is_ok()
-                && let Ok((file, size)) = open(&self.path)
-            {
-                (self.file, self.size) = (file, size);
-            }
-        }
-        if self.file.write_all(lines).is_ok() {
-            self.size += lines.len() as u64;
-        }
-    }
-}
-
-fn open(path: &Path) -> io::Result<(File, u64)> {
-    let file = OpenOptions::new().create(true).append(true).open(path)?;
-    let size = file.metadata()?.len();
-    Ok((file, size))
-}
-
-fn now() -> i64 {
+pub(crate) fn now() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_full_log_is_put_aside_once() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut log = ContainerLog::open(directory.path()).unwrap();
-        log.size = LARGEST_FILE;
-        log.write(b"1 stdout new\n");
-        let read = |name| fs::read_to_string(directory.path().join(name)).unwrap();
-        assert_eq!(read(crate::logs::FILE), "1 stdout new\n");
-        assert_eq!(read(crate::logs::OLD_FILE), "");
-    }
 }

@@ -4,7 +4,9 @@
 //! looks again a few times a second; a log that was put aside in the meantime is read to its end first.
 
 pub(crate) mod line;
+pub(crate) mod spool;
 pub(crate) mod unsent;
+pub(crate) mod writer;
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Take};
@@ -12,6 +14,7 @@ use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
 
 pub(crate) use line::Line;
+use spool::Header;
 pub(crate) use unsent::Position;
 
 /// Where the logger writes, and what it put aside.
@@ -34,6 +37,10 @@ pub(crate) struct Reader {
     partial: Vec<u8>,
     /// Whether to read lines that are written after the log was opened.
     follow: bool,
+    /// The offset in the whole log, if the files have headers.
+    offset: Option<u64>,
+    /// The offset at which the files start and the lines that the tail still lacks, if the request reaches back further.
+    pub(crate) history: Option<(u64, usize)>,
 }
 
 impl Reader {
@@ -47,6 +54,8 @@ impl Reader {
             inode: None,
             partial: Vec::new(),
             follow,
+            offset: None,
+            history: None,
         };
         let mut wanted = tail;
         // Newest first, so that a rotation in between shows one file twice instead of hiding one.
@@ -64,6 +73,13 @@ impl Reader {
                 _ => find_tail(&file, metadata.len(), &mut wanted)?,
             };
             let offset = file.seek(SeekFrom::Start(start.unwrap_or(0)))?;
+            let header = Header::read(&file)?;
+            // The header was counted as a line.
+            wanted += usize::from(tail > 0 && header.is_some());
+            reader.offset = header.map(|header| header.offset + offset);
+            reader.history = header
+                .filter(|_| start.is_none())
+                .map(|header| (header.offset, wanted));
             let limit = if follow {
                 u64::MAX
             } else {
@@ -89,7 +105,7 @@ impl Reader {
             };
             let length = file.read_until(b'\n', &mut self.partial)?;
             if self.partial.ends_with(b"\n") {
-                lines.extend(Line::parse(&self.partial));
+                lines.extend(self.complete_line());
                 self.partial.clear();
             } else if length == 0 {
                 if self.files.len() > 1 {
@@ -101,6 +117,28 @@ impl Reader {
             }
         }
         Ok(lines)
+    }
+
+    /// Returns a notice in the place of a header if a follower has missed a whole file.
+    fn complete_line(&mut self) -> Option<Line> {
+        let start = Header::parse(&self.partial)
+            .map(|header| header.offset)
+            .or(self.offset);
+        let skipped = start
+            .zip(self.offset)
+            .map_or(0, |(start, expected)| start.saturating_sub(expected));
+        self.offset = start.map(|start| start + self.partial.len() as u64);
+        if skipped == 0 {
+            return Line::parse(&self.partial);
+        }
+        let text = format!(
+            "[roadstead] skipped {skipped} bytes to keep up with the container; `ctl logs` without --follow shows them"
+        );
+        Some(Line {
+            timestamp: crate::logger::now(),
+            stream: line::Stream::Stderr,
+            text,
+        })
     }
 
     /// Takes up the current file, if it is not the one that is being read.
@@ -141,6 +179,13 @@ fn find_tail(file: &File, mut end: u64, wanted: &mut usize) -> io::Result<Option
     Ok(None)
 }
 
+/// Reads or writes log files on another thread.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
 fn open(path: &Path) -> io::Result<Option<File>> {
     match fs::File::open(path) {
         Ok(file) => Ok(Some(file)),
@@ -177,6 +222,28 @@ mod tests {
         assert_eq!(texts(&all.batch().unwrap()), ["a", "b", "c"]);
         let mut tail = Reader::open(directory.path(), 2, false).unwrap();
         assert_eq!(texts(&tail.batch().unwrap()), ["b", "c"]);
+    }
+
+    #[test]
+    fn a_reader_says_how_much_of_the_tail_only_the_servers_have() {
+        let directory = tempfile::tempdir().unwrap();
+        append(directory.path(), OLD_FILE, "# 100 9\n1 stdout a\n");
+        append(directory.path(), FILE, "# 119 10\n2 stdout b\n");
+        for (tail, expected, history) in [
+            (1, "b", None),
+            (2, "ab", None),
+            (5, "ab", Some((100, 3))),
+            (0, "ab", Some((100, 0))),
+        ] {
+            let mut reader = Reader::open(directory.path(), tail, false).unwrap();
+            assert_eq!(
+                (
+                    texts(&reader.batch().unwrap()).concat().as_str(),
+                    reader.history
+                ),
+                (expected, history)
+            );
+        }
     }
 
     #[test]

@@ -27,6 +27,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::cluster_registry::ClusterRegistry;
 use crate::engine::Desired;
+use crate::forwarding::Forwarding;
 use crate::gpu;
 use crate::identity::{Identity, IdentityError};
 use crate::network::Network;
@@ -69,6 +70,7 @@ pub(crate) struct Session {
     pub(crate) register: Register,
     pub(crate) gpus: gpu::Monitor,
     pub(crate) records: Records,
+    pub forwarding: Arc<Forwarding>,
     pub(crate) volumes: Volumes,
     pub(crate) secrets: Secrets,
     pub(crate) desired: watch::Sender<Desired>,
@@ -143,10 +145,13 @@ impl Session {
         let over = CancellationToken::new();
         let _guard = over.clone().drop_guard();
         let (logs, mut windows) = (Arc::new(Semaphore::new(LOGS)), Windows::default());
+        let (flush, flushes) = watch::channel(0);
         let mut shipping = std::pin::pin!(ship::run(
             AgentSessionClient::new(channel.clone()),
             self.records.clone(),
             self.register.container_instance_id.clone(),
+            Arc::clone(&self.forwarding),
+            flushes,
         ));
         let mut heartbeat = interval(HEARTBEAT);
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -185,6 +190,7 @@ impl Session {
                             self.open_logs(&channel, &logs, &over, request, window);
                         }
                         Some(Instruction::TakeLogs(taken)) => windows.take(&taken),
+                        Some(Instruction::FlushLogs(number)) => flush.send_modify(|last| *last = number.max(*last)),
                         Some(Instruction::OpenStream(request)) => {
                             if self.streams.try_send(request).is_err() {
                                 warn!("too many streams are asked for at once; one is left out");

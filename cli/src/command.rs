@@ -34,6 +34,7 @@ pub(crate) mod join;
 pub(crate) mod limits;
 mod listener;
 pub(crate) mod load_balancer;
+mod log_destination;
 mod log_group;
 pub(crate) mod logs;
 mod metrics;
@@ -143,14 +144,17 @@ Examples:
     /// Run tasks on a schedule.
     #[command(subcommand)]
     Schedule(schedule::Command),
-    /// Show the logs of a service, log group, task family or task.
+    /// Show or search the logs of services, log groups and tasks.
     ///
     /// Merges the logs of all matching containers in time order.
     #[command(after_help = "\
 Examples:
   ctl logs web --follow
   ctl logs web --since 10m --filter error
-  ctl logs /ecs/web -n 100")]
+  ctl logs /ecs/web -n 100
+  ctl logs web worker --field level=error --field 'ms>500' -C 3
+  ctl logs --project shop --since 1d --regex 'time.?out' --histogram
+  ctl logs web --query 'stats count(*), pct(ms, 95) by path'")]
     Logs(logs::Logs),
     /// Explain the state of a task, service or container instance.
     ///
@@ -190,9 +194,12 @@ Examples:
   ctl cost --since 14d
   ctl cost apply web")]
     Cost(cost::Cost),
-    /// List log groups and set their retention.
+    /// List log groups, and set their retention and archive.
     #[command(subcommand)]
     LogGroup(log_group::Command),
+    /// Forward container logs by OTLP or syslog.
+    #[command(subcommand)]
+    LogDestination(log_destination::Command),
     /// Manage volumes that outlive their tasks.
     #[command(subcommand)]
     Volume(volume::Command),
@@ -367,6 +374,9 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Top(command) => Box::pin(top::run(command, connection)).await,
         Command::Metrics(command) => Box::pin(metrics::run(command, connection)).await,
         Command::Cost(cost) => Box::pin(cost::run(connection, cost)).await,
+        Command::LogDestination(command) => {
+            Box::pin(log_destination::run(command, connection)).await
+        }
         Command::LogGroup(command) => Box::pin(log_group::run(command, connection)).await,
         Command::Volume(command) => Box::pin(volume::run(command, connection)).await,
         Command::Secret(command) => Box::pin(secret::run(command, connection)).await,

@@ -15,6 +15,7 @@ use roadstead_client::proto::acm::acm_client::AcmClient;
 use roadstead_client::proto::console::actions_client::ActionsClient;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::environment_files_client::EnvironmentFilesClient;
+use roadstead_client::proto::console::logs_client::LogsClient;
 use roadstead_client::proto::console::membership_client::MembershipClient;
 use roadstead_client::proto::console::metrics_client::MetricsClient;
 use roadstead_client::proto::ecs::ecs_client::EcsClient;
@@ -153,6 +154,17 @@ impl Connection {
         self.call(async |channel| {
             let metrics = MetricsClient::new(channel);
             operation(metrics.max_decoding_message_size(MOST_BYTES)).await
+        })
+        .await
+    }
+
+    /// Calls one operation on stored and forwarded logs.
+    pub(crate) async fn logs<T>(
+        &self,
+        operation: impl AsyncFn(LogsClient) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        self.call(async |channel| {
+            operation(LogsClient::new(channel).max_decoding_message_size(MOST_BYTES)).await
         })
         .await
     }

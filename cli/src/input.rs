@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 
 pub(crate) use roadstead_wire::json::Value;
 pub(crate) use roadstead_wire::request::Problem;
-pub(crate) use value::read_value;
+pub(crate) use value::{read_value, secret_argument};
 
 /// Larger than any request or chain of certificates.
 const LARGEST: u64 = 1 << 20;

@@ -26,6 +26,7 @@ const FILES: &[&str] = &[
     "v1/network_view.proto",
     "v1/lb.proto",
     "v1/raft.proto",
+    "v1/logs.proto",
     "v1/metrics.proto",
     "v1/metric_copies.proto",
     "v1/blob_copies.proto",
@@ -94,7 +95,9 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 21] = [
+const SECRET: [&str; 23] = [
+    "roadstead.console.v1.PutLogDestinationRequest",
+    "roadstead.agent.v1.ForwardingTarget",
     "roadstead.elb.v1.AuthenticateOidcActionConfig",
     "roadstead.lb.v1.Login",
     "roadstead.console.v1.PutOperatorResponse",

@@ -1,6 +1,6 @@
 //! A line of a container's log, as agents keep it and send it to the servers: `MILLISECONDS STREAM TEXT`.
 //!
-//! An event from `PutLogEvents` can contain line breaks, and is stored as `MILLISECONDS event JSON-STRING`.
+//! STREAM is `stdout`, `stderr`, or `dropped` for a notice of lost lines. A line that starts with `#` is a file's header.
 
 /// Where a container wrote to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,11 +44,6 @@ pub struct Line {
 }
 
 impl Line {
-    #[must_use]
-    pub fn encode_event(timestamp: i64, message: String) -> String {
-        format!("{timestamp} event {}\n", serde_json::Value::String(message))
-    }
-
     /// Reads a line as it was written; `None` for what is damaged.
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Self> {
@@ -57,14 +52,7 @@ impl Line {
         let timestamp = parts.next()?.parse().ok()?;
         let stream = match parts.next()? {
             "stdout" => Stream::Stdout,
-            "stderr" => Stream::Stderr,
-            "event" => {
-                return Some(Self {
-                    timestamp,
-                    stream: Stream::Stdout,
-                    text: serde_json::from_str(parts.next()?).ok()?,
-                });
-            }
+            "stderr" | "dropped" => Stream::Stderr,
             _ => return None,
         };
         Some(Self {

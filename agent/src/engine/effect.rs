@@ -16,6 +16,7 @@ use tracing::warn;
 
 use super::{Engine, now};
 use crate::allocation::{AllocationError, Taken};
+use crate::firelens;
 use crate::health::ProbeResult;
 use crate::names::{self, Names};
 use crate::network::is_free;
@@ -75,7 +76,11 @@ impl<R: Runtime> Engine<R> {
                 container, signal, ..
             } => {
                 let (id, signal) = (task.container_id(*container), *signal);
-                Box::pin(async move { Outcome::Signalled(runtime.signal(&id, signal).await) })
+                let drained = firelens::drained(&self.records, task, *container);
+                Box::pin(async move {
+                    drained.await;
+                    Outcome::Signalled(runtime.signal(&id, signal).await)
+                })
             }
             Action::Kill { container, .. } => {
                 let id = task.container_id(*container);
@@ -186,7 +191,7 @@ impl<R: Runtime> Engine<R> {
         };
         let image = task.containers[container].image.clone()?;
         task.launch_begins(container, network.clone());
-        let launch = Launch {
+        let mut launch = Launch {
             id: task.container_id(container),
             task: task.definition.clone(),
             container: task.containers[container].clone(),
@@ -202,7 +207,12 @@ impl<R: Runtime> Engine<R> {
             cpu_shares: task.cpu_shares(),
             shares_with: task.shares_with(container),
         };
-        if let Err(error) = self.records.keep(task) {
+        let prepared = self
+            .records
+            .keep(task)
+            .map_err(std::io::Error::other)
+            .and_then(|()| firelens::prepare(&self.records, task, container));
+        if let Err(error) = prepared.map(|mounts| launch.volumes.extend(mounts)) {
             // Without a record the container could not be found again. A full disk may stay full: with a reason, the task's
             // service tries elsewhere.
             let reason = with_causes(&error);

@@ -78,6 +78,10 @@ messages! {
         host: Option<HostVolumeProperties>,
         docker_volume_configuration: Option<DockerVolumeConfiguration>,
     }
+    FirelensConfiguration {
+        r#type: Option<String>,
+        options: BTreeMap<String, String>,
+    }
     HostVolumeProperties {
         source_path: Option<String>,
     }
@@ -187,6 +191,8 @@ pub(super) struct AdvancedParameters {
     pub(super) disable_networking: Option<bool>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) resource_requirements: Vec<ResourceRequirement>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) firelens_configuration: Option<FirelensConfiguration>,
 }
 
 impl AdvancedParameters {

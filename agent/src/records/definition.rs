@@ -128,6 +128,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
             docker_security_options,
             disable_networking,
             resource_requirements,
+            firelens_configuration,
         } = definition;
         Self {
             name,
@@ -171,6 +172,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
                 docker_security_options: docker_security_options.written(),
                 disable_networking: disable_networking.written(),
                 resource_requirements: resource_requirements.written(),
+                firelens_configuration: firelens_configuration.written(),
             },
         }
     }
@@ -222,6 +224,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             docker_security_options,
             disable_networking,
             resource_requirements,
+            firelens_configuration,
         } = advanced;
         Self {
             name,
@@ -264,6 +267,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             docker_security_options: docker_security_options.written(),
             disable_networking: disable_networking.written(),
             resource_requirements: resource_requirements.written(),
+            firelens_configuration: firelens_configuration.written(),
         }
     }
 }
@@ -360,7 +364,7 @@ impl From<ecs::LogConfiguration> for LogConfiguration {
         let ecs::LogConfiguration {
             log_driver,
             options,
-            // Of drivers that this agent does not have.
+            // The control plane sends them as the router's secrets.
             secret_options: _,
         } = configuration;
         Self {

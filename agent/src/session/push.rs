@@ -11,7 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_stream::wrappers::ReceiverStream;
 use tracing::debug;
 
-use crate::logs::{Line, Reader};
+use crate::logs::{Line, Reader, blocking};
 use crate::records::{RecordError, Records};
 use crate::session::window::Window;
 use crate::task::{Task, TaskId};
@@ -106,16 +106,23 @@ async fn read(
     request: OpenLogs,
     window: Window,
 ) {
+    let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
+    let follow = request.follow;
+    let opened = blocking(move || Reader::open(&directory, tail, follow)).await;
+    let (history_end, lines) = opened
+        .as_ref()
+        .ok()
+        .and_then(|reader| reader.history)
+        .unwrap_or((0, 0));
     let hello = LogPush {
         request_id: request.request_id.clone(),
+        history_end,
+        history_lines: lines.try_into().unwrap_or(u32::MAX),
         ..LogPush::default()
     };
     if send.send(hello).await.is_err() {
         return;
     }
-    let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
-    let follow = request.follow;
-    let opened = blocking(move || Reader::open(&directory, tail, follow)).await;
     let mut reader = match opened {
         Ok(reader) => reader,
         Err(error) => return fail(&send, &error).await,
@@ -175,13 +182,6 @@ async fn drain(
             }
         }
     }
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
-) -> std::io::Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(error.into()))
 }
 
 async fn fail(send: &mpsc::Sender<LogPush>, error: &std::io::Error) {

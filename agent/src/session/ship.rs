@@ -1,134 +1,153 @@
-//! Gives the servers what containers have written, so that it outlives this host.
+//! Sends the containers' new log lines to the servers, so that they outlive this host.
 //!
-//! A host that writes more than a mebibyte in a second falls behind, and loses what its own files do not hold any more.
+//! The same call reports forwarding problems, and returns the forwarding destinations.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{KeepLogsRequest, LogPart};
 use roadstead_client::{Backoff, with_causes};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use tonic::Code;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
 use tracing::{debug, warn};
 
-use crate::logs::Position;
+use crate::forwarding::Forwarding;
+use crate::logs::unsent::SERVERS;
+use crate::logs::{Position, blocking};
 use crate::records::Records;
 
-const BETWEEN: Duration = Duration::from_secs(1);
-/// What is sent at once, of all containers and of one.
-const MOST: usize = 1 << 20;
-const MOST_OF_ONE: usize = 256 << 10;
-const DEADLINE: Duration = Duration::from_secs(10);
-/// Between attempts while the servers take nothing.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Of one read. A request ends with the read that reaches this size.
+const MAX_BYTES: usize = 1 << 20;
+const TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
-/// Where a log is, and how far the servers have it once a part has arrived.
-type Sent = (PathBuf, Position);
+#[derive(Debug, Default)]
+struct Batch {
+    parts: Vec<LogPart>,
+    /// By the container's directory.
+    positions: BTreeMap<PathBuf, Position>,
+    has_more: bool,
+}
 
-/// Sends new lines every second for as long as it is polled.
+/// Sends new lines every second, without a pause while there is a backlog, and at once when `flush` changes.
 pub(super) async fn run(
     mut client: AgentSessionClient,
     records: Records,
     container_instance_id: String,
+    forwarding: Arc<Forwarding>,
+    mut flush: watch::Receiver<u64>,
 ) -> Infallible {
-    let mut look = interval(BETWEEN);
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut backoff = Backoff::new(BETWEEN, LONGEST_PAUSE);
+    let mut backoff = Backoff::new(INTERVAL, MAX_BACKOFF);
+    let (mut flushed, mut must_call) = (0, true);
+    // The positions that a full disk has rejected.
+    let mut unsaved = BTreeMap::new();
     for turn in 0_usize.. {
-        look.tick().await;
-        let of = records.clone();
-        let (parts, sent) = match blocking(move || unsent(&of, turn)).await {
-            Ok(unsent) => unsent,
-            Err(error) => {
-                warn!(
-                    error = with_causes(&error),
-                    "cannot read what containers have written"
-                );
-                continue;
-            }
-        };
-        if parts.is_empty() {
-            continue;
-        }
+        let (requested, records, known) =
+            (*flush.borrow_and_update(), records.clone(), unsaved.clone());
+        let batch = blocking(move || unsent(&records, turn, &known))
+            .await
+            .unwrap_or_else(|error| {
+                warn!(%error, "cannot list the containers' logs");
+                Batch::default()
+            });
         let request = KeepLogsRequest {
             container_instance_id: container_instance_id.clone(),
-            parts,
+            parts: batch.parts,
+            flushed: if batch.has_more { flushed } else { requested },
+            forwarding_problems: forwarding.problems(),
         };
-        match timeout(DEADLINE, client.keep_logs(request)).await {
-            Ok(Ok(_)) => {
-                backoff.reset();
-                if let Err(error) = blocking(move || keep(sent)).await {
-                    warn!(
-                        error = with_causes(&error),
-                        "cannot keep what was sent of the logs"
+        let (has_problems, confirmed) = (!request.forwarding_problems.is_empty(), request.flushed);
+        if must_call || has_problems || confirmed != flushed || !request.parts.is_empty() {
+            match timeout(TIMEOUT, client.keep_logs(request))
+                .await
+                .unwrap_or_else(|_| Err(Status::deadline_exceeded("no response")))
+            {
+                Ok(response) => forwarding.configure(response.into_inner().forwarding),
+                // Version 0.1.0 stores no logs.
+                Err(status) if status.code() == Code::Unimplemented => break,
+                Err(status) => {
+                    debug!(
+                        reason = with_causes(&status),
+                        "the servers do not accept logs"
                     );
+                    sleep(backoff.pause()).await;
+                    continue;
                 }
             }
-            Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                debug!("this control plane keeps no logs");
-                break;
-            }
-            refused => {
-                let reason = refused.map(|answer| answer.err().map(|status| with_causes(&status)));
-                debug!(?reason, "the servers take no logs now");
-                sleep(backoff.pause()).await;
-            }
+            backoff.reset();
+            (flushed, must_call) = (confirmed, has_problems);
+            unsaved.extend(batch.positions);
+            unsaved = blocking(move || Ok(save(unsaved)))
+                .await
+                .unwrap_or_default();
+        }
+        if !batch.has_more {
+            drop(timeout(INTERVAL, flush.changed()).await);
         }
     }
     std::future::pending().await
 }
 
-/// Returns what the servers do not have yet, beginning with another container each turn, so that none waits for ever.
-fn unsent(records: &Records, turn: usize) -> io::Result<(Vec<LogPart>, Vec<Sent>)> {
-    let (mut parts, mut sent) = (Vec::new(), Vec::new());
+/// Starts with another container each turn, so that a noisy one cannot starve the others.
+fn unsent(
+    records: &Records,
+    turn: usize,
+    unsaved: &BTreeMap<PathBuf, Position>,
+) -> io::Result<Batch> {
     let mut containers = records.containers()?;
     containers.sort();
     let first = turn % containers.len().max(1);
     containers.rotate_left(first);
-    let mut room = MOST;
+    let (mut batch, mut bytes) = (Batch::default(), 0);
     for (task, index, directory) in containers {
-        let position = Position::load(&directory);
-        let Some((lines, next)) = position.next(&directory, MOST_OF_ONE.min(room))? else {
-            continue;
-        };
-        // A record that cannot be read has no names; its log stays here.
-        let Ok(Some(kept)) = records.find(&task) else {
-            continue;
-        };
-        let Some(container) = kept.containers.get(index) else {
-            continue;
-        };
-        room -= lines.len();
-        parts.push(LogPart {
-            task_id: task.to_string(),
-            container: container.name().to_owned(),
-            begin: position.total,
-            lines,
-        });
-        sent.push((directory, next));
-    }
-    Ok((parts, sent))
-}
-
-fn keep(sent: Vec<Sent>) -> io::Result<()> {
-    for (directory, position) in sent {
-        match position.keep(&directory) {
-            // The task was forgotten meanwhile.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            kept => kept?,
+        let mut position = unsaved
+            .get(&directory)
+            .cloned()
+            .unwrap_or_else(|| Position::load(&directory, SERVERS));
+        let report = |error: &io::Error| warn!(%task, %error, "cannot read a container's log");
+        // The second read reaches the next file after a rotation.
+        for _ in 0..2 {
+            let Ok(Some(chunk)) = position.next(&directory, MAX_BYTES).inspect_err(report) else {
+                break;
+            };
+            // A record that cannot be read has no names, so its log stays here.
+            let Some(container) = records
+                .find(&task)
+                .ok()
+                .flatten()
+                .and_then(|task| Some(task.containers.get(index)?.name().to_owned()))
+            else {
+                break;
+            };
+            bytes += chunk.lines.len();
+            batch.parts.push(LogPart {
+                task_id: task.to_string(),
+                container,
+                begin: chunk.begin,
+                lines: chunk.lines,
+            });
+            position = chunk.next;
+            batch.positions.insert(directory.clone(), position.clone());
+            batch.has_more |= bytes > MAX_BYTES / 2;
+            if bytes >= MAX_BYTES {
+                return Ok(batch);
+            }
         }
     }
-    Ok(())
+    Ok(batch)
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(error.into()))
+/// Returns the positions that could not be stored.
+fn save(mut positions: BTreeMap<PathBuf, Position>) -> BTreeMap<PathBuf, Position> {
+    positions.retain(|directory, position| position.keep(directory, SERVERS).is_err());
+    positions
 }
 
 #[cfg(test)]
@@ -136,7 +155,6 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::task::TaskId;
     use crate::task::fixture::task;
 
     #[test]
@@ -149,15 +167,27 @@ mod tests {
             fs::create_dir_all(&directory).unwrap();
             fs::write(directory.join("log"), text).unwrap();
         }
-        let (parts, sent) = unsent(&records, 1).unwrap();
-        let named = parts.iter().map(|part| (&*part.container, &*part.lines));
+        let batch = unsent(&records, 1, &BTreeMap::new()).unwrap();
+        let named = batch
+            .parts
+            .iter()
+            .map(|part| (&*part.container, &*part.lines));
         assert_eq!(
-            named.collect::<Vec<_>>(),
+            Vec::from_iter(named),
             [("side", &b"2 stdout b\n"[..]), ("web", b"1 stdout a\n")]
         );
-        keep(sent).unwrap();
-        assert!(unsent(&records, 2).unwrap().0.is_empty());
-        records.forget(&TaskId::parse("a1").unwrap()).unwrap();
-        assert!(unsent(&records, 3).unwrap().0.is_empty());
+        assert!(
+            unsent(&records, 2, &batch.positions)
+                .unwrap()
+                .parts
+                .is_empty()
+        );
+        assert!(save(batch.positions).is_empty());
+        assert!(
+            unsent(&records, 3, &BTreeMap::new())
+                .unwrap()
+                .parts
+                .is_empty()
+        );
     }
 }

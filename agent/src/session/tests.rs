@@ -15,6 +15,7 @@ fn session(directory: &std::path::Path) -> Session {
         control_plane: ControlPlane::new(vec!["unix:/nowhere".parse().unwrap()]),
         identity: Identity::load(directory).unwrap(),
         register: Register::default(),
+        forwarding: Arc::default(),
         records: Records::open(directory.join("tasks")).unwrap(),
         volumes: Volumes::new(directory.join("volumes")),
         secrets: Secrets::new(&config),

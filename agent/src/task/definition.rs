@@ -8,8 +8,8 @@ use roadstead_client::proto::agent::DesiredTask;
 use roadstead_client::proto::ecs::{ContainerDefinition, Volume};
 use serde::{Deserialize, Serialize};
 
-/// The log of either is kept beside the container and read through the control plane.
-pub(crate) const LOG_DRIVERS: [&str; 2] = ["json-file", "awslogs"];
+/// With every driver, the log is stored beside the container and sent to the control plane.
+pub(crate) const LOG_DRIVERS: [&str; 3] = ["json-file", "awslogs", "awsfirelens"];
 
 /// A task's id, safe as a part of a path and of a containerd id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -220,6 +220,7 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
         // All of these have their effect.
         secrets: _,
         environment_files: _,
+        firelens_configuration: _,
         repository_credentials: _,
         image: _,
         cpu: _,
@@ -264,7 +265,7 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
     driver.filter(|driver| !LOG_DRIVERS.contains(driver))?;
     Some(DefinitionError::Member {
         container: name.clone().unwrap_or_default(),
-        member: "a logDriver other than json-file and awslogs",
+        member: "a logDriver other than json-file, awslogs and awsfirelens",
     })
 }
 

@@ -220,7 +220,7 @@ impl AgentSession for Service {
         &self,
         _request: Request<KeepLogsRequest>,
     ) -> Result<Response<KeepLogsResponse>, Status> {
-        Ok(Response::new(KeepLogsResponse {}))
+        Ok(Response::new(KeepLogsResponse::default()))
     }
 
     async fn answer_container(

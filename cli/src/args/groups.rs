@@ -62,6 +62,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
             "alarm",
             "metrics",
             "log-group",
+            "log-destination",
             "cost",
         ],
     ),

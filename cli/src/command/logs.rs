@@ -1,10 +1,11 @@
-//! `ctl logs`: what all containers of a service, a log group or a family have written, as one log.
+//! `ctl logs`: the lines of many containers as one log. A line is named as CloudWatch names its stream: `prefix/container/task`.
 //!
-//! The control plane says which logs there are, also of tasks and hosts that are gone, and `merge` puts their lines in
-//! order. A line is named as CloudWatch names its stream: `prefix/container/task`.
+//! The servers `search` the stored logs. With `--follow` or `--tail`, this file reads each log, and `merge` orders their lines.
 
+mod args;
 mod merge;
 mod printed;
+mod search;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -15,11 +16,13 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use roadstead_client::proto::console::{
     ListLogStreamsRequest, ListLogStreamsResponse, LogChunk, LogStream, TaskLogsRequest,
 };
+use roadstead_logs::Matcher;
 use serde::Serialize;
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tonic::Streaming;
 
+pub(crate) use self::args::Logs;
 use self::merge::Merge;
 use self::printed::Printed;
 use crate::connection::Connection;
@@ -28,27 +31,6 @@ use crate::output::{self, Format};
 
 /// How often a log that is followed looks for new tasks, and for logs that broke off.
 const LOOK: Duration = Duration::from_secs(2);
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct Logs {
-    /// Service, log group (such as /ecs/web), task definition family or task.
-    #[arg(value_name = "SERVICE|GROUP|FAMILY|TASK")]
-    name: String,
-    /// Stream new lines, including those of new tasks.
-    #[arg(short, long)]
-    follow: bool,
-    /// Show only lines written since this time.
-    ///
-    /// Use a duration such as 10m, or a timestamp such as 2026-01-31T08:00:00Z.
-    #[arg(long, value_name = "TIME", value_parser = since)]
-    since: Option<SystemTime>,
-    /// Show only lines that contain this text (case-sensitive).
-    #[arg(long, value_name = "TEXT")]
-    filter: Option<String>,
-    /// Show the last N lines of each container's log [default: all].
-    #[arg(short = 'n', long, value_name = "LINES", value_parser = clap::value_parser!(i32).range(1..))]
-    tail: Option<i32>,
-}
 
 /// Reads a time, or how long ago it was.
 pub(super) fn since(text: &str) -> Result<SystemTime, String> {
@@ -69,6 +51,29 @@ struct Event<'a> {
     message: &'a str,
     log_stream_name: &'a str,
     stream: &'a str,
+    /// Marks a line that is shown only because of `--context`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    context: bool,
+}
+
+impl Event<'_> {
+    fn render(&self, format: Format) -> Result<String, Error> {
+        if format == Format::Json {
+            return Ok(serde_json::to_string(self)?);
+        }
+        const YEAR_10000: i64 = 253_402_300_800_000;
+        let time = humantime::format_rfc3339_millis(
+            UNIX_EPOCH
+                + Duration::from_millis(self.timestamp.clamp(0, YEAR_10000 - 1).unsigned_abs()),
+        );
+        let name = output::terminal::line(self.log_stream_name);
+        Ok(Vec::from_iter(
+            self.message
+                .split('\n')
+                .map(|line| format!("{time} {name} {}", output::terminal::line(line))),
+        )
+        .join("\n"))
+    }
 }
 
 /// The log of one container.
@@ -92,20 +97,26 @@ type Asked<'a> = Pin<Box<dyn Future<Output = Answer> + 'a>>;
 /// # Errors
 /// Fails when nothing has the name, or a log cannot be read.
 pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
-    let found = find(connection, &logs.name).await?;
+    let matcher = logs.matcher()?;
+    if !logs.follow && logs.tail.is_none() {
+        match search::run(connection, &logs).await {
+            // The servers are older, or store no logs.
+            Err(Error::Refused { exception, .. })
+                if exception == "Unimplemented" && !logs.needs_search() => {}
+            Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+                return Err(logs.not_found());
+            }
+            result => return result,
+        }
+    }
+    let found = find(connection, &logs).await?;
     if found.log_streams.is_empty() {
-        return Err(Error::UnknownName {
-            name: logs.name.clone(),
-            message: format!(
-                "no logs found for {}: expected a service, a log group, a task definition family, or a task from `ctl task list`",
-                logs.name
-            ),
-        });
+        return Err(logs.not_found());
     }
     if let left_out @ 1.. = found.left_out.unwrap_or_default() {
         eprintln!("{left_out} older logs are not shown; use `ctl logs TASK` to print one of them");
     }
-    let mut reading = Reading::new(connection, &logs);
+    let mut reading = Reading::new(connection, &logs, matcher);
     reading.open_new(found.log_streams);
     let mut look = interval(LOOK);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -120,7 +131,7 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
             () = sleep(due.min(LOOK)) => {}
             _ = look.tick(), if logs.follow => {
                 // A control plane that is away for a moment is asked again.
-                match find(connection, &logs.name).await {
+                match find(connection, &logs).await {
                     Ok(found) => reading.open_new(found.log_streams),
                     Err(error) if error.is_denial() => return Err(error),
                     Err(_) => {}
@@ -130,10 +141,12 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
     }
 }
 
-async fn find(connection: &Connection, name: &str) -> Result<ListLogStreamsResponse, Error> {
+async fn find(connection: &Connection, logs: &Logs) -> Result<ListLogStreamsResponse, Error> {
     let request = ListLogStreamsRequest {
         cluster: connection.cluster.clone(),
-        name: Some(name.to_owned()),
+        name: logs.names.first().cloned(),
+        more_names: logs.names.iter().skip(1).cloned().collect(),
+        project: logs.project.clone(),
     };
     connection
         .console(async |mut console| console.list_log_streams(request.clone()).await)
@@ -144,6 +157,7 @@ async fn find(connection: &Connection, name: &str) -> Result<ListLogStreamsRespo
 struct Reading<'a> {
     connection: &'a Connection,
     logs: &'a Logs,
+    matcher: Matcher,
     sources: Vec<Source>,
     /// By the name of its stream.
     known: BTreeMap<String, usize>,
@@ -152,8 +166,9 @@ struct Reading<'a> {
 }
 
 impl<'a> Reading<'a> {
-    fn new(connection: &'a Connection, logs: &'a Logs) -> Self {
+    fn new(connection: &'a Connection, logs: &'a Logs, matcher: Matcher) -> Self {
         Self {
+            matcher,
             connection,
             logs,
             sources: Vec::new(),
@@ -247,9 +262,19 @@ impl<'a> Reading<'a> {
                 return Ok(());
             };
             let Source { of, printed, .. } = &mut self.sources[source];
-            if printed.pass(merge::time(&chunk)) && self.logs.wants(&chunk) {
-                let stream = of.log_stream_name.as_deref().unwrap_or_default();
-                print(stream, &chunk, self.connection.format)?;
+            let (time, message) = (merge::time(&chunk), chunk.message().trim_end_matches('\n'));
+            if printed.pass(time)
+                && Some(time) >= self.logs.since.map(microseconds)
+                && self.matcher.matches(message.as_bytes())
+            {
+                let event = Event {
+                    timestamp: time / 1000,
+                    message,
+                    log_stream_name: of.log_stream_name(),
+                    stream: chunk.stream(),
+                    context: false,
+                };
+                output::write_line(&event.render(self.connection.format)?)?;
             }
             self.merge.ask(source, Instant::now());
             self.asked.push(Box::pin(next(source, log)));
@@ -288,18 +313,6 @@ async fn next(source: usize, mut log: Streaming<LogChunk>) -> Answer {
     Answer { source, next }
 }
 
-impl Logs {
-    fn wants(&self, chunk: &LogChunk) -> bool {
-        let message = chunk.message.as_deref().unwrap_or_default();
-        self.filter
-            .as_ref()
-            .is_none_or(|text| message.contains(text))
-            && self
-                .since
-                .is_none_or(|since| merge::time(chunk) >= microseconds(since))
-    }
-}
-
 #[expect(
     clippy::cast_precision_loss,
     reason = "microseconds since the epoch fit a double exactly"
@@ -311,28 +324,6 @@ fn seconds(microseconds: i64) -> f64 {
 fn microseconds(time: SystemTime) -> i64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_micros()).unwrap_or(i64::MAX)
-}
-
-fn print(stream: &str, chunk: &LogChunk, format: Format) -> Result<(), Error> {
-    let message = chunk
-        .message
-        .as_deref()
-        .unwrap_or_default()
-        .trim_end_matches('\n');
-    let text = match format {
-        Format::Json => serde_json::to_string(&Event {
-            timestamp: merge::time(chunk) / 1000,
-            message,
-            log_stream_name: stream,
-            stream: chunk.stream.as_deref().unwrap_or_default(),
-        })?,
-        Format::Table => {
-            let time = Duration::try_from_secs_f64(chunk.timestamp.unwrap_or_default());
-            let time = humantime::format_rfc3339_millis(UNIX_EPOCH + time.unwrap_or_default());
-            format!("{time} {stream} {}", output::terminal::line(message))
-        }
-    };
-    output::write_line(&text)
 }
 
 #[cfg(test)]

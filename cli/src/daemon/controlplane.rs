@@ -128,9 +128,9 @@ pub(crate) struct Settings {
     /// Number of Raft log entries between snapshots [default: 5000].
     #[arg(long, env = "ROADSTEAD_SNAPSHOT_AFTER", value_name = "ENTRIES")]
     snapshot_after: Option<u64>,
-    /// Space for container logs in MiB, or 0 to store none [default: 1024].
+    /// Space for container logs in MiB, or 0 to store none [default: as --log-share allows].
     ///
-    /// At the limit, the oldest logs are deleted.
+    /// At the limit, the largest log group loses its oldest lines.
     #[arg(long, env = "ROADSTEAD_LOG_STORAGE", value_name = "MEBIBYTES")]
     log_storage: Option<u32>,
     /// Maximum share of the disk for container logs [default: 10%].

@@ -32,6 +32,18 @@ pub(crate) fn read_value(name: &str, file: Option<&str>) -> Result<Vec<u8>, Inpu
     Ok(value)
 }
 
+/// Returns an argument, or reads it from standard input if it is `-`.
+pub(crate) fn secret_argument(name: &str, argument: String) -> Result<String, InputError> {
+    let text = match argument.as_str() {
+        "-" if io::stdin().is_terminal() => {
+            String::from_utf8_lossy(&read_value(name, None)?).into_owned()
+        }
+        "-" => super::read_text("-")?,
+        _ => argument,
+    };
+    Ok(text.trim().to_owned())
+}
+
 /// Removes the newline that `echo` and most other commands add to text. Returns a warning if it may have been part of the value.
 fn trim_piped(value: &mut Vec<u8>) -> Option<&'static str> {
     let is_text = std::str::from_utf8(value).is_ok_and(|text| !text.contains('\0'));

@@ -1,16 +1,44 @@
 //! Log groups, for people.
 
-use roadstead_client::proto::console::LogGroup;
+use roadstead_client::proto::console::{LogArchive, LogGroup};
 
-use super::grid::{grid, text};
+use super::grid::{grid, number, text, time};
+use super::registry::size;
 
 /// Returns one row for each group.
 pub(crate) fn log_groups(groups: &[LogGroup]) -> String {
     let rows = groups.iter().map(|group| {
         let kept = retention(group.retention_in_days);
-        [text(group.log_group_name.as_ref()), kept]
+        [
+            text(group.log_group_name.as_ref()),
+            kept,
+            number(group.stored_bytes.map(size)),
+            number(group.archived_bytes.filter(|bytes| *bytes > 0).map(size)),
+            time(group.oldest_line_at),
+            number(group.dropped_lines),
+            number(group.evicted_lines),
+        ]
     });
-    grid(["LOG GROUP", "KEPT"], rows)
+    grid(
+        [
+            "LOG GROUP",
+            "KEPT",
+            "ON DISK",
+            "ARCHIVED",
+            "OLDEST LINE",
+            "DROPPED",
+            "EVICTED",
+        ],
+        rows,
+    )
+}
+
+pub(crate) fn archive(archive: &LogArchive) -> String {
+    let after = humantime::format_duration(std::time::Duration::from_secs(archive.after_seconds()));
+    archive.url.as_ref().map_or_else(
+        || "Logs are not archived.".to_owned(),
+        |url| format!("Logs move to {url} after {after}."),
+    )
 }
 
 /// Says how long a group is kept.

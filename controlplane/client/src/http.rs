@@ -37,18 +37,22 @@ pub fn builder(trust: Trust) -> ClientBuilder {
         Trust::HostAnd(authorities) => builder.tls_certs_merge(authorities),
         Trust::Only(authorities) => builder.tls_certs_only(authorities),
         Trust::Unverified => builder.danger_accept_invalid_certs(true),
-        Trust::Host => {
-            let config = ClientConfig::builder();
-            let verifier = Arc::new(HostVerifier {
-                provider: Arc::clone(config.crypto_provider()),
-                loaded: OnceLock::new(),
-            });
-            let config = config
-                .dangerous()
-                .with_custom_certificate_verifier(verifier);
-            builder.tls_backend_preconfigured(config.with_no_client_auth())
-        }
+        Trust::Host => builder.tls_backend_preconfigured(host_tls()),
     }
+}
+
+/// Returns the TLS settings of [`Trust::Host`], for protocols other than HTTP.
+#[must_use]
+pub fn host_tls() -> ClientConfig {
+    let config = ClientConfig::builder();
+    let verifier = Arc::new(HostVerifier {
+        provider: Arc::clone(config.crypto_provider()),
+        loaded: OnceLock::new(),
+    });
+    config
+        .dangerous()
+        .with_custom_certificate_verifier(verifier)
+        .with_no_client_auth()
 }
 
 /// Returns whether a handshake failed because the host has no CA certificates.

@@ -17,6 +17,7 @@ const PAGES = [
   { name: "", View: Overview, label: "Overview" },
   { name: "hosts", View: Hosts, label: "Hosts" },
   { name: "timeline", View: later("ClusterTimeline"), label: "Timeline" },
+  { name: "logs", View: later("Logs"), label: "Search" },
   { name: "definitions", View: later("Definitions"), label: "Definitions" },
   { name: "create", View: later("Create"), label: "Create" },
   { name: "service", View: later("Service") },

@@ -4,6 +4,7 @@ export { Create } from "./pages/create.js";
 export { Definitions } from "./pages/definitions.js";
 export { Deployment } from "./pages/deployment.js";
 export { Instance } from "./pages/instance.js";
+export { Logs } from "./pages/logs.js";
 export { Service } from "./pages/service.js";
 export { Task } from "./pages/task.js";
 export { ClusterTimeline } from "./pages/timeline.js";

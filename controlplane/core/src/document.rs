@@ -18,6 +18,7 @@ pub mod host_group;
 pub mod identity_provider;
 pub mod kms;
 pub mod login_provider;
+pub mod logs;
 pub mod managed_policy;
 pub mod monitoring;
 pub mod repository;

@@ -109,6 +109,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 "container memory above the task's",
             ),
             (definition.gpus() > 0, "GPUs"),
+            (definition.log_router().is_some(), "FireLens"),
         ])
     } else if let Command::RegisterContainerInstance { instance, .. } = command {
         // A task whose overrides request GPUs can only start on such an instance.

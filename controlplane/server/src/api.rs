@@ -15,6 +15,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use roadstead_core::id::AccessKeyId;
+use roadstead_core::principal::Principal;
 use roadstead_core::state::access_key::AccessKey;
 use roadstead_core::{ClusterState, Exception};
 use tokio_util::sync::CancellationToken;
@@ -102,6 +103,24 @@ impl Api {
         let mut api = self.clone();
         api.store.region = region.map(Arc::from);
         api
+    }
+
+    /// Checks whether the caller could call another operation, for a handler whose response or effect depends on that.
+    pub(crate) fn require(&self, action: &str, input: &serde_json::Value) -> Result<(), Refusal> {
+        let RequestContext { caller, origin, .. } = &self.context;
+        if matches!(caller, Principal::Operator(_)) {
+            return Ok(());
+        }
+        let denied = |message| crate::error::fault("AccessDeniedException", message);
+        let origin =
+            origin.ok_or_else(|| denied(format!("{action} needs a network connection")))?;
+        let check = table::Check::like(
+            action,
+            roadstead_wire::json::parse(&input.to_string()).map_err(denied)?,
+        );
+        check
+            .authorize(&self.newest(), caller, origin)
+            .map_err(|denial| denied(denial.message))
     }
 
     pub(crate) fn backup_sources(&self) -> backup::Sources {

@@ -20,10 +20,13 @@ use std::sync::Arc;
 use futures_util::stream::TryStreamExt as _;
 use prost::Message as _;
 use roadstead_core::format::FORMAT;
+use roadstead_core::id::ClusterName;
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
+use roadstead_logs::store::EVERY_NAME;
 use roadstead_proto::console::{BackupPart, CreateBackupRequest};
+use roadstead_proto::raft::LogCopy;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -174,15 +177,21 @@ async fn send_all(
 
 async fn send_logs(sources: &Sources, state: &ClusterState, to: &Parts) -> Result<(), Status> {
     let mut number = 0;
-    for cluster in state.clusters.keys() {
-        for stream in sources
-            .logs
-            .list(state, cluster, crate::container_logs::EVERY_NAME)
-            .await?
-        {
+    // Streams that clients have created belong to no cluster.
+    for cluster in state.clusters.keys().chain([&ClusterName::new("")]) {
+        for stream in sources.logs.list(state, cluster, EVERY_NAME).await? {
             let mut from = 0;
-            while let Some(copy) = sources.logs.copy_of(&stream, from).await? {
-                from = copy.begin + copy.lines.len() as u64;
+            while let Some(part) = sources
+                .logs
+                .read(&stream.task, &stream.container, from)
+                .await?
+            {
+                from = part.begin + part.lines.len() as u64;
+                let copy = LogCopy {
+                    stream: Some(crate::container_logs::stream::to_proto(stream.clone())),
+                    begin: part.begin,
+                    lines: part.lines,
+                };
                 number += 1;
                 to.send(&format!("logs/{number}"), &copy.encode_to_vec())
                     .await?;

@@ -97,7 +97,7 @@ impl Config {
             election_timeout: Duration::from_millis(300),
             retention: Duration::from_secs(60 * 60),
             snapshot_after: 5_000,
-            log_storage: 1 << 30,
+            log_storage: u64::MAX,
             log_share: 10,
             metric_share: 10,
             registry_share: 70,

@@ -49,6 +49,24 @@ pub(crate) fn given<'a>(text: Option<&'a str>, field: &str) -> Result<&'a str, R
         .ok_or_else(|| Rejection::invalid(format!("{field} is required.")))
 }
 
+/// Checks a name that can also be part of a file name or an ARN.
+pub(crate) fn simple_name<'a>(
+    name: &'a str,
+    max: usize,
+    field: &str,
+) -> Result<&'a str, Rejection> {
+    if (1..=max).contains(&name.len())
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    {
+        return Ok(name);
+    }
+    Err(Rejection::invalid(format!(
+        "{field} must have 1 to {max} letters, digits, hyphens or underscores."
+    )))
+}
+
 /// Refuses a list in a request that is longer than ECS takes.
 pub(crate) fn within(length: usize, most: usize, field: &str) -> Result<(), Rejection> {
     if length <= most {

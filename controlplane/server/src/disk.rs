@@ -37,6 +37,11 @@ pub(crate) fn has_room_for_logs(directory: &Path, more: u64) -> bool {
     check_for(directory, ENOUGH_FOR_LOGS.saturating_sub(more)).is_ok()
 }
 
+/// Uses the threshold at which an agent reports disk pressure.
+pub(crate) fn is_under_pressure(directory: &Path) -> bool {
+    check_for(directory, share(directory, 15).min(1536 << 20)).is_err()
+}
+
 /// Says whether so many bytes of images fit.
 pub(crate) fn has_room_for_images(directory: &Path, bytes: u64) -> bool {
     check_for(directory, ENOUGH_FOR_IMAGES.saturating_add(bytes)).is_ok()

@@ -7,12 +7,13 @@
 //! front                                       protocols: gRPC, AWS, the console, OCI, Prometheus, task metadata
 //! api                                         the table of operations, and their handlers
 //! session  reconcile  backup  acme            sessions with agents and load balancers; the leader's loops; background jobs
+//! container_logs                              stored logs: intake, search and upkeep
 //! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
 //! leader                                      state that lasts for one term as the leader
 //! access  network                             callers, permissions and the audit log; each host's view of the task network
 //! convert  store                              protobuf to core types and back; reads and writes of the replicated state
 //! error                                       the error type of handlers
-//! sealing  container_logs  renewal            encryption at rest; stored logs; this server's certificate
+//! sealing  renewal                            encryption at rest; this server's certificate
 //! raft                                        the replicated log
 //! actions  config  pki  presence  issuer      the action log; settings; certificates; heartbeats; OpenID Connect tokens
 //! certificate  webhook  own_socket  disk      imported certificates; outgoing HTTP; a client of this server; free space

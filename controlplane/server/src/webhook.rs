@@ -31,6 +31,20 @@ pub(crate) fn check(url: &str) -> Result<Url, String> {
     Ok(url)
 }
 
+/// Returns a URL's scheme, host and port. The rest is often a secret.
+pub(crate) fn public_part(url: &str) -> String {
+    Url::parse(url).map_or_else(
+        |_| "****".to_owned(),
+        |url| {
+            format!(
+                "{}://{}",
+                url.scheme(),
+                url.authority().rsplit('@').next().unwrap_or_default()
+            )
+        },
+    )
+}
+
 /// Posts JSON and returns the body of a 2xx answer. Errors leave the URL out, because its path is often a secret.
 pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>, String> {
     let answer = tokio::time::timeout(DEADLINE, exchange(check(url)?, body)).await;

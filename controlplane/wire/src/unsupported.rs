@@ -7,7 +7,7 @@ type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
 
-const MESSAGES: [Message; 13] = [
+const MESSAGES: [Message; 12] = [
     (
         "CreateLogGroupRequest",
         &[(
@@ -59,27 +59,14 @@ const MESSAGES: [Message; 13] = [
     ),
     (
         "ContainerDefinition",
-        &[
-            (
-                "credentialSpecs",
-                "not supported: Active Directory's accounts are for Windows",
-            ),
-            (
-                "firelensConfiguration",
-                "not supported; logConfiguration takes awslogs and json-file",
-            ),
-        ],
+        &[(
+            "credentialSpecs",
+            "not supported: Active Directory's accounts are for Windows",
+        )],
     ),
     (
         "PortMapping",
         &[("containerPortRange", "not supported yet; name each port")],
-    ),
-    (
-        "LogConfiguration",
-        &[(
-            "secretOptions",
-            "not supported yet; options takes values that are no secret",
-        )],
     ),
     (
         "Volume",

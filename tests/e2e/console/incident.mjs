@@ -96,6 +96,20 @@ async function searchTasksThatAreGone(page) {
   await see(page.locator("mark"), "FATAL");
   assert.match(await page.locator(".log").last().innerText(), /connecting to db[^]*FATAL[^]*giving up/);
   await look(page, "search");
+  await follow(page, "Search");
+  await fill(page, "Services or log groups", "billing web");
+  await fill(page, "Search the log", "serves on port");
+  await press(page, "Search");
+  await see(page.locator("mark"), "serves on port");
+  await page.locator('.histogram rect[height="100"]').first().click();
+  await see(page, "Show the whole time range");
+  await see(page.getByRole("status"), /\d match/);
+  await look(page, "logs");
+  await page.getByLabel("Syntax").selectOption("query");
+  await fill(page, "Search the log", "stats count(*) by @service");
+  await press(page, "Search");
+  await see(page.getByRole("status"), "2 rows.");
+  await see(page.getByRole("rowheader"), "billing");
 }
 
 async function rollBack(page) {

@@ -83,7 +83,7 @@ async function followPolicies(page) {
     WatchService: payroll,
     WatchDeployments: payroll,
     FollowLogs: payroll,
-    SearchLogs: { ...payroll, text: "open" },
+    SearchLogs: { names: ["payroll"], text: "open" },
     Explain: payroll,
     WatchActions: {},
     ListActions: {},

@@ -30,6 +30,12 @@ pub(super) async fn import(
         let variables = container
             .secrets
             .iter()
+            .chain(
+                container
+                    .log_configuration
+                    .iter()
+                    .flat_map(|log| &log.secret_options),
+            )
             .filter_map(|secret| secret.value_from.as_deref());
         let login = container
             .repository_credentials

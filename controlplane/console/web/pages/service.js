@@ -10,7 +10,7 @@ import { Deployments, deploymentLink } from "../parts/deployments.js";
 import { Events } from "../parts/events.js";
 import { Field } from "../parts/field.js";
 import { Badge, Reason, Tasks, findRow } from "../parts/health.js";
-import { Log } from "../parts/log.js";
+import { Log } from "../parts/search.js";
 import { Facts, Failure, Loaded, Page, Section, Tabs } from "../parts/page.js";
 import { Comparison, useRevisions } from "../parts/revisions.js";
 import { Timeline } from "../parts/timeline.js";
@@ -41,7 +41,7 @@ function Status({ of, row, view: { service, tasks, listeners, deployments } }) {
   `;
 }
 
-const Logs = ({ of, query }) => html`<div class="card"><${Log} cluster=${of.cluster} name=${of.service} query=${query} /></div>`;
+const Logs = ({ of, query }) => html`<div class="card"><${Log} follows cluster=${of.cluster} names=${[of.service]} query=${query} /></div>`;
 
 const Metrics = ({ of, view, query }) =>
   html`<${Timeline} cluster=${of.cluster} name="service/${of.service}" metrics=${ofService(of)} deployments=${view.deployments} query=${query} />`;

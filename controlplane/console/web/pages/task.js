@@ -9,7 +9,7 @@ import { Charts } from "../parts/chart.js";
 import { Why } from "../parts/events.js";
 import { Field } from "../parts/field.js";
 import { Reason, TaskBadge, findRow } from "../parts/health.js";
-import { Log } from "../parts/log.js";
+import { Log } from "../parts/search.js";
 import { Facts, Loaded, Page, Section, Table } from "../parts/page.js";
 import { link } from "../route.js";
 import { html, useState } from "../view.js";
@@ -69,7 +69,7 @@ export function Task({ path: [cluster, id], overview, query }) {
         ${() => html`<${Reason} row=${row} /><div class="card"><${Facts} of=${facts(cluster, task, overview)} /></div>`}
       <//>
       <div class="columns">
-        <${Section} title="Log"><${Log} cluster=${cluster} name=${id} query=${query} /><//>
+        <${Section} title="Log"><${Log} follows cluster=${cluster} names=${[id]} query=${query} /><//>
         ${task && html`<${Shell} cluster=${cluster} id=${id} containers=${task.containers} />`}
       </div>
       <${Section} title="Why"><${Why} cluster=${cluster} name="task/${id}" refresh=${JSON.stringify(row)} /><//>

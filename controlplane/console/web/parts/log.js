@@ -1,22 +1,13 @@
-// Logs: live and merged by time, searched with the lines around each match, or only their last lines.
+// Live logs, merged by time, or only their last lines.
 
-import { now } from "../connection.js";
 import { useLive } from "../data.js";
-import { plural, sh, shortId, time } from "../format.js";
-import { link, setQuery } from "../route.js";
+import { plural, shortId, time } from "../format.js";
+import { link } from "../route.js";
 import { html, useLayoutEffect, useMemo, useRef, useState } from "../view.js";
-import { Command } from "./action.js";
-import { Field, Form } from "./field.js";
-import { Failure, Loaded } from "./page.js";
+import { Loaded } from "./page.js";
 
 const MOST_LINES = 1000;
 const LAST_LINES = 4;
-const SINCE = [
-  ["", "All that is kept"],
-  [3600, "Last hour"],
-  [86400, "Last day"],
-  [604800, "Last week"],
-];
 const COLOURS = /\x1b\[[\d;]*m/g;
 
 let lastKey = 0;
@@ -34,7 +25,7 @@ function marked(text, wanted) {
   return parts.map((part, at) => (at % 2 ? html`<mark>${part}</mark>` : part));
 }
 
-function Line({ line, source, wanted }) {
+export function Line({ line, source, wanted }) {
   return useMemo(() => {
     const text = line.text.replace(COLOURS, "");
     return html`
@@ -85,54 +76,7 @@ function Tail({ name, log: { lines, troubles, logs, followed } }) {
   `;
 }
 
-function Follow({ cluster, name }) {
+export function Follow({ cluster, name }) {
   const result = useLive("FollowLogs", { cluster, name, tail: 200 }, fold);
   return html`<${Loaded} result=${result}>${(log) => html`<${Tail} name=${name} log=${log} />`}<//>`;
-}
-
-function Matches({ cluster, name, text, seconds }) {
-  const since = useMemo(() => (seconds ? now() - seconds : undefined), [seconds]);
-  const { data: logs = [], error, done } = useLive("SearchLogs", { cluster, name, text, since }, (known = [], log) => [...known, log]);
-  const matches = logs.flatMap(({ matches, task, container }) => matches.map((match) => ({ ...match, task, container })));
-  const all = logs.reduce((sum, log) => sum + log.count, 0);
-  const shown = all > matches.length ? ` The newest ${matches.length} are shown.` : "";
-  const context = (lines) => html`<div class="muted">${lines.map((line) => html`<${Line} line=${line} />`)}</div>`;
-  const draw = ({ task, container, before, line, after }) => html`
-    <div class="log">
-      <a href=${link(["task", cluster, task])}>${shortId(task)}/${container}</a>
-      ${context(before)}<${Line} line=${line} wanted=${text} />${context(after)}
-    </div>
-  `;
-  return html`
-    <${Failure} error=${error} />
-    <p role="status" aria-busy=${!done}>
-      ${!done && "Searching… "}${plural(all, "match", "matches")} in ${logs.length} of ${plural(logs[0]?.logs ?? 0, "log")}.${shown}
-    </p>
-    <${Troubles} of=${logs.map((log) => [shortId(log.task), log.trouble])} />
-    ${matches.sort((one, other) => other.line.at - one.line.at).map(draw)}
-  `;
-}
-
-/** The log of a service or a task. */
-export function Log({ cluster, name, query: { text, since } }) {
-  const [typed, setTyped] = useState(text);
-  const [round, setRound] = useState(0);
-  function search(text) {
-    setQuery({ text });
-    setRound(round + 1);
-  }
-  function type(value) {
-    setTyped(value);
-    if (!value) search("");
-  }
-  const flags = text ? sh` --filter ${text}` + (since ? sh` --since ${`${since}s`}` : "") : " --follow";
-  return html`
-    <${Form} class="toolbar" role="search" onSubmit=${() => search(typed)}>
-      <${Field} type="search" label="Search the log" value=${typed} onValue=${type} />
-      <${Field} label="Within" options=${SINCE} value=${since} onValue=${(since) => setQuery({ since })} />
-      <button class="quiet">Search</button>
-    <//>
-    <${text ? Matches : Follow} key=${round} cluster=${cluster} name=${name} text=${text} seconds=${Number(since)} />
-    <${Command} text=${sh`ctl logs ${name} --cluster ${cluster}` + flags} />
-  `;
 }

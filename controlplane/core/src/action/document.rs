@@ -34,8 +34,6 @@ pub(super) fn changed(
     ) {
         (false, _) => "created",
         (true, false) => "deleted",
-        // Every PutLogEvents batch advances the stream's offset.
-        (true, true) if id.kind == DocumentKind::LogStream => return None,
         (true, true) => "changed",
     };
     let term = TERMS.iter().find(|(kind, _)| *kind == id.kind);
@@ -83,14 +81,6 @@ mod tests {
                 "KMS key changed: web.",
                 "KMS key deleted: web."
             ]
-        );
-    }
-
-    #[test]
-    fn log_batches_are_not_actions() {
-        assert_eq!(
-            messages(DocumentKind::LogStream),
-            ["Log stream created: web.", "Log stream deleted: web."]
         );
     }
 }

@@ -10,8 +10,6 @@ use crate::Timestamp;
 #[serde(default)]
 pub struct LogStream {
     pub created_at: Timestamp,
-    /// The offset of the next batch from `PutLogEvents`. Raft orders the batches, and the log store holds their bytes.
-    pub next_offset: u64,
 }
 
 impl Document for LogStream {

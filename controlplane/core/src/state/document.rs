@@ -65,6 +65,9 @@ pub enum DocumentKind {
     HostGroup,
     Ec2Join,
     RoleFailure,
+    MetricFilter,
+    LogArchive,
+    LogDestination,
 }
 
 /// A document, by its kind and its name.

@@ -8,7 +8,6 @@ use super::ClusterState;
 use super::document::{DocumentId, DocumentKind};
 use super::task::Task;
 use super::task_definition::{ContainerDefinition, tag};
-use crate::document::monitoring::LogStream;
 use crate::id::Family;
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -56,6 +55,22 @@ impl ClusterState {
             groups.insert(name.clone(), Some(group.clone()));
         }
         groups
+    }
+
+    /// Returns the names and texts of the documents that are stored as `GROUP:NAME`.
+    pub fn log_group_documents(
+        &self,
+        kind: DocumentKind,
+        group: &str,
+    ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
+        // The semicolon follows the colon in ASCII.
+        let id = |separator| DocumentId {
+            kind,
+            name: format!("{group}{separator}"),
+        };
+        self.documents
+            .range(id(':')..id(';'))
+            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
     }
 
     /// Says how long the logs of a group are kept; `None` for as long as there is room.
@@ -143,12 +158,13 @@ impl ClusterState {
         for name in over {
             self.log_groups.remove(&name);
         }
-        let streams = LogStream::names(self, &group).map(|stream| LogStream::key(&group, stream));
-        for name in Vec::from_iter(streams) {
-            self.documents.remove(&DocumentId {
-                kind: DocumentKind::LogStream,
-                name,
-            });
+        for kind in [DocumentKind::LogStream, DocumentKind::MetricFilter] {
+            for name in Vec::from_iter(
+                self.log_group_documents(kind, &group)
+                    .map(|(name, _)| name.to_owned()),
+            ) {
+                self.documents.remove(&DocumentId { kind, name });
+            }
         }
         let deleted = LogGroup {
             deleted_at: Some(at),

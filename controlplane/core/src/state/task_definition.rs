@@ -4,6 +4,7 @@
 mod advanced;
 mod deletion;
 mod fargate;
+mod firelens;
 mod linux_parameters;
 mod log_configuration;
 mod order;
@@ -29,6 +30,7 @@ pub use advanced::{
     AdvancedParameters, ContainerCondition, ContainerDependency, HostEntry, RestartPolicy, Secret,
     Ulimit,
 };
+pub use firelens::{Firelens, FirelensType};
 pub use linux_parameters::{Device, LinuxParameters, Tmpfs};
 pub use log_configuration::{LogConfiguration, LogDriver};
 pub use requirement::Requirement;

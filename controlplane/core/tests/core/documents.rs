@@ -115,6 +115,9 @@ fn released_documents_keep_every_field() {
         PrivateAuthority: document::acme::PrivateAuthority,
         Ec2Join: document::ec2_join::Ec2Join,
         RoleFailure: document::role_failure::RoleFailure,
+        MetricFilter: document::logs::MetricFilter,
+        LogArchive: document::logs::LogArchive,
+        LogDestination: document::logs::LogDestination,
     }
 }
 

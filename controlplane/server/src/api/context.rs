@@ -2,6 +2,8 @@
 
 use roadstead_core::principal::Principal;
 
+use crate::access::permission::Origin;
+
 /// The name of a caller without an access key or a user: the operator, by the socket or a certificate.
 const OPERATOR: &str = "operator";
 
@@ -30,6 +32,8 @@ impl Dialect {
 pub(crate) struct RequestContext {
     pub(crate) caller: Principal,
     pub(crate) dialect: Dialect,
+    /// `None` for a call on the server's own socket.
+    pub(crate) origin: Option<Origin>,
     /// The WebSocket URL at which the caller reaches this server. Empty over gRPC.
     pub(crate) address: String,
     /// Names the caller in logs, also when another server has forwarded the call.
@@ -44,6 +48,7 @@ impl RequestContext {
         Self {
             caller: user.unwrap_or_else(|| Principal::Operator(OPERATOR.to_owned())),
             dialect: Dialect::Native,
+            origin: None,
             address: String::new(),
             peer,
             empty_fields: None,

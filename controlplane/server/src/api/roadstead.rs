@@ -13,6 +13,8 @@ pub(super) mod environment_file;
 pub(super) mod hosts;
 pub(crate) mod join;
 pub(super) mod live;
+pub(crate) mod log_search;
+mod logs;
 pub(super) mod membership;
 pub(crate) mod metrics;
 pub(super) mod network;
@@ -39,6 +41,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     environment_file::OPERATIONS,
     hosts::OPERATIONS,
     live::OPERATIONS,
+    logs::OPERATIONS,
     membership::OPERATIONS,
     metrics::OPERATIONS,
     network::OPERATIONS,

@@ -12,10 +12,10 @@ use roadstead_core::format::FORMAT;
 use roadstead_core::state::join::Server;
 use roadstead_core::state::registry::BlobId;
 use roadstead_core::{ClusterState, Command};
+use roadstead_logs::{LogStore, Part};
 use roadstead_proto::raft::LogCopy;
 use roadstead_store::backup::{self, Key};
 use roadstead_store::blobs::Disk;
-use roadstead_store::{LogStore, Part};
 use serde::Serialize;
 
 use super::Manifest;
@@ -105,7 +105,8 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
     let mut unpacking = Unpacking {
         data_dir,
         logs: data_dir
-            .map(|directory| LogStore::new(directory.join(container_logs::FOLDER), u64::MAX)),
+            .map(|directory| LogStore::open(directory.join(container_logs::FOLDER), u64::MAX))
+            .transpose()?,
         ..Unpacking::default()
     };
     backup::read(file, key, |name, data| unpacking.take(name, data))?;
@@ -244,7 +245,10 @@ impl Unpacking<'_> {
                 } = LogCopy::decode(data.as_slice())?;
                 self.contents.log_bytes += lines.len() as u64;
                 if let Some((logs, stream)) = self.logs.as_ref().zip(stream) {
-                    logs.append(&container_logs::from_proto(stream), &Part { begin, lines })?;
+                    let (stream, now) =
+                        (container_logs::stream::from_proto(stream), clock::now().0);
+                    logs.append(&stream, &Part { begin, lines }, now)?;
+                    logs.compress(Some(&stream.key()), now)?;
                 }
             }
             _ => {}

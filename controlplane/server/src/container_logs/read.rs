@@ -1,22 +1,34 @@
-//! Sends a log that servers keep, from its first line that is left or from its last ones.
+//! Lists stored logs, and streams one of them line by line. These calls also work with servers of version 0.2.0.
 
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use roadstead_core::id::TaskId;
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use roadstead_core::ClusterState;
+use roadstead_core::id::{ClusterName, TaskId};
+use roadstead_logs::search::Plan;
+use roadstead_logs::store::{self, Listing, Selector, Span};
+use roadstead_logs::{LogStream, Part, Prefilter};
 use roadstead_proto::console::LogChunk;
 use roadstead_proto::container_log::Line;
-use roadstead_store::Part;
+use roadstead_proto::raft;
 use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::ContainerLogs;
+use super::peer::List;
+use super::stream::{self, from_proto, to_proto};
 
 /// Lines on their way to one caller.
 const QUEUE: usize = 256;
+/// A client can read hundreds of logs at once, each of which holds one piece.
+const PIECE_BYTES: u64 = 256 << 10;
 
 pub(crate) type Lines = mpsc::Receiver<Result<LogChunk, Status>>;
 
-/// Which log is wanted, and how much of it.
 #[derive(Debug, Clone)]
 pub(crate) struct Wanted {
     pub(crate) task: TaskId,
@@ -25,108 +37,296 @@ pub(crate) struct Wanted {
     pub(crate) tail: u32,
     /// Starts at the first line that was written then or later, in milliseconds since the epoch.
     pub(crate) since: i64,
-    /// What to say at the end, when more may come from elsewhere.
+    /// Stops at this offset.
+    pub(crate) end: u64,
+    /// Starts about this many bytes before the end at the earliest.
+    pub(crate) max_bytes: u64,
+    /// The error to end with, if more may come from elsewhere.
     pub(crate) goes_on: Option<Status>,
 }
 
+impl Wanted {
+    /// Returns an offset at or before the first wanted line.
+    fn start(&self, spans: impl Iterator<Item = Span>) -> u64 {
+        let mut spans = Vec::from_iter(spans.filter(|span| span.begin < self.end));
+        spans.sort_by_key(|span| Reverse(span.begin));
+        let (mut lines, mut bytes) = (0, 0);
+        let enough = spans
+            .iter()
+            .filter(|span| span.end <= self.end)
+            .find(|span| {
+                lines += span.lines;
+                bytes += span.end - span.begin;
+                self.tail > 0 && lines >= u64::from(self.tail) || bytes >= self.max_bytes
+            });
+        let recent = spans
+            .iter()
+            .rfind(|span| span.newest >= self.since)
+            .or(spans.first());
+        enough
+            .into_iter()
+            .chain(recent)
+            .map(|span| span.begin)
+            .max()
+            .unwrap_or(0)
+    }
+}
+
 impl ContainerLogs {
-    /// Sends a log from wherever it is kept; `None` when nobody has it.
-    pub(crate) async fn open(self: &Arc<Self>, wanted: Wanted) -> Result<Option<Lines>, Status> {
-        let mut log = LogCursor {
-            logs: Arc::clone(self),
-            task: wanted.task.to_string(),
-            container: wanted.container,
-            since: wanted.since,
-            from: 0,
+    /// Returns the logs that this server has by a name.
+    pub(crate) async fn streams_here(
+        &self,
+        cluster: String,
+        name: String,
+    ) -> Result<Vec<raft::LogStream>, Status> {
+        let listings = self
+            .list_here(List::Streams(Selector::Names {
+                cluster: cluster.clone(),
+                names: vec![name],
+            }))
+            .await?;
+        let dated = |Listing { stream, spans }| raft::LogStream {
+            written_at: spans
+                .last()
+                .map_or(0, |span| span.written_at.unsigned_abs()),
+            ..to_proto(stream)
         };
-        let Some(first) = log.next().await? else {
+        Ok(listings
+            .into_iter()
+            .filter(|listing| listing.stream.cluster == cluster)
+            .map(dated)
+            .collect())
+    }
+
+    /// Returns each server's copies of the selected logs, with one span for all their lines.
+    pub(crate) async fn extents(&self, selector: Selector) -> Result<Vec<Listing>, Status> {
+        Ok(self
+            .list_everywhere(List::Streams(selector))
+            .await?
+            .1
+            .concat())
+    }
+
+    /// Returns every log by a name: those of running tasks, of stopped ones and of forgotten ones, the newest of each first.
+    pub(crate) async fn list(
+        &self,
+        state: &ClusterState,
+        cluster: &ClusterName,
+        name: &str,
+    ) -> Result<Vec<LogStream>, Status> {
+        let mut stored = self
+            .streams_here(cluster.to_string(), name.to_owned())
+            .await?;
+        let calls = self.others().into_iter().map(|member| async move {
+            let request = raft::ListLogsRequest {
+                cluster: cluster.to_string(),
+                name: name.to_owned(),
+            };
+            self.call(&member, |mut client| async move {
+                client.list_logs(request).await
+            })
+            .await
+        });
+        stored.extend(
+            join_all(calls)
+                .await
+                .into_iter()
+                .flatten()
+                .flat_map(|response| response.streams),
+        );
+        stored.sort_by_key(|stream| Reverse(stream.written_at));
+        let (all, mut seen) = (
+            stream::named(state, cluster, name)
+                .into_iter()
+                .chain(stored.into_iter().map(from_proto)),
+            BTreeSet::new(),
+        );
+        Ok(all.filter(|stream| seen.insert(stream.key())).collect())
+    }
+
+    /// Returns the only container with a log of a task that may be forgotten.
+    pub(crate) async fn container_of(
+        &self,
+        state: &ClusterState,
+        cluster: &ClusterName,
+        task: &TaskId,
+    ) -> Result<Option<String>, Status> {
+        let mut names = self
+            .list(state, cluster, task.as_str())
+            .await?
+            .into_iter()
+            .map(|stream| stream.container);
+        Ok(names.next().filter(|_| names.next().is_none()))
+    }
+
+    /// Returns the first lines at or after an offset of a log that this server has.
+    pub(crate) async fn read_here(
+        &self,
+        task: &str,
+        container: &str,
+        from: u64,
+    ) -> Result<Option<Part>, Status> {
+        let Some(block) = self.block_here(store::key(task, container), from).await? else {
             return Ok(None);
         };
-        let tail = usize::try_from(wanted.tail).unwrap_or(usize::MAX);
-        let (lines, receiver) = mpsc::channel(QUEUE);
+        self.with_store(&self.readers, move |_| {
+            let begin = block.offsets.start;
+            let lines = if block.is_compressed {
+                block.decode(None)?.to_lines()
+            } else {
+                block.bytes
+            };
+            Ok(Some(Part { begin, lines }.slice(from, PIECE_BYTES))
+                .filter(|part| !part.lines.is_empty()))
+        })
+        .await
+    }
+
+    /// Does the same with the copies of all servers.
+    pub(crate) async fn read(
+        &self,
+        task: &str,
+        container: &str,
+        from: u64,
+    ) -> Result<Option<Part>, Status> {
+        let here = self.read_here(task, container, from).await;
+        if matches!(&here, Ok(Some(part)) if part.begin == from) {
+            return here;
+        }
+        let mut calls =
+            FuturesUnordered::from_iter(self.others().into_iter().map(|member| async move {
+                let request = raft::ReadLogRequest {
+                    task_id: task.to_owned(),
+                    container: container.to_owned(),
+                    from,
+                };
+                self.call(&member, |mut client| async move {
+                    client.read_log(request).await
+                })
+                .await
+            }));
+        let mut later = Vec::new();
+        while let Some(response) = calls.next().await {
+            match response
+                .ok()
+                .filter(|part| !part.lines.is_empty())
+                .map(|part| Part {
+                    begin: part.begin,
+                    lines: part.lines,
+                }) {
+                Some(part) if part.begin == from => return Ok(Some(part)),
+                part => later.extend(part),
+            }
+        }
+        Ok(here?.into_iter().chain(later).min_by_key(|part| part.begin))
+    }
+
+    /// Streams a log from wherever it is stored. Returns `None` if no server has it.
+    pub(crate) async fn open(self: &Arc<Self>, wanted: Wanted) -> Result<Option<Lines>, Status> {
+        let mut from = 0;
+        if !self.has_old_server()
+            && (wanted.tail > 0 || wanted.since > 0 || wanted.max_bytes < u64::MAX)
+        {
+            let selector = Selector::Log {
+                task: wanted.task.to_string(),
+                container: wanted.container.clone(),
+            };
+            let (_, listings) = self
+                .list_everywhere(List::Blocks(selector, 0..=i64::MAX, Prefilter::default()))
+                .await?;
+            from = wanted.start(
+                Plan::new(listings, |_| Some(0))
+                    .map_err(super::unusable)?
+                    .spans(),
+            );
+        }
+        let Some(first) = self
+            .read(wanted.task.as_str(), &wanted.container, from)
+            .await?
+        else {
+            return Ok(None);
+        };
+        let (logs, (lines, receiver)) = (Arc::clone(self), mpsc::channel(QUEUE));
         tokio::spawn(async move {
-            let sent = log.send(first, tail, &lines).await;
-            if let Some(end) = sent.err().or(wanted.goes_on) {
+            if let Some(end) = logs
+                .send(&wanted, first, &lines)
+                .await
+                .err()
+                .or(wanted.goes_on)
+            {
                 // A caller that has hung up needs no answer.
                 drop(lines.send(Err(end)).await);
             }
         });
         Ok(Some(receiver))
     }
-}
-
-/// A position in a log that servers keep.
-struct LogCursor {
-    logs: Arc<ContainerLogs>,
-    task: String,
-    container: String,
-    since: i64,
-    from: u64,
-}
-
-impl LogCursor {
-    async fn next(&mut self) -> Result<Option<Part>, Status> {
-        let part = self.logs.read(&self.task, &self.container, self.from);
-        let part = part.await?;
-        if let Some(part) = &part {
-            self.from = part.begin + part.lines.len() as u64;
-        }
-        Ok(part)
-    }
 
     async fn send(
-        mut self,
+        &self,
+        wanted: &Wanted,
         first: Part,
-        tail: usize,
         to: &mpsc::Sender<Result<LogChunk, Status>>,
     ) -> Result<(), Status> {
-        let begin = self.from;
-        let (mut skip, mut left) = (0, usize::MAX);
-        if tail > 0 {
-            let mut lines = count(&first);
-            while let Some(part) = self.next().await? {
-                lines += count(&part);
+        let (mut skip, mut left, mut since) = (0, usize::MAX, wanted.since);
+        let mut next = Some(first);
+        if wanted.tail > 0 {
+            // The offset and the number of lines of each part that the tail needs.
+            let (mut parts, mut total) = (VecDeque::new(), 0);
+            while let Some(part) = next {
+                let count = lines(&part, wanted.end).count();
+                parts.push_back((part.begin, count));
+                total += count;
+                next = self.next_part(wanted, &part).await?;
             }
-            skip = lines.saturating_sub(tail);
-            // Lines that arrive from now on are not part of the tail.
-            left = lines - skip;
-            self.from = begin;
+            left = total.min(wanted.tail as usize);
+            skip = total - left;
+            while let Some((_, count)) = parts.pop_front_if(|(_, count)| *count <= skip) {
+                skip -= count;
+            }
+            let Some((begin, _)) = parts.front() else {
+                return Ok(());
+            };
+            next = self
+                .read(wanted.task.as_str(), &wanted.container, *begin)
+                .await?;
         }
-        let mut part = Some(first);
-        while let Some(lines) = part {
-            for line in lines.lines.split_inclusive(|byte| *byte == b'\n') {
-                if skip > 0 {
-                    skip -= 1;
-                    continue;
-                }
-                if let Some(line) = Line::parse(line)
-                    && line.timestamp >= self.since
-                {
+        while let Some(part) = next {
+            for line in lines(&part, wanted.end).skip(std::mem::take(&mut skip)) {
+                if line.timestamp >= since {
                     // Later lines are sent even if the host's clock was set back.
-                    self.since = i64::MIN;
-                    if to.send(Ok(chunk(line))).await.is_err() {
-                        return Ok(());
-                    }
+                    since = i64::MIN;
+                    drop(to.send(Ok(chunk(line))).await);
                 }
-                left = left.saturating_sub(1);
-                if left == 0 {
+                left -= 1;
+                if left == 0 || to.is_closed() {
                     return Ok(());
                 }
             }
-            part = self.next().await?;
+            next = self.next_part(wanted, &part).await?;
         }
         Ok(())
     }
+
+    async fn next_part(&self, wanted: &Wanted, previous: &Part) -> Result<Option<Part>, Status> {
+        match previous.begin + previous.lines.len() as u64 {
+            from if from < wanted.end => {
+                self.read(wanted.task.as_str(), &wanted.container, from)
+                    .await
+            }
+            _ => Ok(None),
+        }
+    }
 }
 
-fn count(part: &Part) -> usize {
-    part.lines.iter().filter(|byte| **byte == b'\n').count()
+fn lines(part: &Part, end: u64) -> impl Iterator<Item = Line> {
+    let length = usize::try_from(end.saturating_sub(part.begin))
+        .unwrap_or(usize::MAX)
+        .min(part.lines.len());
+    part.lines[..length]
+        .split_inclusive(|byte| *byte == b'\n')
+        .filter_map(Line::parse)
 }
 
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "milliseconds since the epoch fit a double exactly"
-)]
 fn chunk(line: Line) -> LogChunk {
     LogChunk {
         stream: Some(line.stream.name().to_owned()),

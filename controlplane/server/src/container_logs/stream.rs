@@ -1,25 +1,72 @@
-//! Whose log it is: from a task, and on the wire between servers.
+//! The names of a log: from a task or a declared stream, and on the wire between servers.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::cmp::Reverse;
 
 use roadstead_core::ClusterState;
-use roadstead_core::id::TaskId;
+use roadstead_core::document::{self, monitoring};
+use roadstead_core::id::{ClusterName, TaskId};
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
+use roadstead_logs::{LogStream, multiline};
 use roadstead_proto::agent::LogPart;
 use roadstead_proto::raft;
-use roadstead_store::LogStream;
+use roadstead_store::blobs::sha256;
 
-/// A service, a group, a family or a task names its logs.
-pub(super) fn is_named(stream: &LogStream, name: &str) -> bool {
-    let names = [&stream.group, &stream.family, &stream.task];
-    name == super::EVERY_NAME
-        || stream.service.as_deref() == Some(name)
-        || names.into_iter().any(|one| one == name)
+/// Returns the names under which a declared stream's events are stored. A stream that is created again gets new ones.
+pub(crate) fn declared(state: &ClusterState, group: &str, name: &str) -> Option<LogStream> {
+    let key = monitoring::LogStream::key(group, name);
+    let created_at = document::find::<monitoring::LogStream>(state, &key)
+        .ok()??
+        .created_at;
+    Some(LogStream {
+        group: group.to_owned(),
+        name: name.to_owned(),
+        task: sha256(format!("{key}:{}", created_at.0).as_bytes()),
+        ..LogStream::default()
+    })
 }
 
-/// Tells the same of a container, before its names are put together.
-pub(super) fn logs_to(
+/// Returns the time from which a stream's lines count, or `None` if it has been deleted. Its files are deleted a little later.
+pub(crate) fn visible_since(state: &ClusterState, stream: &LogStream) -> Option<i64> {
+    if stream.cluster.is_empty() {
+        return (declared(state, &stream.group, &stream.name)?.task == stream.task).then_some(0);
+    }
+    Some(
+        state
+            .log_groups
+            .get(&stream.group)
+            .and_then(|group| group.deleted_at)
+            .map_or(0, |at| at.0),
+    )
+}
+
+/// Returns the logs of the state's tasks that a service, group, family or task names. Running tasks come first, then the newest.
+pub(crate) fn named(state: &ClusterState, cluster: &ClusterName, name: &str) -> Vec<LogStream> {
+    let tasks = state
+        .tasks
+        .values()
+        .filter(|task| task.cluster == *cluster && !task.container_instance.is_unplaced());
+    let defined =
+        tasks.filter_map(|task| Some((task, state.task_definitions.get(&task.task_definition)?)));
+    let containers = defined.flat_map(|(task, definition)| {
+        definition
+            .content
+            .containers
+            .iter()
+            .map(move |container| (task, definition, container))
+    });
+    let mut wanted = Vec::from_iter(
+        containers
+            .filter(|(task, definition, container)| logs_to(task, definition, container, name)),
+    );
+    wanted.sort_by_key(|(task, ..)| (task.stopped(), Reverse(task.created_at)));
+    wanted
+        .into_iter()
+        .map(|(task, definition, container)| stream(task, definition, container))
+        .collect()
+}
+
+fn logs_to(
     task: &Task,
     definition: &TaskDefinition,
     container: &ContainerDefinition,
@@ -54,64 +101,36 @@ pub(super) fn stream(
         family: definition.id.family.to_string(),
         task: task.id.to_string(),
         container: container.name.clone(),
+        multiline: container
+            .log_configuration
+            .as_ref()
+            .and_then(|log| multiline::expression(&log.options)),
     }
 }
 
-/// Adds when the log was written to last.
-pub(crate) fn to_proto_dated((at, stream): (SystemTime, LogStream)) -> raft::LogStream {
-    let since = at.duration_since(UNIX_EPOCH).unwrap_or_default();
+pub(crate) fn to_proto(stream: LogStream) -> raft::LogStream {
     raft::LogStream {
-        written_at: u64::try_from(since.as_millis()).unwrap_or(u64::MAX),
-        ..to_proto(stream)
-    }
-}
-
-pub(super) fn from_proto_dated(stream: raft::LogStream) -> (SystemTime, LogStream) {
-    let since = Duration::from_millis(stream.written_at);
-    let at = UNIX_EPOCH.checked_add(since).unwrap_or(UNIX_EPOCH);
-    (at, from_proto(stream))
-}
-
-pub(super) fn to_proto(stream: LogStream) -> raft::LogStream {
-    let LogStream {
-        cluster,
-        group,
-        name,
-        service,
-        family,
-        task,
-        container,
-    } = stream;
-    raft::LogStream {
-        cluster,
-        group,
-        name,
-        service,
-        family,
-        task_id: task,
-        container,
+        cluster: stream.cluster,
+        group: stream.group,
+        name: stream.name,
+        service: stream.service,
+        family: stream.family,
+        task_id: stream.task,
+        container: stream.container,
+        multiline: stream.multiline,
         written_at: 0,
     }
 }
 
 pub(crate) fn from_proto(stream: raft::LogStream) -> LogStream {
-    let raft::LogStream {
-        cluster,
-        group,
-        name,
-        service,
-        family,
-        task_id,
-        container,
-        written_at: _,
-    } = stream;
     LogStream {
-        cluster,
-        group,
-        name,
-        service,
-        family,
-        task: task_id,
-        container,
+        cluster: stream.cluster,
+        group: stream.group,
+        name: stream.name,
+        service: stream.service,
+        family: stream.family,
+        task: stream.task_id,
+        container: stream.container,
+        multiline: stream.multiline,
     }
 }

@@ -154,10 +154,6 @@ fn given(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
-fn unsupported(field: &str) -> Rejection {
-    Rejection::client(format!("{field} is not supported yet; leave it out."))
-}
-
 /// Returns ECS's word for how a revision stands.
 pub(crate) fn status(definition: &TaskDefinition) -> &'static str {
     match (definition.active(), definition.deleted_at) {

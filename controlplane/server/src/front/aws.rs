@@ -65,6 +65,7 @@ pub(super) async fn respond_to(
         let context = RequestContext {
             caller,
             dialect: Dialect::Aws,
+            origin: Some(from),
             address: address(&head.headers, from),
             peer,
             empty_fields: empty_fields::collect(&asked.input)?,

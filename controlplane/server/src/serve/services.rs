@@ -32,11 +32,14 @@ pub(crate) fn start(
     let metrics = Arc::new(Metrics::new(node, config));
     let reigns = reconcile::follow(node, config, metrics.reader(), tasks, stop.clone());
     let sealing = Arc::new(Sealing::new(node, sealing_keys));
+    let registry = Arc::new(Registry::new(node, &sealing, config, stop.clone()));
     let services = Services {
         config: Arc::clone(config),
         audit: Arc::new(Audit::new(node, config)),
-        logs: Arc::new(ContainerLogs::new(node, config)),
-        registry: Arc::new(Registry::new(node, &sealing, config, stop.clone())),
+        logs: Arc::new(ContainerLogs::new(
+            node, config, &sealing, &registry, &metrics,
+        )),
+        registry,
         hosts: Arc::new(Hosts::new(node, &reigns, config, stop.clone())),
         issuers: Issuers::default(),
         aws_roles: Arc::new(AwsRoles::new(&config.aws_client, &sealing)),
@@ -79,8 +82,7 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
     let resume = resumption
         .clone()
         .run(Arc::clone(node), Arc::clone(hosts), Arc::clone(config));
-    let (logs, sealing) = (Arc::clone(logs), Arc::clone(sealing));
-    let (stop_logs, stop_sealing) = (stop.clone(), stop.clone());
+    let (sealing, stop_sealing) = (Arc::clone(sealing), stop.clone());
     [
         Box::pin(Arc::clone(metrics).run(reigns.clone(), stop.clone())),
         Box::pin(Arc::clone(registry).run()),
@@ -92,7 +94,7 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
             Arc::clone(config),
             Arc::clone(node),
         ))),
-        Box::pin(async move { logs.expire(&stop_logs).await }),
+        until_stop(Box::pin(Arc::clone(logs).run())),
         Box::pin(async move { sealing.keep(&stop_sealing).await }),
     ]
 }

@@ -299,10 +299,10 @@ impl AgentSession for Agents {
         let itself = caller::itself(&request, Role::Agent);
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
-        if let Some(logs) = &self.logs {
-            logs.take(request).await?;
-        }
-        Ok(Response::new(KeepLogsResponse {}))
+        Ok(Response::new(match &self.logs {
+            Some(logs) => logs.take(request).await?,
+            None => KeepLogsResponse::default(),
+        }))
     }
 
     async fn list_needed_images(

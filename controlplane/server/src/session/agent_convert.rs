@@ -137,7 +137,8 @@ fn desired_task(
 ) -> agent::DesiredTask {
     let definition = task.sized(definition);
     let content = &definition.content;
-    let containers = content.containers.iter().map(|own| {
+    let containers = content.containers_to_run();
+    let containers = containers.iter().map(|own| {
         let image = state.image_for(task, own);
         let mut container = convert::task_definition::container_to_proto(own);
         container.image = Some(image);

@@ -10,7 +10,7 @@ use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::{AgentInstruction, LogPush, OpenLogs, TakeLogs};
 use roadstead_proto::console::LogChunk;
 use roadstead_proto::container_log::{TAKEN_AT_ONCE, WINDOW, size_on_the_way};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
@@ -30,7 +30,16 @@ type Lines = mpsc::Sender<Result<LogChunk, Status>>;
 #[derive(Debug)]
 struct Waiting {
     lines: Lines,
+    hello: oneshot::Sender<LogPush>,
     agent: mpsc::WeakSender<AgentInstruction>,
+}
+
+/// A log that an agent sends.
+#[derive(Debug)]
+pub(crate) struct HostLog {
+    /// The agent's first message, which says where its files start.
+    pub(crate) hello: oneshot::Receiver<LogPush>,
+    pub(crate) lines: mpsc::Receiver<Result<LogChunk, Status>>,
 }
 
 /// The log requests that wait for an agent. Clones share them.
@@ -46,7 +55,7 @@ impl LogRelay {
         reign: &Reign,
         instance: &ContainerInstanceId,
         request: OpenLogs,
-    ) -> Result<mpsc::Receiver<Result<LogChunk, Status>>, Status> {
+    ) -> Result<HostLog, Status> {
         let away = || {
             Status::unavailable(format!(
                 "the agent of container instance {instance} is not connected"
@@ -55,7 +64,9 @@ impl LogRelay {
         let agent = reign.presence.agent(instance).ok_or_else(away)?;
         let (lines, receiver) = mpsc::channel(QUEUE);
         let request_id = id::hex32();
+        let (hello, first) = oneshot::channel();
         let waiting = Waiting {
+            hello,
             lines,
             agent: agent.downgrade(),
         };
@@ -74,7 +85,10 @@ impl LogRelay {
             return Err(away());
         }
         self.give_up_later(request_id);
-        Ok(receiver)
+        Ok(HostLog {
+            hello: first,
+            lines: receiver,
+        })
     }
 
     /// Tells the caller when the agent does not answer at all.
@@ -104,7 +118,12 @@ impl LogRelay {
         };
         let waiting = self.waiting.lock().remove(&first.request_id);
         let gone = || Status::not_found("nobody waits for this log any more");
-        let Waiting { lines, agent } = waiting.ok_or_else(gone)?;
+        let Waiting {
+            lines,
+            agent,
+            hello,
+        } = waiting.ok_or_else(gone)?;
+        drop(hello.send(first.clone()));
         let request_id = first.request_id.clone();
         let (mut next, mut taken) = (Some(first), 0);
         while let Some(chunk) = next {

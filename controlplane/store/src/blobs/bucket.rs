@@ -230,6 +230,14 @@ impl Bucket {
             .boxed())
     }
 
+    /// Reads part of a blob.
+    ///
+    /// # Errors
+    /// Fails when there is no such blob.
+    pub async fn read_range(&self, name: &str, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
+        Ok(self.store.get_range(&self.path(name), range).await?.into())
+    }
+
     /// Returns the names and sizes of all blobs.
     ///
     /// # Errors

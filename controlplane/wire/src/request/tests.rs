@@ -79,7 +79,7 @@ fn one_refusal_tells_of_every_member_that_does_not_fit() {
         "containerDefinitions": [
           {"name": "web", "networkMode": "awsvpc", "memory": "much", "cpu": "007", "essential": 1,
            "command": "npm start", "portMappings": [{"containerPort": 1.5}, {"port": 80}]},
-          {"firelensConfiguration": {"type": "fluentd"},
+          {"credentialSpecs": ["x"],
            "environment": [{"name": "A", "secrets": ["x"]}], "dockerLabels": ["a"]}]}"#;
     assert_eq!(
         problems(text),
@@ -94,7 +94,7 @@ fn one_refusal_tells_of_every_member_that_does_not_fit() {
             "containerDefinitions[0].command: expected a list in [], found \"npm start\"",
             "containerDefinitions[0].portMappings[0].containerPort: expected a whole number, found 1.5",
             "containerDefinitions[0].portMappings[1].port: there is no such member here",
-            "containerDefinitions[1].firelensConfiguration: not supported; logConfiguration takes awslogs and json-file",
+            "containerDefinitions[1].credentialSpecs: not supported: Active Directory's accounts are for Windows",
             "containerDefinitions[1].environment[0].secrets: there is no such member here; it belongs to containerDefinitions[1]",
             "containerDefinitions[1].dockerLabels: expected members in {}, found a list",
         ]

@@ -8,11 +8,7 @@ use super::fields;
 use crate::command::import::Report;
 
 /// Unsupported fields that a task can run without.
-const OPTIONAL: [&str; 3] = [
-    "firelensConfiguration",
-    "secretOptions",
-    "enableFaultInjection",
-];
+const OPTIONAL: [&str; 1] = ["enableFaultInjection"];
 const SENSITIVE: [&str; 4] = ["PASSWORD", "SECRET", "TOKEN", "_KEY"];
 
 pub(super) struct Definition {
@@ -62,7 +58,7 @@ pub(super) fn convert(source: &Json, resource: &str, report: &mut Report) -> Res
 fn adapt(container: &mut ContainerDefinition, resource: &str, report: &mut Report) {
     if let Some(logging) = container
         .log_configuration
-        .take_if(|logging| !["awslogs", "json-file"].contains(&logging.log_driver()))
+        .take_if(|logging| !["awslogs", "json-file", "awsfirelens"].contains(&logging.log_driver()))
     {
         report.note(
             resource,

@@ -127,6 +127,9 @@ pub struct AdvancedParameters {
     /// From `resourceRequirements`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gpus: Option<u32>,
+    /// Makes the container its task's log router.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub firelens: Option<super::Firelens>,
 }
 
 impl AdvancedParameters {

@@ -11,6 +11,7 @@ use crate::Rejection;
 pub enum LogDriver {
     Awslogs,
     JsonFile,
+    Firelens,
 }
 
 impl LogDriver {
@@ -20,6 +21,7 @@ impl LogDriver {
         match self {
             Self::Awslogs => "awslogs",
             Self::JsonFile => "json-file",
+            Self::Firelens => "awsfirelens",
         }
     }
 
@@ -29,12 +31,14 @@ impl LogDriver {
         match self {
             Self::Awslogs => "com.amazonaws.ecs.capability.logging-driver.awslogs",
             Self::JsonFile => "com.amazonaws.ecs.capability.logging-driver.json-file",
+            Self::Firelens => "com.amazonaws.ecs.capability.logging-driver.awsfirelens",
         }
     }
 
     /// The options that it has; another one is a slip of the pen.
     fn options(self) -> &'static [&'static str] {
         match self {
+            Self::Firelens => &[],
             Self::Awslogs => &[
                 "awslogs-group",
                 "awslogs-region",
@@ -67,6 +71,8 @@ impl LogDriver {
 pub struct LogConfiguration {
     pub driver: LogDriver,
     pub options: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secret_options: Vec<super::Secret>,
 }
 
 impl LogConfiguration {
@@ -76,6 +82,15 @@ impl LogConfiguration {
                 "Invalid setting for container '{container}'. {what}"
             ))
         };
+        // Its options belong to the router's plugins.
+        if self.driver == LogDriver::Firelens {
+            return Ok(());
+        }
+        if !self.secret_options.is_empty() {
+            return invalid(
+                "logConfiguration.secretOptions needs the log driver awsfirelens.".to_owned(),
+            );
+        }
         let (driver, known) = (self.driver.name(), self.driver.options());
         if let Some(other) = self
             .options

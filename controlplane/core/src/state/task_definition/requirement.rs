@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::{CpuArchitecture, NetworkMode, OperatingSystemFamily, TaskDefinition};
+use super::{CpuArchitecture, LogDriver, NetworkMode, OperatingSystemFamily, TaskDefinition};
 use crate::state::container_instance::ContainerInstance;
 
 /// The agent gives a task a network namespace with an address of its own.
@@ -83,6 +83,7 @@ impl TaskDefinition {
         };
         let logs = content.containers.iter();
         let drivers = logs.filter_map(|one| Some(one.log_configuration.as_ref()?.driver));
+        let drivers = drivers.chain(content.log_router().map(|_| LogDriver::Firelens));
         let files = content.containers.iter().any(|one| {
             one.readonly_root_filesystem == Some(true) || one.working_directory.is_some()
         });

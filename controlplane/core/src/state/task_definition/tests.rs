@@ -154,6 +154,7 @@ fn tags_and_log_options_that_ecs_does_not_have_are_refused_by_name() {
     assert!(refusal(|one| one.tags = vec![tag("team"), tag("team")]).contains("twice"));
     let log = |option: &str| {
         Some(LogConfiguration {
+            secret_options: Vec::new(),
             driver: LogDriver::Awslogs,
             options: BTreeMap::from([(option.to_owned(), "shop".to_owned())]),
         })
@@ -174,6 +175,7 @@ fn a_definition_requires_what_an_older_agent_would_drop() {
         .zip([LogDriver::Awslogs, LogDriver::JsonFile])
     {
         container.log_configuration = Some(LogConfiguration {
+            secret_options: Vec::new(),
             driver,
             options: BTreeMap::new(),
         });

@@ -42,6 +42,7 @@ impl NewTaskDefinition {
             self.check_container(container)?;
         }
         self.check_uniqueness()?;
+        self.check_firelens()?;
         if self
             .ephemeral_storage_gib
             .is_some_and(|gib| !(1..=MAX_STORAGE_GIB).contains(&gib))

@@ -2,9 +2,13 @@
 
 mod declared_stream;
 mod event;
+mod insights;
+mod metric_filter;
+mod stream;
 
 use std::collections::BTreeMap;
 
+use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::log_group::LogGroup as Kept;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -29,9 +33,16 @@ operations! {
         // Not audited: every batch would add a record.
         PutLogEvents: declared_stream::put_events, read(Global(Operator)).on(&[on::log_stream]);
         DeleteLogStream: declared_stream::delete, write(Global(Operator)).on(&[on::log_group]);
-        DescribeLogStreams: event::describe_streams, read(Global(Viewer)).on(&[on::log_group]);
+        DescribeLogStreams: stream::describe, read(Global(Viewer)).on(&[on::log_group]);
         FilterLogEvents: event::filter, read(Global(Viewer)).on(&[on::log_group]);
-        GetLogEvents: event::stream::get, read(Global(Viewer)).on(&[on::log_group]);
+        GetLogEvents: event::get, read(Global(Viewer)).on(&[on::log_group]);
+        StartQuery: insights::start, read(Global(Viewer)).on(&[on::log_group]);
+        GetQueryResults: insights::results, read(Global(Viewer));
+        StopQuery: insights::stop, read(Global(Viewer));
+        PutMetricFilter: metric_filter::put, write(Global(Operator)).on(&[on::log_group]);
+        DeleteMetricFilter: metric_filter::delete, write(Global(Operator)).on(&[on::log_group]);
+        DescribeMetricFilters: metric_filter::describe, read(Global(Viewer)).on(&[on::log_group]);
+        TestMetricFilter: metric_filter::test, read(Global(Viewer));
     }
 }
 
@@ -95,7 +106,8 @@ struct LogGroup {
     creation_time: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     retention_in_days: Option<u32>,
-    metric_filter_count: u32,
+    metric_filter_count: usize,
+    stored_bytes: u64,
     arn: String,
     log_group_arn: String,
     log_group_class: &'static str,
@@ -114,9 +126,7 @@ async fn describe(
     request: DescribeLogGroupsRequest,
 ) -> Result<DescribeLogGroupsResponse, Refusal> {
     let state = api.read().await?;
-    let most = request.limit.map_or(Ok(DEFAULT_PAGE), usize::try_from);
-    let most = most.ok().filter(|most| (1..=DEFAULT_PAGE).contains(most));
-    let most = most.ok_or_else(|| Rejection::invalid("limit must be 1 to 50."))?;
+    let most = limit(request.limit, DEFAULT_PAGE)?;
     let groups = state.named_log_groups();
     let is_deleted = |name: &String| {
         let said = state.log_groups.get(name);
@@ -138,7 +148,7 @@ async fn describe(
     let page: Vec<LogGroup> = groups
         .by_ref()
         .take(most)
-        .map(|(name, group)| told(&state, name, group.as_ref()))
+        .map(|(name, group)| told(api, &state, name, group.as_ref()))
         .collect();
     let more = groups.next().is_some();
     let last = page.last().map(|group| group.log_group_name.clone());
@@ -255,17 +265,68 @@ pub(in crate::api) fn of_arn(arn: Option<&str>) -> Result<String, Rejection> {
     Ok(name.ok_or_else(unknown)?.to_owned())
 }
 
-fn told(state: &ClusterState, name: &str, group: Option<&Kept>) -> LogGroup {
+fn told(api: &Api, state: &ClusterState, name: &str, group: Option<&Kept>) -> LogGroup {
     let arn = state.arns().log_group(name);
     LogGroup {
         log_group_name: name.to_owned(),
         creation_time: group.and_then(|group| group.created_at).map(|at| at.0),
         retention_in_days: group.and_then(|group| group.retention_in_days),
-        metric_filter_count: 0,
+        metric_filter_count: state
+            .log_group_documents(DocumentKind::MetricFilter, name)
+            .count(),
+        stored_bytes: api
+            .services
+            .logs
+            .summary()
+            .groups
+            .get(name)
+            .map_or(0, |usage| usage.local_bytes + usage.archived_bytes),
         arn: format!("{arn}:*"),
         log_group_arn: arn,
         log_group_class: "STANDARD",
     }
+}
+
+/// Returns the existing group that a request names by its name or its ARN.
+fn group(
+    state: &ClusterState,
+    name: Option<String>,
+    identifier: Option<String>,
+) -> Result<String, Rejection> {
+    let group = match (name, identifier) {
+        (Some(given), None) | (None, Some(given)) if given.starts_with("arn:") => {
+            of_arn(Some(&given))?
+        }
+        (Some(given), None) | (None, Some(given)) => given,
+        _ => {
+            return Err(Rejection::invalid(
+                "Specify either logGroupName or logGroupIdentifier, but not both.",
+            ));
+        }
+    };
+    let is_created = state
+        .log_groups
+        .get(&group)
+        .is_some_and(|group| group.created_at.is_some());
+    if is_created || state.named_log_groups().contains_key(&group) {
+        Ok(group)
+    } else {
+        Err(unknown())
+    }
+}
+
+fn pattern(text: &str) -> Result<roadstead_logs::Pattern, Rejection> {
+    roadstead_logs::Pattern::parse(text)
+        .map_err(|error| Rejection::invalid(format!("Invalid filterPattern: {error}.")))
+}
+
+/// Returns a request's `limit`, which defaults to its maximum.
+fn limit(given: Option<i32>, max: usize) -> Result<usize, Rejection> {
+    let limit = given
+        .map_or(Ok(max), usize::try_from)
+        .ok()
+        .filter(|limit| (1..=max).contains(limit));
+    limit.ok_or_else(|| Rejection::invalid(format!("limit must be 1 to {max}.")))
 }
 
 fn named(group: Option<&str>) -> Result<String, Rejection> {

@@ -11,13 +11,13 @@ mod volumes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::{Command, Rejection, Timestamp, arn};
+use roadstead_core::{Command, Rejection, Timestamp};
 use roadstead_proto::console::{
-    DescribeTrafficRequest, DescribeTrafficResponse, ListLogGroupsRequest, ListLogGroupsResponse,
-    ListLogStreamsRequest, ListLogStreamsResponse, LogGroup, LogStream, PauseDeploymentRequest,
-    PauseDeploymentResponse, PauseServiceRequest, PauseServiceResponse, PutRetentionPolicyRequest,
-    PutRetentionPolicyResponse, RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest,
-    ResumeServiceResponse, ServiceView, WatchServiceRequest,
+    DescribeTrafficRequest, DescribeTrafficResponse, ListLogStreamsRequest, ListLogStreamsResponse,
+    LogStream, PauseDeploymentRequest, PauseDeploymentResponse, PauseServiceRequest,
+    PauseServiceResponse, PutRetentionPolicyRequest, PutRetentionPolicyResponse,
+    RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest, ResumeServiceResponse,
+    ServiceView, WatchServiceRequest,
 };
 use roadstead_proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
 use roadstead_proto::rpc::Messages;
@@ -39,7 +39,7 @@ operations! {
         OpenStream: streams::open, by_request(streams::requirement).on_leader();
         ListLogStreams: list_log_streams, read(InCluster(Viewer)).on(&[on::clusters]);
         PutRetentionPolicy: put_retention_policy, same_as("logs:PutRetentionPolicy");
-        ListLogGroups: list_log_groups, read(Global(Viewer));
+        ListLogGroups: super::logs::list_groups, read(Global(Viewer));
         ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
         RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
         ListVolumeCopies: volume_copies::list, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
@@ -96,9 +96,21 @@ async fn list_log_streams(
 ) -> Result<ListLogStreamsResponse, Status> {
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
-    let named = request.name.unwrap_or_default();
-    let named = arn::short_name(&named);
-    let mut streams = api.services.logs.list(&state, &cluster, named).await?;
+    let (mut streams, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+    let names = Vec::from_iter(request.name.into_iter().chain(request.more_names));
+    for name in super::log_search::names(&state, &cluster, &names, request.project.as_deref())? {
+        streams.extend(
+            api.services
+                .logs
+                .list(&state, &cluster, &name)
+                .await?
+                .into_iter()
+                .filter(|stream| seen.insert(stream.key())),
+        );
+    }
+    streams.sort_by_cached_key(|stream| {
+        task_logs::last_status(&state, stream).is_none_or(|status| status == "STOPPED")
+    });
     let left_out = streams.len().saturating_sub(MOST_LOG_STREAMS);
     streams.truncate(MOST_LOG_STREAMS);
     let streams = streams.into_iter().map(|stream| LogStream {
@@ -126,23 +138,6 @@ async fn put_retention_policy(
     let written = api.node.write(command).await.map_err(Refusal::from)?;
     written.map_err(Refusal::from)?;
     Ok(PutRetentionPolicyResponse {})
-}
-
-async fn list_log_groups(
-    api: &Api,
-    _request: ListLogGroupsRequest,
-) -> Result<ListLogGroupsResponse, Status> {
-    let state = api.read().await?;
-    let log_groups = state.named_log_groups().into_iter().map(|(name, group)| {
-        let days = group.and_then(|group| group.retention_in_days);
-        LogGroup {
-            log_group_name: Some(name),
-            retention_in_days: days.and_then(|days| i32::try_from(days).ok()),
-        }
-    });
-    Ok(ListLogGroupsResponse {
-        log_groups: log_groups.collect(),
-    })
 }
 
 async fn remove_volume(

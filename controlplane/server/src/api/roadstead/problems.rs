@@ -91,6 +91,12 @@ async fn observe_clusters(api: &Api, observed: &mut Observed) {
     note_failure(observed, "metrics", traffic);
     let alarms = observe_alarms(api, observed).await;
     note_failure(observed, "alarms", alarms);
+    observed.problems.extend(
+        api.services
+            .logs
+            .summary()
+            .problems(&api.newest(), clock::now()),
+    );
     observed
         .problems
         .insert("task roles", aws_roles::problems(&api.newest()));

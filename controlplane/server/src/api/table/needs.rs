@@ -231,10 +231,8 @@ fn of(state: &ClusterState, content: &NewTaskDefinition) -> Vec<Need> {
 
 /// Returns the rights to everything that a container reads.
 fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Need> {
-    let secrets = container.advanced.secrets.iter();
-    let secrets = secrets.map(|secret| secret.value_from.as_str());
     let mut rights = Vec::new();
-    for reference in secrets.chain(container.advanced.repository_credentials.as_deref()) {
+    for reference in container.secret_references() {
         match state.value_source(reference) {
             Ok(Source::Secret {
                 secret, version, ..

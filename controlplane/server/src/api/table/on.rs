@@ -173,6 +173,8 @@ pub(crate) fn log_group(subject: &Subject<'_>) -> Vec<String> {
     let fields = [
         "logGroupName",
         "logGroupIdentifier",
+        "logGroupNames",
+        "logGroupIdentifiers",
         "logGroupNamePrefix",
         "resourceArn",
     ];

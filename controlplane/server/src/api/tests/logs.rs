@@ -75,10 +75,109 @@ async fn pages_merge_streams_and_survive_a_clock_that_was_set_back() {
     let server = server_with(&logs).await;
     for limit in 1..=6 {
         let messages = read_all(&server, FILTER, json!({"limit": limit})).await;
-        assert_eq!(messages.concat(), "abcdef", "limit {limit}");
+        assert_eq!(messages.concat(), "adbcef", "limit {limit}");
     }
     let range = json!({"startTime": 3, "endTime": 5, "filterPattern": "-c"});
-    assert_eq!(read_all(&server, FILTER, range).await.concat(), "bde");
+    assert_eq!(read_all(&server, FILTER, range).await.concat(), "be");
+}
+
+#[tokio::test]
+async fn a_stream_is_read_to_its_end_and_back_again() {
+    let server =
+        server_with(&["1 stdout a\n5 stdout b\n5 stdout c\n5 stdout d\n9 stdout e\n".to_owned()])
+            .await;
+    let mut page = json!({});
+    let (forward, backward) = ("nextForwardToken", "nextBackwardToken");
+    for (token, expected) in [
+        ("", "de"),
+        (backward, "bc"),
+        (backward, "a"),
+        (backward, ""),
+        (forward, "ab"),
+        (forward, "cd"),
+        (forward, "e"),
+        (forward, ""),
+    ] {
+        let sent = page[token].clone();
+        page = server.ok("logs:GetLogEvents", json!({"logGroupName": "app", "logStreamName": "web/000", "limit": 2, "nextToken": sent})).await;
+        assert_eq!(
+            String::from_iter(
+                page["events"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .filter_map(|event| event["message"].as_str())
+            ),
+            expected
+        );
+        assert!(!expected.is_empty() || page[token] == sent);
+    }
+}
+
+#[tokio::test]
+async fn a_tail_is_read_from_compressed_blocks_up_to_where_the_host_takes_over() {
+    let lines =
+        Vec::from_iter((10_000..40_000).map(|number| format!("{number} stdout {number:86}\n")));
+    let server = server_with(&[lines.concat()]).await;
+    for (tail, since, end, expected) in [
+        (3, 0, u64::MAX, 39_997..40_000),
+        (12_000, 0, 2_500_000, 23_000..35_000),
+        (0, 34_990, 2_500_000, 34_990..35_000),
+    ] {
+        let wanted = crate::container_logs::Wanted {
+            task: roadstead_core::id::TaskId::new("0".repeat(32)),
+            container: "web".into(),
+            tail,
+            since,
+            end,
+            max_bytes: u64::MAX,
+            goes_on: None,
+        };
+        let (mut log, mut numbers) = (
+            server
+                .api
+                .services
+                .logs
+                .open(wanted)
+                .await
+                .unwrap()
+                .unwrap(),
+            Vec::<u32>::new(),
+        );
+        while let Some(line) = log.recv().await {
+            numbers.push(line.unwrap().message().trim().parse().unwrap());
+        }
+        assert!(numbers.into_iter().eq(expected), "{tail}");
+    }
+}
+
+#[tokio::test]
+async fn metric_filters_and_queries_that_cannot_work_are_rejected() {
+    let server = server_with(&[]).await;
+    for (field, value, reason) in [
+        ("metricValue", json!("$.ms"), "no field"),
+        ("metricNamespace", json!("AWS/ECS"), "Choose another"),
+        ("dimensions", json!({"a": "$a"}), "not both"),
+    ] {
+        let mut transformation = json!({"metricNamespace": "Shop", "metricName": "Errors", "metricValue": "1", "defaultValue": 0});
+        transformation[field] = value;
+        let filter = json!({"logGroupName": "app", "filterName": "a", "filterPattern": "[a]", "metricTransformations": [transformation]});
+        server.rejects("logs:PutMetricFilter", filter, reason).await;
+    }
+    server
+        .rejects(
+            "logs:StartQuery",
+            json!({"logGroupName": "app", "queryString": "pattern @message"}),
+            "command pattern is not",
+        )
+        .await;
+    server
+        .rejects(
+            "logs:StartQuery",
+            json!({"logGroupName": "app", "logGroupNames": ["other"], "queryString": "limit 1"}),
+            "exactly one",
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -99,7 +198,7 @@ async fn every_stream_of_a_large_group_is_listed_and_searched() {
 async fn input_that_cannot_be_applied_is_rejected() {
     let server = server_with(&[]).await;
     for (action, field, value) in [
-        (FILTER, "filterPattern", json!("ERROR %a.b%")),
+        (FILTER, "filterPattern", json!("ERROR %a(b%")),
         (FILTER, "nextToken", json!("rubbish")),
         (FILTER, "logGroupIdentifier", json!("other")),
         (DESCRIBE, "limit", json!(0)),

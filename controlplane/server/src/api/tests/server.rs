@@ -121,6 +121,10 @@ impl Server {
         input: Value,
     ) -> Result<Value, Fault> {
         let address = "127.0.0.1:1".parse().unwrap();
+        let origin = Origin {
+            address,
+            secure: false,
+        };
         let call = JsonCall {
             operation: table::find(action).unwrap(),
             input: json::parse(&input.to_string()).unwrap(),
@@ -129,12 +133,10 @@ impl Server {
                 caller,
                 dialect: Dialect::Aws,
                 empty_fields: None,
+                origin: Some(origin),
                 address: format!("ws://{address}"),
             },
-            origin: Origin {
-                address,
-                secure: false,
-            },
+            origin,
             via,
             seen: None,
         };

@@ -2,8 +2,8 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::state::task_definition::{
-    AdvancedParameters, ContainerCondition, ContainerDependency, Device, HostEntry,
-    LinuxParameters, MountPoint, RestartPolicy, Secret, Tmpfs, Ulimit, VolumeFrom,
+    AdvancedParameters, ContainerCondition, ContainerDependency, Device, Firelens, FirelensType,
+    HostEntry, LinuxParameters, MountPoint, RestartPolicy, Secret, Tmpfs, Ulimit, VolumeFrom,
 };
 use roadstead_proto::ecs;
 
@@ -37,6 +37,34 @@ pub(super) struct Members {
     pub(super) docker_security_options: Vec<String>,
     pub(super) disable_networking: Option<bool>,
     pub(super) resource_requirements: Vec<ecs::ResourceRequirement>,
+    pub(super) firelens_configuration: Option<ecs::FirelensConfiguration>,
+}
+
+pub(super) fn secret_from_proto(secret: ecs::Secret) -> Secret {
+    Secret {
+        name: secret.name.unwrap_or_default(),
+        value_from: secret.value_from.unwrap_or_default(),
+    }
+}
+
+pub(super) fn secret_to_proto(secret: Secret) -> ecs::Secret {
+    ecs::Secret {
+        name: Some(secret.name),
+        value_from: Some(secret.value_from),
+    }
+}
+
+fn firelens_from_proto(router: ecs::FirelensConfiguration) -> Result<Firelens, Rejection> {
+    let kind = [FirelensType::FluentBit, FirelensType::Fluentd]
+        .into_iter()
+        .find(|kind| kind.name().eq_ignore_ascii_case(router.r#type()));
+    let kind = kind.ok_or_else(|| {
+        Rejection::client("firelensConfiguration.type must be fluentbit or fluentd.")
+    })?;
+    Ok(Firelens {
+        kind,
+        options: router.options,
+    })
 }
 
 pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejection> {
@@ -71,10 +99,11 @@ pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejecti
             source_container: one.source_container.unwrap_or_default(),
             read_only: one.read_only,
         }),
-        secrets: each(members.secrets, |one| Secret {
-            name: one.name.unwrap_or_default(),
-            value_from: one.value_from.unwrap_or_default(),
-        }),
+        secrets: each(members.secrets, secret_from_proto),
+        firelens: members
+            .firelens_configuration
+            .map(firelens_from_proto)
+            .transpose()?,
         environment_files: files.collect::<Result<_, _>>()?,
         repository_credentials: credentials.and_then(|one| given(one.credentials_parameter)),
         depends_on: depends_on.collect::<Result<_, _>>()?,
@@ -180,9 +209,10 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
             source_container: Some(one.source_container),
             read_only: one.read_only,
         }),
-        secrets: each(advanced.secrets, |one| ecs::Secret {
-            name: Some(one.name),
-            value_from: Some(one.value_from),
+        secrets: each(advanced.secrets, secret_to_proto),
+        firelens_configuration: advanced.firelens.map(|router| ecs::FirelensConfiguration {
+            r#type: Some(router.kind.name().to_owned()),
+            options: router.options,
         }),
         environment_files: each(advanced.environment_files, |arn| ecs::EnvironmentFile {
             value: Some(arn),

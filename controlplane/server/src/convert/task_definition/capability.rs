@@ -70,6 +70,7 @@ fn log_apis(log: &LogConfiguration) -> Vec<u8> {
     let with = |option, minor| log.options.contains_key(option).then_some(minor);
     match log.driver {
         LogDriver::JsonFile => vec![18],
+        LogDriver::Firelens => vec![19],
         LogDriver::Awslogs => [Some(19), with("mode", 28), with("awslogs-create-group", 29)]
             .into_iter()
             .flatten()

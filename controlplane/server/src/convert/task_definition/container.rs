@@ -7,10 +7,11 @@ use roadstead_core::state::task_definition::{
     AppProtocol, ContainerDefinition, ContainerHealthCheck, LogConfiguration, LogDriver,
     NetworkMode, PortMapping,
 };
+use roadstead_logs::multiline;
 use roadstead_proto::ecs;
 
 use super::advanced::{self, Members};
-use super::{given, unsupported};
+use super::given;
 use crate::convert::count;
 use crate::convert::number::{port, unsigned};
 
@@ -59,6 +60,7 @@ pub(super) fn from_proto(
         docker_security_options,
         disable_networking,
         resource_requirements,
+        firelens_configuration,
     } = container;
     let advanced = advanced::from_proto(Members {
         mount_points,
@@ -84,6 +86,7 @@ pub(super) fn from_proto(
         docker_security_options,
         disable_networking,
         resource_requirements,
+        firelens_configuration,
     })?;
     let mappings: Result<Vec<_>, Rejection> = port_mappings
         .into_iter()
@@ -186,12 +189,14 @@ fn log_from_proto(log: ecs::LogConfiguration) -> Result<LogConfiguration, Reject
         options,
         secret_options,
     } = log;
-    if !secret_options.is_empty() {
-        return Err(unsupported("logConfiguration.secretOptions"));
-    }
+    let secret_options = secret_options
+        .into_iter()
+        .map(advanced::secret_from_proto)
+        .collect();
     let driver = match log_driver.as_deref().unwrap_or_default() {
         "awslogs" => LogDriver::Awslogs,
         "json-file" => LogDriver::JsonFile,
+        "awsfirelens" => LogDriver::Firelens,
         "" => {
             return Err(Rejection::client(
                 "logConfiguration.logDriver should not be null or empty.",
@@ -199,11 +204,24 @@ fn log_from_proto(log: ecs::LogConfiguration) -> Result<LogConfiguration, Reject
         }
         other => {
             return Err(Rejection::client(format!(
-                "Log driver '{other}' is not supported; use awslogs or json-file."
+                "Log driver '{other}' is not supported; use awslogs, json-file or awsfirelens."
             )));
         }
     };
-    Ok(LogConfiguration { driver, options })
+    if driver == LogDriver::Awslogs
+        && let Some(expression) = multiline::expression(&options)
+    {
+        multiline::check(&expression).map_err(|error| {
+            Rejection::client(format!(
+                "Invalid awslogs-multiline-pattern or awslogs-datetime-format: {error}."
+            ))
+        })?;
+    }
+    Ok(LogConfiguration {
+        driver,
+        options,
+        secret_options,
+    })
 }
 
 /// Describes one container as it was registered, with those defaults alone that clients expect to be added.
@@ -236,7 +254,12 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
     let log = |log: &LogConfiguration| ecs::LogConfiguration {
         log_driver: Some(log.driver.name().to_owned()),
         options: log.options.clone(),
-        secret_options: Vec::new(),
+        secret_options: log
+            .secret_options
+            .iter()
+            .cloned()
+            .map(advanced::secret_to_proto)
+            .collect(),
     };
     let Members {
         mount_points,
@@ -262,6 +285,7 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         docker_security_options,
         disable_networking,
         resource_requirements,
+        firelens_configuration,
     } = advanced::to_proto(&container.advanced);
     ecs::ContainerDefinition {
         name: Some(container.name.clone()),
@@ -304,5 +328,6 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         docker_security_options,
         disable_networking,
         resource_requirements,
+        firelens_configuration,
     }
 }

@@ -84,6 +84,7 @@ impl Tab {
         };
         let context = RequestContext {
             empty_fields: None,
+            origin: Some(self.from),
             caller,
             dialect: operation.service.map_or(Dialect::Native, |_| Dialect::Aws),
             address: self.address.clone(),

@@ -1,40 +1,36 @@
-//! Follows and searches the logs of a service or a task, on their hosts and in what the servers keep of tasks that are gone.
+//! Follows the logs of a service or a task, and searches stored logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roadstead_console::search::{Line, Search};
-use roadstead_core::Rejection;
 use roadstead_core::id::TaskId;
 use roadstead_core::state::task::{LastStatus, Task};
-use roadstead_proto::console::TaskLogsRequest;
+use roadstead_logs::LogStream;
 use roadstead_proto::console::console_client::ConsoleClient;
-use roadstead_store::LogStream;
+use roadstead_proto::console::{SearchLogsRequest, TaskLogsRequest};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::{Code, Status};
 
 use super::asked::{Asked, Outcome};
+use crate::api::roadstead::log_search;
 use crate::convert::name;
 use crate::error::Refusal;
 
 /// Of running tasks first, then the newest.
 const MOST_FOLLOWED: usize = 50;
-const MOST_SEARCHED: usize = 1000;
-/// The search ends after the log that brings so many.
-const ENOUGH_MATCHES: usize = 200;
-const LONGEST_TEXT: usize = 1024;
+const MAX_MATCHES: u32 = 200;
+/// A page shows no more of a line that it follows.
+const MAX_LINE_BYTES: usize = 4096;
 const LONGEST_TAIL: i32 = 1000;
 /// A browser takes whatever it is sent, so a loud container has to wait here.
 const LINES_AT_ONCE: usize = 500;
 const BETWEEN_LINES: Duration = Duration::from_millis(100);
 /// Between looks for new tasks, and between tries to read a log.
 const PAUSE: Duration = Duration::from_secs(2);
-/// A log that is searched sends its next line within this.
-const SILENCE: Duration = Duration::from_secs(15);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -43,9 +39,24 @@ struct Wanted {
     /// A service or a task.
     name: String,
     tail: i32,
-    text: String,
+}
+
+#[derive(Serialize)]
+struct Line {
     /// Seconds since the epoch.
-    since: Option<f64>,
+    at: f64,
+    text: String,
+}
+
+impl Line {
+    fn new(at: f64, text: &str) -> Self {
+        let text = text.trim_end_matches(['\r', '\n']);
+        let (shown, rest) = text.split_at(text.floor_char_boundary(MAX_LINE_BYTES));
+        Self {
+            at,
+            text: [shown, if rest.is_empty() { "" } else { "\u{2026}" }].concat(),
+        }
+    }
 }
 
 /// A line of a log, or why none comes.
@@ -143,43 +154,25 @@ async fn read_on(
     }
 }
 
-/// Searches one log after the other, and answers for each.
+/// Sends the newest matches in the groups that the user may read.
 pub(super) async fn search(asked: &Asked) -> Outcome {
-    let wanted: Wanted = asked.read()?;
-    if !(1..=LONGEST_TEXT).contains(&wanted.text.len()) {
-        return Err(Rejection::invalid(format!(
-            "The text to search for must have 1 to {LONGEST_TEXT} bytes."
-        ))
-        .into());
-    }
-    let (streams, all) = readable(asked, &wanted).await?;
-    let (mut client, mut sent) = (asked.tab.monitor.client().await?, 0);
-    for stream in streams.iter().take(MOST_SEARCHED) {
-        let mut search = Search::new(&wanted.text);
-        let read = async {
-            let mut lines = client
-                .task_logs(TaskLogsRequest {
-                    since: wanted.since,
-                    ..request(stream)
-                })
-                .await?
-                .into_inner();
-            let silent = |_| Status::unavailable("its host has stopped answering");
-            while let Some(line) = timeout(SILENCE, lines.message()).await.map_err(silent)?? {
-                search.read(line.timestamp(), line.message());
-            }
-            Ok::<_, Status>(())
-        };
-        let trouble = read.await.err().map(|status| status.message().to_owned());
-        let found = json!({
-            "logs": all, "task": stream.task, "container": stream.container,
-            "matches": search.matches, "count": search.count, "trouble": trouble,
-        });
-        asked.answer(found).await?;
-        sent += search.matches.len();
-        if sent >= ENOUGH_MATCHES {
-            break;
+    let request = SearchLogsRequest {
+        limit: Some(MAX_MATCHES),
+        ..asked.read()?
+    };
+    let allowed = parking_lot::Mutex::new(BTreeSet::new());
+    let may_read = |log: &LogStream| {
+        if !allowed.lock().contains(&log.group) {
+            asked
+                .tab
+                .require("logs:FilterLogEvents", &json!({"logGroupName": log.group}))?;
+            allowed.lock().insert(log.group.clone());
         }
+        Ok(())
+    };
+    let mut responses = log_search::start(asked.api(), request, &may_read).await?;
+    while let Some(response) = responses.recv().await {
+        asked.answer(response?).await?;
     }
     Ok(())
 }

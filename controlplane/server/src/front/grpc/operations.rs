@@ -97,8 +97,13 @@ impl Call<'_> {
         let incoming = timeout(READ_TIMEOUT, self.receive(messages)).await;
         let incoming =
             incoming.map_err(|_| Status::deadline_exceeded("the request does not come"))??;
-        let context =
-            RequestContext::native(self.user.clone(), forward::peer(&self.caller, &metadata));
+        let context = RequestContext {
+            origin: remote_address(&connection).map(|address| Origin {
+                address,
+                secure: true,
+            }),
+            ..RequestContext::native(self.user.clone(), forward::peer(&self.caller, &metadata))
+        };
         let entry = self.authorize(
             &context.caller,
             remote_address(&connection),

@@ -15,7 +15,7 @@ use roadstead_proto::raft::{
 use tonic::{Request, Response, Status};
 
 use crate::access::caller;
-use crate::container_logs::{self, ContainerLogs};
+use crate::container_logs::ContainerLogs;
 use crate::raft::Node;
 use crate::sealing;
 
@@ -116,7 +116,7 @@ impl Raft for RaftService {
             container,
             from,
         } = request.into_inner();
-        let part = self.logs.read_here(task_id, container, from).await?;
+        let part = self.logs.read_here(&task_id, &container, from).await?;
         let part = part.unwrap_or_default();
         Ok(Response::new(ReadLogResponse {
             begin: part.begin,
@@ -129,10 +129,15 @@ impl Raft for RaftService {
         request: Request<ListLogsRequest>,
     ) -> Result<Response<ListLogsResponse>, Status> {
         let ListLogsRequest { cluster, name } = request.into_inner();
-        let streams = self.logs.list_here(cluster, name).await?.into_iter();
-        Ok(Response::new(ListLogsResponse {
-            streams: streams.map(container_logs::to_proto_dated).collect(),
-        }))
+        let streams = self.logs.streams_here(cluster, name).await?;
+        Ok(Response::new(ListLogsResponse { streams }))
+    }
+
+    async fn inspect_logs(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
+        self.logs
+            .inspect(request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn read_index(

@@ -64,14 +64,12 @@ impl Request {
             .execution_role_arn
             .as_ref()
             .or(definition.execution_role_arn.as_ref())?;
-        let references = BTreeSet::from_iter(definition.containers.iter().flat_map(|container| {
-            let secrets = container
-                .advanced
-                .secrets
+        let references = BTreeSet::from_iter(
+            definition
+                .containers
                 .iter()
-                .map(|secret| secret.value_from.clone());
-            secrets.chain(container.advanced.repository_credentials.clone())
-        }));
+                .flat_map(|container| container.secret_references().map(str::to_owned)),
+        );
         (state.is_aws_role(role) && !references.is_empty()).then(|| Self {
             task: Arc::clone(task),
             role: role.clone(),

@@ -1,28 +1,22 @@
 //! Log streams that clients create, and the events that they put into them.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-
+use roadstead_core::Rejection;
 use roadstead_core::document::monitoring::LogStream;
-use roadstead_core::{ClusterState, Rejection};
-use roadstead_proto::container_log::Line;
-use roadstead_store::LogStream as StoredStream;
-use roadstead_store::blobs::sha256;
+use roadstead_logs::multiline::MAX_EVENT_BYTES;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tonic::Status;
 
-use super::{Nothing, event};
+use super::stream::{self, not_found};
+use super::{Nothing, group};
 use crate::api::Api;
 use crate::clock;
+use crate::container_logs::stream::declared;
 use crate::error::{Refusal, fault};
 use crate::store::document;
 
 const MAX_EVENTS: usize = 10_000;
 const MAX_BATCH_BYTES: usize = 1 << 20;
-/// The log store reads this much at a time.
-const MAX_LINE_BYTES: usize = 256 << 10;
 const HOUR_MS: i64 = 3_600_000;
-const MAX_ATTEMPTS: usize = 5;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -39,7 +33,7 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
         )
         .into());
     }
-    let group = event::group(&*api.read().await?, request.log_group_name, None)?;
+    let group = group(&*api.read().await?, request.log_group_name, None)?;
     document::change(
         api,
         &LogStream::key(&group, name),
@@ -50,7 +44,6 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
             )),
             None => Ok(Some(LogStream {
                 created_at: clock::now(),
-                next_offset: 0,
             })),
         },
     )
@@ -60,8 +53,12 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
 
 pub(super) async fn delete(api: &Api, request: LogStreamRequest) -> Result<Nothing, Refusal> {
     let (state, name) = (api.read().await?, &request.log_stream_name);
-    let group = event::group(&state, request.log_group_name, None)?;
-    if belongs_to_container(api, &state, &group, name).await? {
+    let group = group(&state, request.log_group_name, None)?;
+    if declared(&state, &group, name).is_none()
+        && stream::all(api, &state, &group, name)
+            .await?
+            .contains_key(name)
+    {
         return Err(Rejection::invalid("A container's log stream cannot be deleted by itself. Delete its log group, or set a retention period.").into());
     }
     document::change::<LogStream>(
@@ -74,43 +71,6 @@ pub(super) async fn delete(api: &Api, request: LogStreamRequest) -> Result<Nothi
     )
     .await?;
     Ok(Nothing {})
-}
-
-fn not_found() -> Refusal {
-    fault(
-        "ResourceNotFoundException",
-        "The specified log stream does not exist.",
-    )
-}
-
-async fn belongs_to_container(
-    api: &Api,
-    state: &ClusterState,
-    group: &str,
-    name: &str,
-) -> Result<bool, Refusal> {
-    let streams = event::streams(api, state, group, |stream| stream == name).await?;
-    Ok(streams.iter().any(|stream| !stream.cluster.is_empty()))
-}
-
-/// Returns where a declared stream's events are stored, if it has any. A stream that is created again gets a new place.
-pub(super) fn with_events(
-    state: &ClusterState,
-    group: &str,
-    name: &str,
-) -> Result<Option<StoredStream>, Rejection> {
-    let key = LogStream::key(group, name);
-    let declared =
-        document::find::<LogStream>(state, &key)?.filter(|stream| stream.next_offset > 0);
-    Ok(declared.map(|stream| StoredStream {
-        cluster: String::new(),
-        group: group.to_owned(),
-        name: name.to_owned(),
-        service: None,
-        family: String::new(),
-        task: sha256(key.as_bytes()),
-        container: stream.created_at.0.to_string(),
-    }))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -134,43 +94,13 @@ struct InputEvent {
 pub(super) async fn put_events(api: &Api, request: PutLogEventsRequest) -> Result<Value, Refusal> {
     let lines = encode(request.log_events, clock::now().0)?;
     let (state, name) = (api.read().await?, &request.log_stream_name);
-    let group = event::group(&state, request.log_group_name, None)?;
-    if with_events(&state, &group, name)?.is_none()
-        && belongs_to_container(api, &state, &group, name).await?
-    {
-        return Err(
-            Rejection::invalid("A container writes to this log stream. Use another name.").into(),
-        );
-    }
-    for _ in 0..MAX_ATTEMPTS {
-        let offset = AtomicU64::new(0);
-        let state = document::change(
-            api,
-            &LogStream::key(&group, name),
-            |_, stream: Option<LogStream>| {
-                let stream = stream.ok_or_else(not_found)?;
-                offset.store(stream.next_offset, Relaxed);
-                Ok(Some(LogStream {
-                    next_offset: stream.next_offset + lines.len() as u64,
-                    ..stream
-                }))
-            },
-        )
+    let group = group(&state, request.log_group_name, None)?;
+    api.services
+        .logs
+        .put(declared(&state, &group, name).ok_or_else(not_found)?, lines)
         .await?;
-        let (stream, offset) = (
-            with_events(&state, &group, name)?.ok_or_else(not_found)?,
-            offset.into_inner(),
-        );
-        if api
-            .services
-            .logs
-            .put(&stream, offset, lines.clone())
-            .await?
-        {
-            return Ok(json!({"nextSequenceToken": offset.to_string()}));
-        }
-    }
-    Err(Status::unavailable("The events were not stored. Too many clients write to this stream at once, or log_storage is too small.").into())
+    // Older clients expect a token, and send it back.
+    Ok(json!({"nextSequenceToken": clock::now().0.to_string()}))
 }
 
 fn encode(events: Vec<InputEvent>, now: i64) -> Result<Vec<u8>, Rejection> {
@@ -197,13 +127,12 @@ fn encode(events: Vec<InputEvent>, now: i64) -> Result<Vec<u8>, Rejection> {
                 "The timestamp {timestamp} must be in milliseconds, at most 14 days old and at most 2 hours ahead."
             )));
         }
-        let line = Line::encode_event(timestamp, message);
-        if line.len() > MAX_LINE_BYTES {
+        if message.len() > MAX_EVENT_BYTES {
             return Err(Rejection::invalid(format!(
-                "A log event can have up to {MAX_LINE_BYTES} bytes when it is written as JSON."
+                "A log event can have up to {MAX_EVENT_BYTES} bytes."
             )));
         }
-        lines.extend_from_slice(line.as_bytes());
+        roadstead_logs::encode_event(timestamp, &message, &mut lines);
     }
     Ok(lines)
 }

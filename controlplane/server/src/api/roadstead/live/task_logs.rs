@@ -1,17 +1,16 @@
-//! Where a container's log is read: on its host while that answers, else from what the servers keep.
+//! Streams one container's log: its recent lines from its host, and the rest from the servers.
 
 use std::sync::Arc;
 
-use futures_util::{TryStreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use roadstead_core::id::TaskId;
 use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};
+use roadstead_logs::LogStream;
 use roadstead_proto::agent::OpenLogs;
 use roadstead_proto::console::{LogChunk, TaskLogsRequest};
 use roadstead_proto::rpc::Messages;
-use roadstead_store::LogStream;
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_stream::{Stream, StreamExt as _};
 use tonic::Status;
 
 use crate::api::Api;
@@ -20,6 +19,9 @@ use crate::container_logs::{Lines, Wanted};
 use crate::convert::{self, name};
 use crate::error::Refusal;
 
+/// Without a tail or a start time, a follower gets about as much history as a host stores.
+const FOLLOWED_BYTES: u64 = 20 << 20;
+
 /// Opens the log that a request means.
 pub(super) async fn open(
     api: &Api,
@@ -27,27 +29,24 @@ pub(super) async fn open(
 ) -> Result<Messages<LogChunk>, Status> {
     let reign = &api.services.reigns.current()?;
     let state = &*api.read().await?;
-    let tail = request.tail.and_then(|tail| u32::try_from(tail).ok());
-    let tail = tail.unwrap_or(0);
-    let since = since(&request);
     let (cluster, named) = (request.cluster.as_deref(), request.task.as_deref());
     let task = match task::find(state, cluster, named) {
         Ok(task) => task,
         Err(unknown) => {
-            let kept = forgotten(api, state, &request, tail).await?;
+            let kept = forgotten(api, state, &request).await?;
             let kept = kept.ok_or_else(|| Refusal::from(unknown))?;
-            return Ok(Box::pin(begun(None, kept)));
+            return Ok(Box::pin(joined(None, kept)));
         }
     };
-    let container = container_of(state, task, request.container).map_err(Refusal::from)?;
+    let container = container_of(state, task, request.container.clone()).map_err(Refusal::from)?;
     let follow = request.follow.unwrap_or(false);
+    let wanted = wanted(&request, task.id.clone(), container.clone());
     let open = OpenLogs {
-        request_id: String::new(),
         task_id: task.id.to_string(),
-        container: container.clone(),
+        container,
         follow,
-        tail,
-        since,
+        tail: wanted.tail,
+        since: wanted.since,
         ..OpenLogs::default()
     };
     let asked = api
@@ -56,30 +55,43 @@ pub(super) async fn open(
         .open(reign, &task.container_instance, open)
         .await;
     let logs = Arc::clone(&api.services.logs);
-    let (id, is_stopped) = (task.id.clone(), task.stopped());
-    let kept = async move |away: Status| {
-        let wanted = Wanted {
-            task: id,
-            container,
-            tail,
-            since,
-            goes_on: (follow && !is_stopped).then(|| away.clone()),
-        };
-        let kept = logs.open(wanted).await?;
-        Ok::<_, Status>(begun(None, kept.ok_or(away)?))
-    };
-    let mut lines = match asked {
-        Ok(lines) => lines,
-        Err(away) => return Ok(Box::pin(kept(away).await?)),
-    };
-    // A host may have forgotten the task by now, or be gone before anybody has noticed.
+    let (is_stopped, is_disconnected) = (task.stopped(), asked.is_err());
     let answered = async move {
-        match lines.recv().await {
-            Some(Err(away)) => kept(away).await,
-            first => Ok(begun(first, lines)),
-        }
+        let away = match asked {
+            Err(away) => away,
+            Ok(mut host) => match host.hello.await {
+                Ok(hello) if hello.error.is_empty() => {
+                    let has_history = hello.history_end > 0 && wanted.max_bytes == u64::MAX;
+                    let history = Wanted {
+                        end: hello.history_end,
+                        tail: hello.history_lines,
+                        ..wanted
+                    };
+                    return Ok(joined(
+                        if has_history {
+                            logs.open(history).await?
+                        } else {
+                            None
+                        },
+                        host.lines,
+                    ));
+                }
+                // The host has forgotten the task, or is gone before anybody has noticed.
+                Ok(_) | Err(_) => host
+                    .lines
+                    .recv()
+                    .await
+                    .and_then(Result::err)
+                    .unwrap_or_else(|| Status::unavailable("the agent did not send the log")),
+            },
+        };
+        let goes_on = (follow && !is_stopped).then(|| away.clone());
+        Ok::<_, Status>(joined(
+            None,
+            logs.open(Wanted { goes_on, ..wanted }).await?.ok_or(away)?,
+        ))
     };
-    Ok(if is_stopped {
+    Ok(if is_stopped || is_disconnected {
         Box::pin(answered.await?)
     } else {
         // Its first line may be long in coming.
@@ -92,7 +104,6 @@ async fn forgotten(
     api: &Api,
     state: &ClusterState,
     request: &TaskLogsRequest,
-    tail: u32,
 ) -> Result<Option<Lines>, Status> {
     let cluster = name::cluster(request.cluster.as_deref());
     let task = name::task(request.task.as_deref()).map_err(Refusal::from)?;
@@ -108,14 +119,28 @@ async fn forgotten(
             None => return Ok(None),
         },
     };
-    let wanted = Wanted {
+    api.services
+        .logs
+        .open(wanted(request, task, container))
+        .await
+}
+
+fn wanted(request: &TaskLogsRequest, task: TaskId, container: String) -> Wanted {
+    let (tail, since) = (request.tail().try_into().unwrap_or(0), since(request));
+    let max_bytes = if request.follow() && tail == 0 && since == 0 {
+        FOLLOWED_BYTES
+    } else {
+        u64::MAX
+    };
+    Wanted {
         task,
         container,
         tail,
-        since: since(request),
+        since,
+        end: u64::MAX,
+        max_bytes,
         goes_on: None,
-    };
-    api.services.logs.open(wanted).await
+    }
 }
 
 /// Returns whether more may come of a log, as the status of its container; `None` when the task is forgotten.
@@ -139,8 +164,8 @@ fn since(request: &TaskLogsRequest) -> i64 {
 
 type Line = Result<LogChunk, Status>;
 
-fn begun(first: Option<Line>, rest: Lines) -> impl Stream<Item = Line> + Send {
-    tokio_stream::iter(first).chain(ReceiverStream::new(rest))
+fn joined(history: Option<Lines>, rest: Lines) -> impl Stream<Item = Line> + Send {
+    stream::iter(history.into_iter().chain([rest])).flat_map(ReceiverStream::new)
 }
 
 pub(in crate::api) fn container_of(

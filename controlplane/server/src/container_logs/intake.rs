@@ -1,0 +1,201 @@
+//! Stores new lines on this server and on one other. One copy is enough to acknowledge them.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use roadstead_logs::{LogStore, LogStream, Part};
+use roadstead_proto::agent::{KeepLogsRequest, KeepLogsResponse};
+use roadstead_proto::raft::{CopyLogsRequest, LogCopy};
+use tokio::sync::{Mutex, Semaphore};
+use tonic::Status;
+
+use super::ContainerLogs;
+use super::stream::{from_proto, stream_of, to_proto};
+use crate::{clock, disk, id};
+
+const MAX_REQUEST_BYTES: usize = 4 << 20;
+/// Further agents try again.
+const MAX_REQUESTS: usize = 32;
+const MAX_WRITERS: usize = 10_000;
+
+#[derive(Debug)]
+pub(super) struct Intake {
+    requests: Semaphore,
+    /// Each server process has its own log in a declared stream, so writers need no agreement on offsets. This has the log's name
+    /// and its next offset.
+    writers: Mutex<BTreeMap<String, (String, u64)>>,
+}
+
+impl Intake {
+    pub(super) fn new() -> Self {
+        Self {
+            requests: Semaphore::new(MAX_REQUESTS),
+            writers: Mutex::default(),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Replica {
+    /// It counts the lines for metrics.
+    First,
+    Second,
+}
+
+impl ContainerLogs {
+    /// Stores an agent's lines. Parts that belong to none of its tasks are skipped: the task may be forgotten.
+    pub(crate) async fn take(&self, request: KeepLogsRequest) -> Result<KeepLogsResponse, Status> {
+        if request
+            .parts
+            .iter()
+            .map(|part| part.lines.len())
+            .sum::<usize>()
+            > MAX_REQUEST_BYTES
+        {
+            return Err(Status::invalid_argument(format!(
+                "at most {} MiB of logs at once",
+                MAX_REQUEST_BYTES >> 20
+            )));
+        }
+        let _turn = self.intake.requests.try_acquire().map_err(|_| {
+            Status::resource_exhausted("too many agents are sending logs; try again")
+        })?;
+        let (instance, state) = (request.container_instance_id, self.node.newest());
+        let copies = Vec::from_iter(request.parts.into_iter().filter_map(|part| {
+            Some(LogCopy {
+                stream: Some(to_proto(stream_of(&state, &instance, &part)?)),
+                begin: part.begin,
+                lines: part.lines,
+            })
+        }));
+        if !copies.is_empty() {
+            self.keep_twice(copies, &instance).await?;
+        }
+        self.hosts
+            .heard(instance, request.flushed, request.forwarding_problems);
+        Ok(KeepLogsResponse {
+            forwarding: self.forwarding_targets(&state).await,
+        })
+    }
+
+    /// Appends lines to a declared stream.
+    pub(crate) async fn put(&self, stream: LogStream, lines: Vec<u8>) -> Result<(), Status> {
+        if self.config.log_storage == 0 {
+            return Err(Status::unavailable(
+                "The events were not stored, because this server's log_storage is 0.",
+            ));
+        }
+        // The lock keeps a later batch from overtaking this one.
+        let mut writers = self.intake.writers.lock().await;
+        if writers.len() > MAX_WRITERS {
+            writers.clear();
+        }
+        let (container, next) = writers
+            .entry(stream.task.clone())
+            .or_insert_with(|| (id::hex32(), 0));
+        let (begin, source) = (*next, stream.task.clone());
+        *next += lines.len() as u64;
+        self.keep_twice(
+            vec![LogCopy {
+                stream: Some(to_proto(LogStream {
+                    container: container.clone(),
+                    ..stream
+                })),
+                begin,
+                lines,
+            }],
+            &source,
+        )
+        .await
+    }
+
+    async fn keep_twice(&self, copies: Vec<LogCopy>, source: &str) -> Result<(), Status> {
+        let mut others = self.others();
+        // Always the same server for one source, so that its copy has no gaps.
+        let first = source.bytes().map(usize::from).sum::<usize>() % others.len().max(1);
+        others.rotate_left(first);
+        others.retain(|member| !self.peers.is_silent(member));
+        let request = CopyLogsRequest {
+            copies: if others.is_empty() {
+                Vec::new()
+            } else {
+                copies.clone()
+            },
+        };
+        let copy = async {
+            for member in others {
+                let request = request.clone();
+                if self
+                    .call(&member, |mut client| async move {
+                        client.copy_logs(request).await
+                    })
+                    .await
+                    .is_ok()
+                {
+                    return true;
+                }
+            }
+            false
+        };
+        let (stored, is_copied) = tokio::join!(self.append(copies, Replica::First), Box::pin(copy));
+        if is_copied { Ok(()) } else { stored }
+    }
+
+    /// Stores the second copy of lines that another server has received.
+    pub(crate) async fn keep(&self, copies: Vec<LogCopy>) -> Result<(), Status> {
+        self.append(copies, Replica::Second).await
+    }
+
+    async fn append(&self, copies: Vec<LogCopy>, replica: Replica) -> Result<(), Status> {
+        let (config, filters, state) = (
+            Arc::clone(&self.config),
+            Arc::clone(&self.filters),
+            self.node.newest(),
+        );
+        let (now, compresses) = (clock::now().0, !self.has_old_server());
+        let stored = self.with_store(&self.writers, move |store| {
+            check_disk(store, &config.data_dir, now)?;
+            let append = |LogCopy {
+                              stream,
+                              begin,
+                              lines,
+                          }| {
+                let (stream, part) = (
+                    from_proto(stream.unwrap_or_default()),
+                    Part { begin, lines },
+                );
+                let new = store.append(&stream, &part, now)?;
+                if replica == Replica::First {
+                    store.count_dropped(&stream.group, new, now);
+                    filters.count(&state, &stream, new);
+                }
+                if compresses {
+                    // The upkeep retries this, and reports a failure.
+                    drop(store.compress(Some(&stream.key()), now));
+                }
+                Ok(())
+            };
+            // One log that cannot be written must not hold up the others.
+            let results: Vec<io::Result<()>> = copies.into_iter().map(append).collect();
+            store.make_room(u64::MAX, now);
+            results.into_iter().collect()
+        });
+        let stored = stored.await;
+        self.note("store logs", &stored);
+        stored
+    }
+}
+
+fn check_disk(store: &LogStore, directory: &Path, now: i64) -> io::Result<()> {
+    // If something else fills the disk, deleting the logs would not help.
+    if !disk::has_room_for_logs(directory, 0) && disk::has_room_for_logs(directory, store.size()) {
+        store.make_room(store.size() - store.size().div_ceil(20), now);
+    }
+    if disk::has_room_for_logs(directory, 0) {
+        Ok(())
+    } else {
+        Err(io::Error::other("its disk is nearly full"))
+    }
+}
