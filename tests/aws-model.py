@@ -32,6 +32,9 @@ SERVICES = {
     "codedeploy": "codedeploy",
     "wafv2": "wafv2",
     "kms": "kms",
+    "sns": "sns",
+    "events": "events",
+    "scheduler": "scheduler",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")

@@ -40,6 +40,7 @@ pub(crate) mod logs;
 mod metrics;
 mod name;
 mod network;
+mod notify;
 mod operator;
 pub(crate) mod parameter;
 mod placement;
@@ -200,6 +201,9 @@ Examples:
     /// Forward container logs by OTLP or syslog.
     #[command(subcommand)]
     LogDestination(log_destination::Command),
+    /// Send problems to Slack, mail, PagerDuty or a webhook.
+    #[command(subcommand)]
+    Notify(notify::Command),
     /// Manage volumes that outlive their tasks.
     #[command(subcommand)]
     Volume(volume::Command),
@@ -377,6 +381,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::LogDestination(command) => {
             Box::pin(log_destination::run(command, connection)).await
         }
+        Command::Notify(command) => Box::pin(notify::run(command, connection)).await,
         Command::LogGroup(command) => Box::pin(log_group::run(command, connection)).await,
         Command::Volume(command) => Box::pin(volume::run(command, connection)).await,
         Command::Secret(command) => Box::pin(secret::run(command, connection)).await,

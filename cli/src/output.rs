@@ -18,6 +18,7 @@ pub(crate) mod grid;
 pub(crate) mod instance;
 pub(crate) mod log_group;
 pub(crate) mod network;
+pub(crate) mod notify;
 pub(crate) mod people;
 pub(crate) mod placement;
 pub(crate) mod progress;

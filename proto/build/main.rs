@@ -27,6 +27,7 @@ const FILES: &[&str] = &[
     "v1/lb.proto",
     "v1/raft.proto",
     "v1/logs.proto",
+    "v1/notify.proto",
     "v1/metrics.proto",
     "v1/metric_copies.proto",
     "v1/blob_copies.proto",
@@ -95,7 +96,9 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 23] = [
+const SECRET: [&str; 25] = [
+    "roadstead.console.v1.PutChannelRequest",
+    "roadstead.console.v1.PutChannelResponse",
     "roadstead.console.v1.PutLogDestinationRequest",
     "roadstead.agent.v1.ForwardingTarget",
     "roadstead.elb.v1.AuthenticateOidcActionConfig",

@@ -30,6 +30,8 @@ shows_only! {
     crate::console::PutLoginProviderRequest { issuer }
     crate::console::PutBackupScheduleRequest { destination }
     crate::console::BackupPart { name }
+    crate::console::PutChannelRequest { name }
+    crate::console::PutChannelResponse { channel }
     crate::console::PutLogDestinationRequest { name }
     crate::agent::ForwardingTarget { name }
     crate::iam::AccessKey { access_key_id, user_name }

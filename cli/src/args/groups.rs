@@ -59,6 +59,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
             "scaling",
             "schedule",
             "daemon",
+            "notify",
             "alarm",
             "metrics",
             "log-group",

@@ -110,6 +110,11 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
         }
     }
     let found = find(connection, &logs).await?;
+    if (logs.names.len() > 1 || logs.project.is_some()) && !found.covers_all_names() {
+        return Err(Error::Unfit(
+            "this server reads only one name at a time; upgrade it with `ctl upgrade`".to_owned(),
+        ));
+    }
     if found.log_streams.is_empty() {
         return Err(logs.not_found());
     }

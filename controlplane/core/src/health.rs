@@ -5,6 +5,7 @@
 
 mod control_plane;
 mod instance;
+mod jobs;
 mod service;
 mod task;
 
@@ -18,10 +19,12 @@ use serde::Serialize;
 pub use instance::without_room;
 pub use service::running_tasks;
 
+pub(crate) use jobs::BACKUPS;
+pub(crate) use task::has_failed_job;
 pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
-const RECENT: Duration = Duration::from_mins(10);
+pub(crate) const RECENT: Duration = Duration::from_mins(10);
 
 /// How something fares, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -49,6 +52,8 @@ pub enum Kind {
     LoadBalancer,
     Certificate,
     Alarm,
+    Schedule,
+    Backup,
     /// A part of it, such as the registry.
     ControlPlane,
 }
@@ -64,6 +69,8 @@ impl Kind {
             Self::LoadBalancer => "load balancer",
             Self::Certificate => "certificate",
             Self::Alarm => "alarm",
+            Self::Schedule => "schedule",
+            Self::Backup => "backup",
             Self::ControlPlane => "control plane",
         }
     }
@@ -120,7 +127,7 @@ impl Row {
         }
     }
 
-    fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         format!(
             "{:?}/{}/{}",
             self.kind,
@@ -149,12 +156,21 @@ pub struct Observed {
 }
 
 /// A member of the control plane.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Server {
     pub id: i64,
+    /// The name or address in its endpoint.
+    pub host: Option<String>,
     pub leads: bool,
     pub votes: bool,
+    pub disk_pressure: bool,
     pub trouble: Option<String>,
+}
+
+impl Server {
+    pub(crate) fn name(&self) -> String {
+        format!("server {}", self.id)
+    }
 }
 
 /// The requests of a service in the last minute.
@@ -170,10 +186,18 @@ pub struct Traffic {
 pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     let mut failures = BTreeMap::new();
     let mut rows = control_plane::rows(state, observed, now);
+    rows.extend(jobs::rows(state));
     for one in state.tasks.values() {
         let failed_at = task::failed_at(one);
         if one.service.is_none() {
-            if !one.stopped() || failed_at.is_some_and(|at| now.since(at) < RECENT) {
+            // Its schedule reports the failure of a scheduled task.
+            let is_scheduled = || {
+                one.schedule_id()
+                    .is_some_and(|id| state.schedules.contains_key(&id))
+            };
+            if !one.stopped()
+                || !is_scheduled() && failed_at.is_some_and(|at| now.since(at) < RECENT)
+            {
                 rows.push(task(state, one, now));
             }
         } else if let Some(at) = failed_at

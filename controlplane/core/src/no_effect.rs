@@ -1,17 +1,21 @@
 //! Lists the stored settings that have no effect here, for `ctl doctor`.
 
 use crate::ClusterState;
+use crate::alarm::Action;
 use crate::document::acme::{KEY_ALGORITHM, Order};
 use crate::document::capacity_provider::{CapacityProvider, ManagedScaling};
 use crate::document::code_deploy::DeploymentGroup;
+use crate::document::event_rule::{EventRule, EventSchedule, Target};
 use crate::document::host_group::HostGroup;
 use crate::document::monitoring::ExecLogging;
 use crate::document::repository::Repository;
 use crate::document::security_group::{Peer, SecurityGroup};
+use crate::document::sns::{Topic, topic_name};
 use crate::document::vpc::{Subnet, Vpc};
 use crate::document::waf::WebAcl;
 use crate::document::zone::Zone;
 use crate::document::{kms, readable};
+use crate::event_bus::Pattern;
 use crate::network::vpc::SubnetPlacement;
 use crate::state::document::DocumentKind;
 use crate::state::service::{Service, ServiceStatus};
@@ -43,6 +47,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
         .chain(document_settings(state))
         .chain(unused_keys(state))
         .chain(capacity_providers(state))
+        .chain(notifications(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }
@@ -92,6 +97,78 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
             "CloudWatch dashboards",
             "They are not displayed. Use the console or Grafana.",
             names(&[Kind::Dashboard]),
+        ),
+    ]
+}
+
+fn notifications(state: &ClusterState) -> [Note; 4] {
+    let (rules, topics) = (readable::<EventRule>(state), readable::<Topic>(state));
+    let is_heard = |arn: &str| {
+        topics
+            .iter()
+            .any(|topic| topic_name(arn) == Some(&topic.name) && !topic.subscriptions.is_empty())
+    };
+    let alarms = crate::document::alarm::rules(state).into_iter().flatten();
+    let unheard = alarms.filter(|alarm| alarm.actions.iter().any(|(_, action)| matches!(action, Action::Call(arn) if arn.starts_with("arn:") && !is_heard(arn))));
+    let foreign = rules.iter().filter(|rule| {
+        rule.pattern
+            .iter()
+            .flat_map(|text| Pattern::parse(text))
+            .any(|pattern| !pattern.can_match())
+    });
+    let has_inert_setting =
+        |target: &Target| target.retry_policy.is_some() || target.role_arn.is_some();
+    let retrying = rules
+        .iter()
+        .filter(|rule| rule.targets.iter().any(has_inert_setting))
+        .map(|rule| rule.name.clone());
+    let schedules = readable::<EventSchedule>(state)
+        .into_iter()
+        .map(|schedule| schedule.definition)
+        .filter(|schedule| has_inert_setting(&schedule.target));
+    let is_inert = |name: &String| {
+        [
+            "DeliveryPolicy",
+            "DisplayName",
+            "FeedbackRoleArn",
+            "SignatureVersion",
+            "TracingConfig",
+        ]
+        .iter()
+        .any(|end| name.ends_with(end))
+    };
+    let tuned = topics.iter().filter(|topic| {
+        topic
+            .attributes
+            .keys()
+            .chain(
+                topic
+                    .subscriptions
+                    .iter()
+                    .flat_map(|subscription| subscription.attributes.keys()),
+            )
+            .any(is_inert)
+    });
+    [
+        note(
+            "alarm actions without a recipient",
+            "They name a resource in AWS, or an SNS topic without subscriptions. Subscribe to the topic, or run `ctl notify add`.",
+            unheard.map(|alarm| alarm.name),
+        ),
+        note(
+            "EventBridge rules for other services",
+            "Only ECS's task, instance, deployment and service events are sent.",
+            foreign.map(|rule| rule.name.clone()),
+        ),
+        note(
+            "roles and retry policies of rules and schedules",
+            "The permissions of the target's author are checked instead of its role. A scheduled run waits for room for an hour. An event is offered to its target once.",
+            retrying.chain(schedules.map(|schedule| schedule.name)),
+        ),
+        note(
+            "delivery policies, display names, logging and signatures of SNS topics",
+            "Messages are unsigned, and are retried for 6 hours. Failures appear in `ctl status`.",
+            tuned.map(|topic| topic.name.clone()),
         ),
     ]
 }

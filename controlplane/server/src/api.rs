@@ -30,6 +30,7 @@ use crate::hosts::Hosts;
 use crate::issuer::Issuers;
 use crate::leader::Reigns;
 use crate::metrics::Metrics;
+use crate::notify::Notifier;
 use crate::raft::Node;
 use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
@@ -121,6 +122,18 @@ impl Api {
         check
             .authorize(&self.newest(), caller, origin)
             .map_err(|denial| denied(denial.message))
+    }
+
+    pub(crate) fn notifier(&self) -> Notifier {
+        let services = &self.services;
+        Notifier {
+            store: Store::new(&self.node, None),
+            logs: Arc::clone(&services.logs),
+            config: Arc::clone(&services.config),
+            listening: Arc::clone(&services.registry.listening),
+            sealing: Arc::clone(&services.sealing),
+            reigns: services.reigns.clone(),
+        }
     }
 
     pub(crate) fn backup_sources(&self) -> backup::Sources {

@@ -105,6 +105,19 @@ pub(crate) fn cloud_map(prefix: &str) -> String {
     format!("{prefix}-{}", hex16())
 }
 
+/// Returns an ID in the form of a UUID that is the same for the same text.
+pub(crate) fn derived(text: &str) -> String {
+    let hex = roadstead_store::blobs::sha256(text.as_bytes());
+    [
+        &hex[..8],
+        &hex[8..12],
+        &hex[12..16],
+        &hex[16..20],
+        &hex[20..32],
+    ]
+    .join("-")
+}
+
 pub(crate) fn join_token() -> JoinTokenId {
     JoinTokenId::new(hex16())
 }

@@ -6,7 +6,7 @@
 //! serve  simulation                           wiring
 //! front                                       protocols: gRPC, AWS, the console, OCI, Prometheus, task metadata
 //! api                                         the table of operations, and their handlers
-//! session  reconcile  backup  acme            sessions with agents and load balancers; the leader's loops; background jobs
+//! session  reconcile  backup  acme  notify    sessions with agents and load balancers; the leader's loops; background jobs
 //! container_logs                              stored logs: intake, search and upkeep
 //! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
 //! leader                                      state that lasts for one term as the leader
@@ -44,6 +44,7 @@ mod layers;
 mod leader;
 mod metrics;
 mod network;
+mod notify;
 mod own_socket;
 mod pki;
 mod presence;

@@ -10,6 +10,7 @@ use reqwest::Url;
 use roadstead_client::http::Trust;
 use roadstead_client::with_causes;
 
+pub(crate) const JSON: (&str, &str) = ("content-type", "application/json");
 const DEADLINE: Duration = Duration::from_secs(10);
 const LARGEST_ANSWER: usize = 64 * 1024;
 const LONGEST_URL: usize = 1024;
@@ -45,10 +46,36 @@ pub(crate) fn public_part(url: &str) -> String {
     )
 }
 
+/// Keeps text from becoming a link or a mention in a chat service.
+pub(crate) fn escape_chat(text: &str) -> String {
+    let text = text
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
+    ["all", "channel", "everyone", "here"]
+        .iter()
+        .fold(text, |text, group| {
+            text.replace(&format!("@{group}"), &format!("@\u{200b}{group}"))
+        })
+}
+
 /// Posts JSON and returns the body of a 2xx answer. Errors leave the URL out, because its path is often a secret.
 pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>, String> {
-    let answer = tokio::time::timeout(DEADLINE, exchange(check(url)?, body)).await;
-    answer.map_err(|_| format!("no answer within {} s", DEADLINE.as_secs()))?
+    in_time(exchange(check(url)?, body)).await
+}
+
+/// Posts a body with these headers, or makes a GET request without a body. Any 2xx status is a success, whatever follows it.
+pub(crate) async fn send(
+    url: &str,
+    headers: &[(&str, &str)],
+    body: Option<String>,
+) -> Result<(), String> {
+    in_time(request(check(url)?, headers, body)).await.map(drop)
+}
+
+async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let response = tokio::time::timeout(DEADLINE, request).await;
+    response.map_err(|_| format!("no answer within {} s", DEADLINE.as_secs()))?
 }
 
 /// Begins a client that reaches the host of this URL at its checked addresses.
@@ -66,21 +93,31 @@ pub(crate) fn failed(error: reqwest::Error) -> String {
 
 /// Like [`post`], for a caller that has checked the URL and sets its own timeout.
 pub(crate) async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
-    let request = client(&url, Trust::Host)
-        .await?
-        .build()
-        .map_err(failed)?
-        .post(url);
-    let request = request.header(http::header::CONTENT_TYPE, "application/json");
-    let response = request
-        .body(body.to_string())
+    body_of(request(url, &[JSON], Some(body.to_string())).await?).await
+}
+
+async fn request(
+    url: Url,
+    headers: &[(&str, &str)],
+    body: Option<String>,
+) -> Result<reqwest::Response, String> {
+    let client = client(&url, Trust::Host).await?.build().map_err(failed)?;
+    let request = match body {
+        Some(body) => client.post(url).body(body),
+        None => client.get(url),
+    };
+    let response = headers
+        .iter()
+        .fold(request, |request, (name, value)| {
+            request.header(*name, *value)
+        })
         .send()
         .await
         .map_err(failed)?;
     if !response.status().is_success() {
         return Err(format!("the answer is {}", response.status()));
     }
-    body_of(response).await
+    Ok(response)
 }
 
 /// Reads an answer, unless it is too large.
@@ -95,7 +132,7 @@ pub(crate) async fn body_of(mut response: reqwest::Response) -> Result<Vec<u8>, 
     Ok(answer)
 }
 
-async fn resolve(url: &Url) -> Result<Vec<SocketAddr>, String> {
+pub(crate) async fn resolve(url: &Url) -> Result<Vec<SocketAddr>, String> {
     let (host, port) = (host(url), url.port_or_known_default().unwrap_or_default());
     let found = tokio::net::lookup_host((host, port)).await;
     let found = found.map_err(|error| format!("cannot resolve {host}: {error}"))?;

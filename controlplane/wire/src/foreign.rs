@@ -15,7 +15,6 @@ const CODE: &str = "UnsupportedOperation";
 pub(crate) fn message(service: &str) -> String {
     let variable = match service {
         "elasticfilesystem" => "EFS".to_owned(),
-        "events" => "EVENTBRIDGE".to_owned(),
         "states" => "SFN".to_owned(),
         other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
     };

@@ -75,6 +75,29 @@ impl Node {
         if let Some(entries) = self.map_entries() {
             return Value::Members(entries);
         }
+        // SNS writes the attributes of a message as `entry.1.Name=...&entry.1.Value.StringValue=...`.
+        let is_named = |entries: &Self| {
+            entries
+                .below
+                .values()
+                .all(|entry| entry.below.contains_key("Name"))
+        };
+        if self.below.len() == 1 && self.below.get("entry").is_some_and(is_named) {
+            let entries = self
+                .below
+                .into_values()
+                .flat_map(|entries| entries.below.into_values());
+            return Value::Members(
+                entries
+                    .filter_map(|mut entry| {
+                        Some((
+                            entry.below.remove("Name")?.text?,
+                            entry.below.remove("Value")?.value(),
+                        ))
+                    })
+                    .collect(),
+            );
+        }
         let place = |name: &String| name.parse::<u32>().ok();
         let places: Option<Vec<u32>> = self.below.keys().map(place).collect();
         let Some(places) = places else {

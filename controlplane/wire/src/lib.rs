@@ -17,6 +17,7 @@ pub mod json;
 pub mod protocol;
 pub mod request;
 mod route53;
+mod scheduler;
 pub mod shape;
 pub mod signature;
 mod unsupported;

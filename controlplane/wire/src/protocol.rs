@@ -3,7 +3,7 @@
 use http::request::Parts;
 
 use crate::json::{self, Value};
-use crate::{Fault, cbor, foreign, form, route53};
+use crate::{Fault, cbor, foreign, form, route53, scheduler};
 
 /// How a service's requests and answers are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,11 +41,17 @@ pub enum Service {
     CodeDeploy,
     Waf,
     Kms,
+    Sns,
+    Events,
+    Scheduler,
 }
 
 /// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
 /// the version of the API in a form.
-const SERVICES: [(Service, Protocol, &str); 23] = [
+const SERVICES: [(Service, Protocol, &str); 26] = [
+    (Service::Sns, Protocol::Query, "2010-03-31"),
+    (Service::Events, Protocol::Json, "AWSEvents"),
+    (Service::Scheduler, Protocol::Json, scheduler::SCOPE),
     (Service::Kms, Protocol::Json, "TrentService"),
     (Service::Waf, Protocol::Json, "AWSWAF_20190729"),
     (Service::Waf, Protocol::Cbor, "AWSWAF_20190729"),
@@ -130,6 +136,9 @@ impl Service {
             Self::CodeDeploy => "codedeploy",
             Self::Waf => "wafv2",
             Self::Kms => "kms",
+            Self::Sns => "sns",
+            Self::Events => "events",
+            Self::Scheduler => scheduler::SCOPE,
             Self::AutoScaling => "autoscaling",
         }
     }
@@ -148,10 +157,13 @@ impl Service {
             | Self::CodeDeploy
             | Self::Waf
             | Self::Kms
+            | Self::Events
+            | Self::Scheduler
             | Self::ApplicationAutoScaling => "",
             Self::Ec2 => "http://ec2.amazonaws.com/doc/2016-11-15/",
             Self::CloudWatch => "http://monitoring.amazonaws.com/doc/2010-08-01/",
             Self::AutoScaling => "http://autoscaling.amazonaws.com/doc/2011-01-01/",
+            Self::Sns => "http://sns.amazonaws.com/doc/2010-03-31/",
             Self::Iam => "https://iam.amazonaws.com/doc/2010-05-08/",
             Self::Sts => "https://sts.amazonaws.com/doc/2011-06-15/",
             Self::ElasticLoadBalancing => {
@@ -171,7 +183,7 @@ pub fn of(request: &Parts) -> Protocol {
     if header("smithy-protocol").is_some_and(|name| name == "rpc-v2-cbor") {
         return Protocol::Cbor;
     }
-    if request.headers.contains_key("x-amz-target") {
+    if request.headers.contains_key("x-amz-target") || scheduler::is_addressed(request) {
         return Protocol::Json;
     }
     if request.uri.path().split('/').nth(1) == Some(route53::VERSION) {
@@ -207,6 +219,11 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             };
             let input = cbor::parse(body).map_err(|what| malformed(protocol, &what))?;
             (mark.to_owned(), operation.to_owned(), input)
+        }
+        Protocol::Json if scheduler::is_addressed(request) => {
+            let (operation, input) =
+                scheduler::read(request, text()?).map_err(|what| malformed(protocol, &what))?;
+            (scheduler::SCOPE.to_owned(), operation, input)
         }
         Protocol::Json => {
             let target = request.headers.get("x-amz-target");

@@ -72,7 +72,7 @@ pub(crate) fn read(request: &Parts, body: &str) -> Result<(String, Value), Strin
     Ok(((*operation).to_owned(), Value::Members(fields)))
 }
 
-fn path_fields(pattern: &str, segments: &[&str]) -> Option<Fields> {
+pub(crate) fn path_fields(pattern: &str, segments: &[&str]) -> Option<Fields> {
     let mut fields = Vec::new();
     for (expected, segment) in pattern.split('/').zip(segments) {
         if expected.starts_with(char::is_uppercase) {

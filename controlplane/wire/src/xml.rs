@@ -4,8 +4,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-/// The only member of an answer that is a map.
-const MAP: &str = "ExtendedStatistics";
+/// The fields of responses that are maps, unless they are lists.
+const MAPS: [&str; 3] = [
+    "Attributes",
+    "AuthenticationRequestExtraParams",
+    "ExtendedStatistics",
+];
 
 /// What the elements of lists are called.
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +54,7 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
                 element(name, time.as_ref().unwrap_or(value), lists, out);
             }
         }
-        Value::Object(entries) if [MAP, "AuthenticationRequestExtraParams"].contains(&name) => {
+        Value::Object(entries) if MAPS.contains(&name) => {
             for (key, value) in entries {
                 element("entry", &json!({"key": key, "value": value}), lists, out);
             }

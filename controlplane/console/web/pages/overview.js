@@ -17,6 +17,8 @@ const KINDS = {
   controlPlane: "Control plane",
   certificate: "Certificate",
   alarm: "Alarm",
+  schedule: "Scheduled job",
+  backup: "Backup",
 };
 const KIND_ORDER = Object.keys(KINDS);
 /** Each of these rows reads a log. */

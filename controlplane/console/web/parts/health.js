@@ -17,7 +17,8 @@ export const Badge = ({ health, label }) => html`<span class="badge ${health}">$
 export const TaskBadge = ({ health, stopped }) =>
   html`<${Badge} health=${health} label=${stopped ? (health === "down" ? "Failed" : "Stopped") : undefined} />`;
 
-export const Name = ({ row: { kind, cluster, id, name } }) => (cluster ? html`<a href=${link([kind, cluster, id])}>${name}</a>` : name);
+export const Name = ({ row: { kind, cluster, id, name } }) =>
+  cluster && kind !== "schedule" ? html`<a href=${link([kind, cluster, id])}>${name}</a>` : name;
 
 /** A reason may have a command in backticks. */
 export const Sentences = ({ text }) =>

@@ -32,6 +32,10 @@ pub(super) fn changed(
         before.documents.contains_key(id),
         after.documents.contains_key(id),
     ) {
+        // These change with every delivery.
+        _ if [DocumentKind::Incident, DocumentKind::TopicMessage].contains(&id.kind) => {
+            return None;
+        }
         (false, _) => "created",
         (true, false) => "deleted",
         (true, true) => "changed",

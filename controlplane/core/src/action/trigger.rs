@@ -58,6 +58,7 @@ mod tests {
         before.schedules.insert(id.clone(), Arc::default());
         let (mut schedule, mut alarm) = (Schedule::default(), AlarmStatus::default());
         schedule.runs.push_front(Run {
+            failed: None,
             due: Timestamp(1),
             tasks: Err("no room".to_owned()),
             ends: [].into(),

@@ -1,19 +1,18 @@
-//! The part of CloudWatch's metric math that alarms can watch: `+ - * /`, brackets, and `FILL(x, value)`.
+//! CloudWatch's metric math, for alarms and `GetMetricData`.
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
+mod function;
+mod parser;
 
+use self::function::Function;
 use super::{Metric, Read, Series, Window, builtin};
 
-/// With those of the expressions that it names. It bounds the stack and the reads, and ends a circle of names.
-const MOST_TERMS: usize = 50;
-
-/// What gives one value for each period.
+/// Gives one value for each period.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Expression {
     Metric(Metric),
     Number(f64),
-    Binary(Operator, Box<Expression>, Box<Expression>),
+    Binary(Operator, Box<[Expression; 2]>),
+    Call(Function, Vec<Expression>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,175 +21,90 @@ pub enum Operator {
     Subtract,
     Multiply,
     Divide,
-    Fill,
+    Power,
+    Equal,
+    NotEqual,
+    Less,
+    AtMost,
+    Greater,
+    AtLeast,
+    And,
+    Or,
+}
+
+impl Operator {
+    fn apply(self, left: f64, right: f64) -> f64 {
+        match self {
+            Self::Add => left + right,
+            Self::Subtract => left - right,
+            Self::Multiply => left * right,
+            Self::Divide => left / right,
+            Self::Power => left.powf(right),
+            Self::Equal => (left == right).into(),
+            Self::NotEqual => (left != right).into(),
+            Self::Less => (left < right).into(),
+            Self::AtMost => (left <= right).into(),
+            Self::Greater => (left > right).into(),
+            Self::AtLeast => (left >= right).into(),
+            Self::And => (left != 0.0 && right != 0.0).into(),
+            Self::Or => (left != 0.0 || right != 0.0).into(),
+        }
+    }
 }
 
 impl Expression {
-    /// Reads a text that may name metrics and other expressions by their ids.
-    ///
     /// # Errors
-    /// Says what is not understood.
-    pub fn parse(
-        text: &str,
-        metrics: &BTreeMap<&str, Metric>,
-        expressions: &BTreeMap<&str, &str>,
-    ) -> Result<Self, String> {
-        let terms = &Cell::new(0);
-        Parser {
-            rest: text,
-            metrics,
-            expressions,
-            terms,
-        }
-        .whole()
+    /// Fails if a metric cannot be read.
+    pub fn series(&self, window: Window, read: Read<'_>) -> Result<Series, String> {
+        let series = match self {
+            Self::Metric(metric) => read(metric, window)?,
+            Self::Number(number) => vec![Some(*number); window.periods as usize],
+            Self::Call(function, arguments) => function.series(arguments, window, read)?,
+            Self::Binary(operator, sides) => {
+                // As in CloudWatch, a gap counts as 0 where the other series has a datapoint.
+                let fills = !sides.iter().any(Self::is_scalar);
+                let pairs = sides[0]
+                    .series(window, read)?
+                    .into_iter()
+                    .zip(sides[1].series(window, read)?);
+                pairs
+                    .map(|(left, right)| {
+                        let gap = (fills && left.or(right).is_some()).then_some(0.0);
+                        Some(operator.apply(left.or(gap)?, right.or(gap)?))
+                    })
+                    .collect()
+            }
+        };
+        Ok(series
+            .into_iter()
+            .map(|value| value.filter(|value| value.is_finite()))
+            .collect())
     }
 
-    pub(super) fn series(&self, window: Window, read: Read<'_>) -> Result<Series, String> {
-        let (operator, left, right) = match self {
-            Self::Metric(metric) => return read(metric, window),
-            Self::Number(number) => return Ok(vec![Some(*number); window.periods as usize]),
-            Self::Binary(operator, left, right) => (operator, left, right),
-        };
-        // As in CloudWatch, a gap counts as 0 where the other metric has a datapoint.
-        let fills = left.has_metric() && right.has_metric();
-        let pairs = left
-            .series(window, read)?
-            .into_iter()
-            .zip(right.series(window, read)?);
-        let combined = pairs.map(|(left, right)| {
-            let gap = (fills && left.or(right).is_some()).then_some(0.0);
-            let value = match operator {
-                Operator::Add => left.or(gap)? + right.or(gap)?,
-                Operator::Subtract => left.or(gap)? - right.or(gap)?,
-                Operator::Multiply => left.or(gap)? * right.or(gap)?,
-                Operator::Divide => left.or(gap)? / right.or(gap)?,
-                Operator::Fill => left.or(right)?,
-            };
-            value.is_finite().then_some(value)
-        });
-        Ok(combined.collect())
+    /// Returns the metrics that it reads.
+    #[must_use]
+    pub fn metrics(&self) -> Vec<&Metric> {
+        match self {
+            Self::Metric(metric) => vec![metric],
+            Self::Number(_) => Vec::new(),
+            Self::Binary(_, sides) => sides.iter().flat_map(Self::metrics).collect(),
+            Self::Call(_, arguments) => arguments.iter().flat_map(Self::metrics).collect(),
+        }
     }
 
     pub(super) fn has_custom_metric(&self) -> bool {
+        self.metrics()
+            .iter()
+            .any(|metric| !builtin::is_reserved(&metric.namespace))
+    }
+
+    fn is_scalar(&self) -> bool {
         match self {
-            Self::Metric(metric) => !builtin::is_reserved(&metric.namespace),
-            Self::Number(_) => false,
-            Self::Binary(_, left, right) => left.has_custom_metric() || right.has_custom_metric(),
+            Self::Metric(_) | Self::Call(Function::TimeSeries, _) => false,
+            Self::Number(_) | Self::Call(Function::OverTime(_) | Function::Period, _) => true,
+            Self::Binary(_, sides) => sides.iter().all(Self::is_scalar),
+            Self::Call(_, arguments) => arguments.iter().all(Self::is_scalar),
         }
-    }
-
-    fn has_metric(&self) -> bool {
-        match self {
-            Self::Metric(_) => true,
-            Self::Number(_) => false,
-            Self::Binary(_, left, right) => left.has_metric() || right.has_metric(),
-        }
-    }
-
-    fn with(self, operator: Operator, right: Self) -> Self {
-        Self::Binary(operator, Box::new(self), Box::new(right))
-    }
-}
-
-type Parsed = Result<Expression, String>;
-
-struct Parser<'a> {
-    rest: &'a str,
-    metrics: &'a BTreeMap<&'a str, Metric>,
-    expressions: &'a BTreeMap<&'a str, &'a str>,
-    terms: &'a Cell<usize>,
-}
-
-impl Parser<'_> {
-    fn whole(mut self) -> Parsed {
-        let sum = self.sum()?;
-        if self.rest.is_empty() {
-            Ok(sum)
-        } else {
-            Err(self.unexpected())
-        }
-    }
-
-    fn sum(&mut self) -> Parsed {
-        self.chain(
-            [("+", Operator::Add), ("-", Operator::Subtract)],
-            Self::product,
-        )
-    }
-
-    fn product(&mut self) -> Parsed {
-        self.chain(
-            [("*", Operator::Multiply), ("/", Operator::Divide)],
-            Self::term,
-        )
-    }
-
-    fn chain(&mut self, signs: [(&str, Operator); 2], operand: fn(&mut Self) -> Parsed) -> Parsed {
-        let mut left = operand(self)?;
-        while let Some((_, operator)) = signs.into_iter().find(|(sign, _)| self.takes(sign)) {
-            left = left.with(operator, operand(self)?);
-        }
-        Ok(left)
-    }
-
-    fn term(&mut self) -> Parsed {
-        if self.terms.replace(self.terms.get() + 1) > MOST_TERMS {
-            return Err(format!(
-                "an expression may have {MOST_TERMS} terms, and must not name itself"
-            ));
-        }
-        if self.takes("-") {
-            return Ok(Expression::Number(0.0).with(Operator::Subtract, self.term()?));
-        }
-        if self.takes("(") {
-            return self.sum_before(")");
-        }
-        if self.takes("FILL(") {
-            return Ok(self
-                .sum_before(",")?
-                .with(Operator::Fill, self.sum_before(")")?));
-        }
-        let end = self
-            .rest
-            .find(|one: char| !one.is_ascii_alphanumeric() && !"_.".contains(one));
-        let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
-        let term = if let Some(metric) = self.metrics.get(word) {
-            Expression::Metric(metric.clone())
-        } else if let Some(text) = self.expressions.get(word) {
-            Parser {
-                rest: text,
-                ..*self
-            }
-            .whole()?
-        } else {
-            let number = word.parse().ok().filter(|number: &f64| number.is_finite());
-            Expression::Number(number.ok_or_else(|| self.unexpected())?)
-        };
-        self.rest = rest;
-        Ok(term)
-    }
-
-    fn sum_before(&mut self, end: &str) -> Parsed {
-        let sum = self.sum()?;
-        if self.takes(end) {
-            Ok(sum)
-        } else {
-            Err(self.unexpected())
-        }
-    }
-
-    fn takes(&mut self, sign: &str) -> bool {
-        self.rest = self.rest.trim_start();
-        let rest = self.rest.strip_prefix(sign);
-        self.rest = rest.unwrap_or(self.rest);
-        rest.is_some()
-    }
-
-    fn unexpected(&self) -> String {
-        format!(
-            "an expression may have ids, numbers, + - * /, brackets and FILL(id, number); this one fails at '{:.40}'",
-            self.rest
-        )
     }
 }
 
@@ -199,59 +113,85 @@ mod tests {
     use super::*;
     use crate::Timestamp;
 
-    fn values(text: &str) -> Result<Series, String> {
-        let metric = |name: &'static str| {
-            (
-                name,
-                Metric {
-                    name: name.to_owned(),
-                    ..Metric::default()
-                },
-            )
-        };
-        let metrics = ["errors", "requests"].map(metric).into();
+    fn values(text: &str) -> Result<String, String> {
+        let metrics = ["errors", "requests"]
+            .map(|name| {
+                (
+                    name,
+                    Metric {
+                        name: name.to_owned(),
+                        ..Metric::default()
+                    },
+                )
+            })
+            .into();
         let expressions = [("share", "errors / requests"), ("circle", "1 + circle")].into();
         let window = Window {
             period_seconds: 60,
             periods: 3,
-            end: Timestamp(0),
+            end: Timestamp(3_660_000),
         };
-        Expression::parse(text, &metrics, &expressions)?.series(window, &|metric, _| {
-            Ok(match metric.name.as_str() {
-                "errors" => vec![Some(5.0), None, None],
-                _ => vec![Some(20.0), Some(10.0), Some(0.0)],
-            })
-        })
+        let series = Expression::parse(text, &metrics, &expressions)?.series(
+            window,
+            &|metric, window| {
+                let all = match metric.name.as_str() {
+                    "errors" => [None, Some(5.0), None, Some(1.0)],
+                    _ => [80.0, 20.0, 10.0, 0.0].map(Some),
+                };
+                Ok(all[4 - window.periods as usize..].to_vec())
+            },
+        )?;
+        Ok(Vec::from_iter(
+            series
+                .iter()
+                .map(|value| value.map_or("-".to_owned(), |value| value.to_string())),
+        )
+        .join(" "))
     }
 
     #[test]
-    fn arithmetic_goes_period_by_period() {
-        assert_eq!(
-            values("100 * share").unwrap(),
-            [Some(25.0), Some(0.0), None]
-        );
-        assert_eq!(
-            values("errors - 1 - 2 * -(1 + 1) ").unwrap(),
-            [Some(8.0), None, None]
-        );
-        assert_eq!(
-            values("FILL(errors, 1)").unwrap(),
-            [5.0, 1.0, 1.0].map(Some)
-        );
+    fn expressions_are_evaluated_period_by_period() {
+        for (text, expected) in [
+            ("100 * share", "25 0 -"),
+            ("errors - 1 - 2 * -(1 + 1) ", "8 - 4"),
+            ("-errors ^ 2", "-25 - -1"),
+            ("FILL(errors, 1)", "5 1 1"),
+            ("FILL(errors, REPEAT)", "5 5 1"),
+            ("FILL(errors, LINEAR)", "5 3 1"),
+            (
+                "IF(requests > 15 AND errors >= 5, 100 * share, 0)",
+                "25 0 0",
+            ),
+            ("IF(requests != 0 || errors == 2, errors)", "5 0 -"),
+            ("SUM(METRICS())", "25 10 1"),
+            ("AVG(FILL(METRICS(\"err\"), 0) * 2)", "10 0 2"),
+            ("MAX([errors, 2])", "5 2 2"),
+            ("errors / MAX(requests)", "0.25 - 0.05"),
+            ("RATE(requests) * PERIOD(requests)", "-60 -10 -10"),
+            ("ABS(DIFF(errors))", "- - 4"),
+            ("RUNNING_SUM(errors)", "5 - 6"),
+            ("HOUR(requests) + DAY(requests)", "4 4 5"),
+        ] {
+            assert_eq!(values(text).as_deref(), Ok(expected), "{text}");
+        }
     }
 
     #[test]
     fn what_is_not_understood_is_named() {
         assert!(
-            values("RATE(errors)")
+            values("SEARCH('a')")
                 .unwrap_err()
-                .ends_with("'RATE(errors)'")
+                .contains("SEARCH is not supported")
         );
+        let doubling = "SUM([1, 1] * ".repeat(12) + "errors" + &")".repeat(12);
         for text in [
             "circle",
             "errors +",
             "(errors",
             "errors requests",
+            "METRICS()",
+            "IF(errors)",
+            &doubling,
             &"(".repeat(10_000),
         ] {
             assert!(values(text).is_err(), "{text}");

@@ -61,14 +61,13 @@ fn servers(observed: &Observed) -> impl Iterator<Item = Row> {
         let row = Row {
             health,
             risk: is_needed.then(|| "The control plane has no majority without it.".to_owned()),
-            ..Row::healthy(
-                Kind::Server,
-                None,
-                &format!("server {}", server.id),
-                role.to_owned(),
-            )
+            ..Row::healthy(Kind::Server, None, &server.name(), role.to_owned())
         };
-        row.unless(
+        let disk = server.disk_pressure.then(|| {
+            "Its disk is nearly full. A server with a full disk leaves the control plane."
+                .to_owned()
+        });
+        row.unless(Health::Degraded, disk).unless(
             Health::Down,
             server
                 .trouble
@@ -174,6 +173,7 @@ mod tests {
                 leads: false,
                 votes: true,
                 trouble: (id < lost).then(String::new),
+                ..Server::default()
             };
             let observed = Observed {
                 servers: (0..all).map(server).collect(),

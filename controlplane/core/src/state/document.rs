@@ -68,6 +68,14 @@ pub enum DocumentKind {
     MetricFilter,
     LogArchive,
     LogDestination,
+    NotificationChannel,
+    Silence,
+    Incident,
+    Topic,
+    TopicMessage,
+    EventRule,
+    EventSchedule,
+    ScheduleGroup,
 }
 
 /// A document, by its kind and its name.
@@ -83,6 +91,22 @@ impl ClusterState {
         let name = String::new();
         let all = self.documents.range(DocumentId { kind, name }..);
         all.take_while(move |(id, _)| id.kind == kind)
+            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+    }
+
+    /// Returns the names and texts of the documents that are stored as `OWNER:NAME`.
+    pub fn documents_in(
+        &self,
+        kind: DocumentKind,
+        owner: &str,
+    ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
+        // The semicolon follows the colon in ASCII.
+        let id = |separator| DocumentId {
+            kind,
+            name: format!("{owner}{separator}"),
+        };
+        self.documents
+            .range(id(':')..id(';'))
             .map(|(id, text)| (id.name.as_str(), text.as_ref()))
     }
 

@@ -57,22 +57,6 @@ impl ClusterState {
         groups
     }
 
-    /// Returns the names and texts of the documents that are stored as `GROUP:NAME`.
-    pub fn log_group_documents(
-        &self,
-        kind: DocumentKind,
-        group: &str,
-    ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
-        // The semicolon follows the colon in ASCII.
-        let id = |separator| DocumentId {
-            kind,
-            name: format!("{group}{separator}"),
-        };
-        self.documents
-            .range(id(':')..id(';'))
-            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
-    }
-
     /// Says how long the logs of a group are kept; `None` for as long as there is room.
     pub(super) fn put_retention_policy(
         &mut self,
@@ -160,7 +144,7 @@ impl ClusterState {
         }
         for kind in [DocumentKind::LogStream, DocumentKind::MetricFilter] {
             for name in Vec::from_iter(
-                self.log_group_documents(kind, &group)
+                self.documents_in(kind, &group)
                     .map(|(name, _)| name.to_owned()),
             ) {
                 self.documents.remove(&DocumentId { kind, name });

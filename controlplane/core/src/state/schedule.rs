@@ -19,6 +19,8 @@ const MOST_SCHEDULES: usize = 1000;
 const MOST_RUNS: usize = 20;
 const LONGEST_NAME: usize = 64;
 const LARGEST_REQUEST: usize = 32 * 1024;
+/// Ends the reason of a run that `skip_if_running` left out.
+const SKIPPED: &str = "of an earlier run has not stopped";
 
 /// The `startedBy` of a scheduled task is this and the name of its schedule.
 pub const STARTED_BY: &str = "schedule/";
@@ -37,6 +39,9 @@ pub struct Schedule {
     pub timezone: Option<String>,
     /// A rate counts from here.
     pub origin: Timestamp,
+    /// No run starts after this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends_at: Option<Timestamp>,
     /// The request of RunTask, in AWS's JSON.
     pub request: String,
     pub skip_if_running: bool,
@@ -59,9 +64,31 @@ pub struct Run {
     pub tasks: Result<Vec<TaskId>, String>,
     /// How those of them ended that are forgotten by now.
     pub ends: BTreeMap<TaskId, String>,
+    /// One of the forgotten tasks that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed: Option<TaskId>,
+}
+
+impl Task {
+    pub(crate) fn schedule_id(&self) -> Option<ScheduleId> {
+        Some(ScheduleId {
+            name: self
+                .started_by
+                .as_ref()?
+                .strip_prefix(STARTED_BY)?
+                .to_owned(),
+            cluster: self.cluster.clone(),
+        })
+    }
 }
 
 impl Run {
+    pub(crate) fn was_skipped(&self) -> bool {
+        self.tasks
+            .as_ref()
+            .is_err_and(|reason| reason.ends_with(SKIPPED))
+    }
+
     /// Returns how one of its tasks has ended, if it has.
     #[must_use]
     pub fn end_of(&self, state: &ClusterState, id: &TaskId) -> Option<String> {
@@ -92,6 +119,17 @@ impl Schedule {
         Calendar::parse(&self.expression, self.timezone.as_deref(), self.origin)
     }
 
+    /// Returns its first time after `now` that lies between its origin and its end.
+    ///
+    /// # Errors
+    /// Says what is wrong with the expression or the time zone.
+    pub fn next_after(&self, now: Timestamp) -> Result<Option<Timestamp>, String> {
+        let next = self
+            .calendar()?
+            .next_after(now.max(Timestamp(self.origin.0 - 1)));
+        Ok(next.filter(|next| self.ends_at.is_none_or(|end| *next <= end)))
+    }
+
     /// Decides what to do now. Of several times that have passed only the last one runs. Tasks that `place` finds no room
     /// for are tried again by each pass, until it is too late.
     pub fn decide(
@@ -115,7 +153,7 @@ impl Schedule {
             Err(why) => return run(first, Err(why), None),
         };
         let due = calendar.last_until(now).unwrap_or(first).max(first);
-        let next = calendar.next_after(now);
+        let next = self.next_after(now).ok().flatten();
         let tried = self.runs.front().filter(|run| run.due == due);
         let trouble = tried.and_then(|run| run.tasks.as_ref().err());
         if now.since(due) > LATEST {
@@ -123,14 +161,7 @@ impl Schedule {
             return run(due, Err(format!("given up after an hour: {why}")), next);
         }
         if let Some(task) = self.blocking_task(state) {
-            return run(
-                due,
-                Err(format!(
-                    "task {} of an earlier run has not stopped",
-                    task.id
-                )),
-                next,
-            );
+            return run(due, Err(format!("task {} {SKIPPED}", task.id)), next);
         }
         match place() {
             Ok(tasks) => run(due, Ok(tasks), next),
@@ -235,6 +266,7 @@ impl ClusterState {
             due: run.due,
             tasks,
             ends: BTreeMap::new(),
+            failed: None,
         });
         schedule.runs.truncate(MOST_RUNS);
         schedule.next = run.next;
@@ -245,17 +277,7 @@ impl ClusterState {
 
     /// Keeps the end of a task that is being forgotten, so that the morning still knows how the night's run went.
     pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
-        let Some(name) = task
-            .started_by
-            .as_ref()
-            .and_then(|by| by.strip_prefix(STARTED_BY))
-        else {
-            return;
-        };
-        let id = ScheduleId {
-            cluster: task.cluster.clone(),
-            name: name.to_owned(),
-        };
+        let Some(id) = task.schedule_id() else { return };
         let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
             return;
         };
@@ -263,6 +285,9 @@ impl ClusterState {
         if let Some(run) = schedule.runs.iter_mut().find(has_it) {
             run.ends
                 .insert(task.id.clone(), format!("{:.255}", task.why_it_ended()));
+            if crate::health::has_failed_job(task) {
+                run.failed = Some(task.id.clone());
+            }
             schedule.version = self.version;
         }
     }

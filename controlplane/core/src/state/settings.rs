@@ -19,6 +19,9 @@ pub struct Settings {
     pub host_pool: Option<ClusterName>,
     /// An internet-facing load balancer is named `NAME.DOMAIN`.
     pub load_balancer_domain: Option<String>,
+    /// Where links in notifications point.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console_url: Option<String>,
     pub aws: std::sync::Arc<aws::AwsSettings>,
 }
 
@@ -27,6 +30,7 @@ impl Default for Settings {
         Self {
             host_pool: Some(ClusterName::new("default")),
             load_balancer_domain: None,
+            console_url: None,
             aws: std::sync::Arc::default(),
         }
     }
@@ -39,6 +43,7 @@ pub enum SettingChange {
     /// See [`super::Identity::any_region`].
     AnyRegion(bool),
     Aws(aws::AwsChange),
+    ConsoleUrl(Option<String>),
 }
 
 impl ClusterState {
@@ -63,6 +68,7 @@ impl ClusterState {
                 self.settings = changed.settings;
                 self.routing_version = self.version;
             }
+            SettingChange::ConsoleUrl(url) => self.settings.console_url = url,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)

@@ -118,6 +118,14 @@ fn released_documents_keep_every_field() {
         MetricFilter: document::logs::MetricFilter,
         LogArchive: document::logs::LogArchive,
         LogDestination: document::logs::LogDestination,
+        NotificationChannel: document::notification::Channel,
+        Silence: document::notification::Silence,
+        Incident: document::notification::Incident,
+        Topic: document::sns::Topic,
+        TopicMessage: document::sns::TopicMessage,
+        EventRule: document::event_rule::EventRule,
+        EventSchedule: document::event_rule::EventSchedule,
+        ScheduleGroup: document::event_rule::ScheduleGroup,
     }
 }
 

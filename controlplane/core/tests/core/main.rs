@@ -8,6 +8,7 @@ mod formats;
 mod images;
 mod invariants;
 mod lost_hosts;
+mod notifications;
 mod pauses;
 mod ports;
 mod properties;

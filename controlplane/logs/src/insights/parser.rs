@@ -79,6 +79,11 @@ impl Parser {
                 self.push(Step::Filter(condition));
             }
             "parse" => self.parse(scanner)?,
+            "stats" if self.query.limit < MAX_ROWS => {
+                return invalid(
+                    "limit must come after stats, which covers all matching events".to_owned(),
+                );
+            }
             "stats" => self.stats(scanner)?,
             "sort" => {
                 scanner.eat("by");

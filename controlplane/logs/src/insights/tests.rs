@@ -85,6 +85,7 @@ fn unsupported_commands_and_functions_are_rejected_by_name() {
         ("stats sum(max(a))", "another aggregate"),
         ("parse '* *' as a", "one name for each"),
         ("limit 0", "1 to 10000"),
+        ("limit 5 | stats count(*)", "after stats"),
         ("fields a b", "at 'b'"),
         ("", "a command"),
         (&format!("filter {}", "(-".repeat(999)), "nested"),

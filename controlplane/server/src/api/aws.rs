@@ -12,12 +12,15 @@ pub(super) mod ec2;
 pub(crate) mod ecr;
 pub(crate) mod ecs;
 pub(super) mod elb;
+mod events;
 pub(super) mod iam;
 mod kms;
 pub(super) mod logs;
 pub(super) mod metric_data;
 pub(super) mod route53;
+mod scheduler;
 pub(super) mod secretsmanager;
+mod sns;
 pub(super) mod ssm;
 pub(crate) mod sts;
 pub(super) mod tags;
@@ -71,6 +74,9 @@ pub(super) static OPERATIONS: &[Sections] = &[
     autoscaling::OPERATIONS,
     waf::OPERATIONS,
     kms::OPERATIONS,
+    sns::OPERATIONS,
+    events::OPERATIONS,
+    scheduler::OPERATIONS,
 ];
 
 /// Removes an object's null fields. AWS omits a field that has no value.

@@ -18,6 +18,7 @@ mod logs;
 pub(super) mod membership;
 pub(crate) mod metrics;
 pub(super) mod network;
+mod notifications;
 pub(super) mod operator;
 pub(super) mod placement;
 pub(crate) mod problems;
@@ -45,6 +46,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     membership::OPERATIONS,
     metrics::OPERATIONS,
     network::OPERATIONS,
+    notifications::OPERATIONS,
     operator::OPERATIONS,
     placement::OPERATIONS,
     problems::OPERATIONS,

@@ -9,6 +9,7 @@ mod listener_access;
 mod listener_filters;
 mod logs;
 mod metric_data;
+mod notifications;
 mod permission_limits;
 mod permissions;
 mod provisioning;

@@ -15,7 +15,7 @@ use super::{ContainerLogs, unusable};
 use crate::metrics::cloudwatch::{Dimensions, Metric, custom};
 
 /// For one filter, between two publications.
-const MAX_POINTS: usize = 1000;
+const MAX_SERIES: usize = 1000;
 const MAX_CACHED: usize = 1000;
 
 /// By the text of the filter's document.
@@ -27,8 +27,8 @@ struct Filter {
     name: String,
     pattern: Pattern,
     transformation: MetricTransformation,
-    /// By time step and dimensions.
-    points: Mutex<BTreeMap<(u64, Dimensions), Point>>,
+    /// By dimensions and time step.
+    points: Mutex<BTreeMap<Dimensions, BTreeMap<u64, Point>>>,
 }
 
 impl Filter {
@@ -78,7 +78,7 @@ impl Filters {
     pub(super) fn count(&self, state: &ClusterState, stream: &LogStream, lines: &[u8]) {
         let filters = Vec::from_iter(
             state
-                .log_group_documents(DocumentKind::MetricFilter, &stream.group)
+                .documents_in(DocumentKind::MetricFilter, &stream.group)
                 .filter_map(|(_, text)| self.compiled(text)),
         );
         if filters.is_empty() {
@@ -97,10 +97,13 @@ impl Filters {
                 let Some((dimensions, value)) = filter.sample(block.message(&event)) else {
                     continue;
                 };
-                let (key, mut points) =
-                    ((at / Tier::SECONDS.step, dimensions), filter.points.lock());
-                if points.len() <= MAX_POINTS || key.1.is_empty() || points.contains_key(&key) {
-                    points.entry(key).or_default().add(&Point::of(at, value));
+                let mut points = filter.points.lock();
+                if points.len() <= MAX_SERIES {
+                    let series = points.entry(dimensions).or_default();
+                    series
+                        .entry(at / Tier::SECONDS.step)
+                        .or_default()
+                        .add(&Point::of(at, value));
                 }
             }
         }
@@ -134,30 +137,33 @@ impl ContainerLogs {
                 metric_namespace,
                 metric_name,
                 unit,
-                dimensions,
                 ..
             } = &filter.transformation;
-            if points.len() > MAX_POINTS && !dimensions.is_empty() {
+            if points.len() > MAX_SERIES {
                 result = Err(unusable(format!(
-                    "the dimensions of {} have more than {MAX_POINTS} values",
+                    "the dimensions of {} have more than {MAX_SERIES} values",
                     filter.name
                 )));
                 continue;
             }
-            samples.extend(points.into_iter().map(|((_, dimensions), point)| {
+            for (dimensions, points) in points {
                 let metric = Metric {
                     namespace: metric_namespace.clone(),
                     name: metric_name.clone(),
                     dimensions,
                 };
-                (
-                    custom::series(&metric, unit.as_deref().unwrap_or("None"), self.node.id()),
-                    Point {
-                        value: point.mean(),
-                        ..point
-                    },
-                )
-            }));
+                let series =
+                    custom::series(&metric, unit.as_deref().unwrap_or("None"), self.node.id());
+                samples.extend(points.into_values().map(|point| {
+                    (
+                        series.clone(),
+                        Point {
+                            value: point.mean(),
+                            ..point
+                        },
+                    )
+                }));
+            }
         }
         if !samples.is_empty() {
             self.metrics.add(samples).await.map_err(unusable)?;

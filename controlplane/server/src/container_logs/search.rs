@@ -46,7 +46,7 @@ pub(crate) struct OpenSearch {
     /// The groups that have a selected log.
     pub(crate) groups: BTreeSet<String>,
     search: Arc<Search>,
-    absent_servers: usize,
+    pub(crate) absent_servers: usize,
     running: Arc<Semaphore>,
     _slot: OwnedSemaphorePermit,
 }
@@ -81,7 +81,7 @@ impl OpenSearch {
         Ok(result.await.map_err(unusable)??)
     }
 
-    /// Fails if the result so far can lack stored lines. One absent server is harmless, because each line has two copies.
+    /// Fails if the result so far can lack stored lines. One absent server is tolerated, because lines have a second copy.
     pub(crate) fn check_complete(&self) -> Result<(), Status> {
         let reason = match &*self.progress.unreadable.lock() {
             Some((blocks, reason)) => format!("{blocks} of its blocks cannot be read: {reason}"),

@@ -106,6 +106,10 @@ fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
             "ValidationError",
         ) => "ValidationException",
         (Some(Service::Route53), "ValidationError" | "InvalidParameterException") => "InvalidInput",
+        (
+            Some(Service::Events | Service::Scheduler),
+            "ValidationError" | "InvalidParameterException" | "ClientException",
+        ) => "ValidationException",
         _ => return fault,
     };
     Fault {

@@ -35,7 +35,12 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
             () = sleep(SELDOM) => {}
         }
         for (name, status) in &log.newest().alarms {
-            for call in &status.calls {
+            // `notify` publishes to topics.
+            for call in status
+                .calls
+                .iter()
+                .filter(|call| document::sns::topic_name(&call.url).is_none())
+            {
                 if busy.len() < MOST_AT_ONCE && busy.insert((name.clone(), call.url.clone())) {
                     under_way.push(make(&*log, name.clone(), call.clone()));
                 }
@@ -60,7 +65,7 @@ async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String)
         "NewStateReason": transition.reason,
         "StateChangeTime": humantime::format_rfc3339_millis(time).to_string(),
         // What the incoming webhooks of chat services show.
-        "text": format!("{state}: {name}: {}", transition.reason),
+        "text": webhook::escape_chat(&format!("{state}: {name}: {}", transition.reason)),
     });
     let outcome = deliver(&call.url, &body).await.unwrap_or_else(|failure| {
         warn!(alarm = name, failure, "an action of an alarm has failed");
@@ -84,7 +89,7 @@ async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String)
 async fn deliver(url: &str, body: &Value) -> Result<String, String> {
     if url.starts_with("arn:") {
         return Err(format!(
-            "Failed to execute action {url}: an alarm can scale, roll back or call a URL"
+            "Failed to execute action {url}: an alarm can scale, roll back, call a URL or publish to an SNS topic"
         ));
     }
     let checked = webhook::check(url).map_err(|why| format!("Failed to call a URL: {why}"))?;

@@ -8,6 +8,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
+use crate::api::roadstead::problems;
 use crate::api::{Api, Services};
 use crate::backup::resume::Resumption;
 use crate::container_logs::ContainerLogs;
@@ -19,7 +20,7 @@ use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
 use crate::store::Store;
-use crate::{Config, acme, backup, reconcile, renewal};
+use crate::{Config, acme, backup, notify, reconcile, renewal};
 
 /// The jobs run on `tasks` until `stop`.
 pub(crate) fn start(
@@ -59,7 +60,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 10] {
     let Services {
         config,
         sealing,
@@ -78,6 +79,11 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
         let job = stop.clone().run_until_cancelled_owned(job);
         Box::pin(async { job.await.unwrap_or_default() })
     };
+    let observer = api.clone();
+    let observe: notify::Observe = Box::new(move || {
+        let api = observer.clone();
+        Box::pin(async move { problems::observe(&api).await })
+    });
     let orders = acme::Orders::new(Store::new(node, None), sealing, reigns);
     let resume = resumption
         .clone()
@@ -89,6 +95,7 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 9] {
         Box::pin(orders.run(stop.clone())),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
         until_stop(Box::pin(resume)),
+        until_stop(Box::pin(api.notifier().run(observe))),
         until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),
         until_stop(Box::pin(renewal::keep(
             Arc::clone(config),

@@ -22,3 +22,17 @@ pub(crate) async fn change<T: Document>(
     };
     store.retry(&command).await
 }
+
+/// Changes a document if it exists.
+pub(crate) async fn update<T: Document>(
+    store: &Store,
+    name: &str,
+    edit: impl Fn(&mut T) + Sync,
+) -> Result<(), Refusal> {
+    change(store, name, |_, mut stored: Option<T>| {
+        stored.iter_mut().for_each(&edit);
+        Ok(stored)
+    })
+    .await
+    .map(drop)
+}

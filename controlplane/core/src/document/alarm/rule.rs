@@ -177,7 +177,7 @@ fn metric(
     }
 }
 
-/// The ARN of anything else, such as a topic of SNS, becomes a call that fails, which the alarm's history shows.
+/// Any other ARN becomes a call. It fails unless it names an SNS topic, and the alarm's history shows that.
 pub fn action(text: &str) -> Action {
     let known = match text.strip_prefix(OWN).and_then(|own| own.split_once('/')) {
         Some(("rollback", resource)) => service_of(resource).map(Action::RollBack),

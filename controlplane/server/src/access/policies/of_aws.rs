@@ -6,7 +6,7 @@ use serde_json::json;
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
 /// Reads of everything that is served, but no secret.
-const READS: [&str; 36] = [
+const READS: [&str; 46] = [
     "acm:Describe*",
     "acm:List*",
     "application-autoscaling:Describe*",
@@ -35,6 +35,16 @@ const READS: [&str; 36] = [
     "logs:Filter*",
     "logs:Get*",
     "logs:List*",
+    "logs:StartQuery",
+    "logs:StopQuery",
+    "logs:TestMetricFilter",
+    "events:Describe*",
+    "events:List*",
+    "events:TestEventPattern",
+    "scheduler:Get*",
+    "scheduler:List*",
+    "sns:Get*",
+    "sns:List*",
     "route53:Get*",
     "route53:List*",
     "secretsmanager:Describe*",
@@ -50,6 +60,15 @@ const PULL: [&str; 4] = [
     "ecr:GetDownloadUrlForLayer",
     "ecr:BatchGetImage",
 ];
+const READ_LOGS: [&str; 7] = [
+    "logs:Describe*",
+    "logs:Get*",
+    "logs:List*",
+    "logs:Filter*",
+    "logs:StartQuery",
+    "logs:StopQuery",
+    "logs:TestMetricFilter",
+];
 const WRITE_LOGS: [&str; 2] = ["logs:CreateLogStream", "logs:PutLogEvents"];
 const ECS: [&str; 8] = [
     "application-autoscaling:*",
@@ -63,7 +82,10 @@ const ECS: [&str; 8] = [
 ];
 
 /// All but identities, and the hosts themselves.
-const POWER: [&str; 17] = [
+const POWER: [&str; 20] = [
+    "sns:*",
+    "events:*",
+    "scheduler:*",
     "autoscaling:*",
     "codedeploy:*",
     "kms:*",
@@ -84,7 +106,7 @@ const POWER: [&str; 17] = [
 ];
 
 /// Those that tasks, hosts and pipelines of Amazon ECS have, with what they allow.
-const AWS: [(&str, &[&[&str]]); 40] = [
+const AWS: [(&str, &[&[&str]]); 43] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
         &[&PULL, &WRITE_LOGS],
@@ -170,29 +192,31 @@ const AWS: [(&str, &[&[&str]]); 40] = [
         "AmazonEC2ReadOnlyAccess",
         &[&["ec2:Describe*", "elasticloadbalancing:Describe*"]],
     ),
-    (
-        "CloudWatchLogsReadOnlyAccess",
-        &[&["logs:Describe*", "logs:Get*", "logs:List*", "logs:Filter*"]],
-    ),
+    ("CloudWatchLogsReadOnlyAccess", &[&READ_LOGS]),
     ("CloudWatchFullAccess", &[&["cloudwatch:*", "logs:*"]]),
     ("CloudWatchFullAccessV2", &[&["cloudwatch:*", "logs:*"]]),
     (
         "CloudWatchReadOnlyAccess",
-        &[&[
-            "cloudwatch:Describe*",
-            "cloudwatch:Get*",
-            "cloudwatch:List*",
-            "logs:Describe*",
-            "logs:Get*",
-            "logs:List*",
-            "logs:Filter*",
-        ]],
+        &[
+            &[
+                "cloudwatch:Describe*",
+                "cloudwatch:Get*",
+                "cloudwatch:List*",
+            ],
+            &READ_LOGS,
+        ],
     ),
     ("AmazonRoute53FullAccess", &[&["route53:*"]]),
     (
         "AmazonRoute53ReadOnlyAccess",
         &[&["route53:Get*", "route53:List*"]],
     ),
+    ("AmazonSNSFullAccess", &[&["sns:*"]]),
+    (
+        "AmazonEventBridgeFullAccess",
+        &[&["events:*", "scheduler:*"]],
+    ),
+    ("AmazonEventBridgeSchedulerFullAccess", &[&["scheduler:*"]]),
     ("AutoScalingFullAccess", &[&["autoscaling:*"]]),
     ("AWSCodeDeployFullAccess", &[&["codedeploy:*"]]),
     (

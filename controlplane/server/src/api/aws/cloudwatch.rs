@@ -3,20 +3,22 @@
 mod state;
 mod validation;
 
-use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, all, arn};
+use roadstead_core::alarm::Action;
+use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, action, all, arn};
 use roadstead_core::document::scaling_policy::{TRACKING_PREFIX, tracking_alarms};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
-use crate::clock;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs, told};
 use crate::convert::within;
 use crate::error::Refusal;
 use crate::store::document::{self};
+use crate::{clock, webhook};
 
 /// Of one request.
 const MOST_NAMES: usize = 100;
@@ -184,11 +186,38 @@ async fn describe(
     });
     let mut metric_alarms: Vec<_> = alarms.collect();
     let next_token = keep_page(&mut metric_alarms, &request)?;
+    for alarm in &mut metric_alarms {
+        hide_urls(api, &mut alarm.said);
+    }
     Ok(DescribeAlarmsResponse {
         metric_alarms,
         composite_alarms: [],
         next_token,
     })
+}
+
+/// A webhook's path is often a secret, so only those who may change the alarm see it.
+fn hide_urls(api: &Api, alarm: &mut PutMetricAlarmRequest) {
+    for text in [
+        &mut alarm.alarm_actions,
+        &mut alarm.ok_actions,
+        &mut alarm.insufficient_data_actions,
+    ]
+    .into_iter()
+    .flatten()
+    {
+        if let Action::Call(url) = action(text)
+            && !url.starts_with("arn:")
+            && api
+                .require(
+                    "cloudwatch:PutMetricAlarm",
+                    &json!({"AlarmName": alarm.alarm_name}),
+                )
+                .is_err()
+        {
+            *text = text.replace(&url, &format!("{}/****", webhook::public_part(&url)));
+        }
+    }
 }
 
 /// Keeps the requested page, and returns the token of the next one. Pages are sorted by name. Without `MaxRecords` a page has no

@@ -271,9 +271,7 @@ fn told(api: &Api, state: &ClusterState, name: &str, group: Option<&Kept>) -> Lo
         log_group_name: name.to_owned(),
         creation_time: group.and_then(|group| group.created_at).map(|at| at.0),
         retention_in_days: group.and_then(|group| group.retention_in_days),
-        metric_filter_count: state
-            .log_group_documents(DocumentKind::MetricFilter, name)
-            .count(),
+        metric_filter_count: state.documents_in(DocumentKind::MetricFilter, name).count(),
         stored_bytes: api
             .services
             .logs

@@ -1,6 +1,7 @@
 //! Metrics of Amazon CloudWatch: listed here, read in `get`, written in `put`. Nobody calls it by gRPC: its messages are here.
 
 mod get;
+mod math;
 mod put;
 
 use roadstead_client::with_causes;

@@ -23,6 +23,35 @@ pub(in crate::api) trait Tagged: Document {
     fn write(tags: &[(String, String)]) -> Self::Tags;
 }
 
+/// Implements [`Tagged`] for a document with the fields `name` and `tags`, given the function that finds it by its ARN.
+macro_rules! tagged_by_name {
+    ($document:ty, $find:expr) => {
+        impl $crate::api::aws::tags::Tagged for $document {
+            type Tags = Vec<$crate::convert::tag::Tag>;
+
+            fn of_arn(
+                state: &roadstead_core::ClusterState,
+                arn: &str,
+            ) -> Result<(String, Self), $crate::error::Refusal> {
+                $find(state, arn).map(|found: Self| (found.name.clone(), found))
+            }
+
+            fn tags(&mut self) -> &mut $crate::api::aws::tags::Pairs {
+                &mut self.tags
+            }
+
+            fn read(tags: Self::Tags) -> $crate::api::aws::tags::Pairs {
+                $crate::convert::tag::pairs(tags)
+            }
+
+            fn write(tags: &[(String, String)]) -> Self::Tags {
+                $crate::convert::tag::told(tags)
+            }
+        }
+    };
+}
+pub(super) use tagged_by_name;
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(in crate::api) struct ListTagsForResourceRequest {

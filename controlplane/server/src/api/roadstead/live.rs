@@ -120,6 +120,7 @@ async fn list_log_streams(
         container: Some(stream.container),
     });
     Ok(ListLogStreamsResponse {
+        covers_all_names: Some(true),
         log_streams: streams.collect(),
         left_out: i32::try_from(left_out).ok(),
     })

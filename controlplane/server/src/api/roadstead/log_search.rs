@@ -147,6 +147,12 @@ pub(crate) async fn start(
             .flat_map(|group| logs.summary().losses(group, request.since()))
             .flatten(),
     );
+    if search.absent_servers == 1 {
+        notes.push(
+            "A server is unreachable. Lines whose second copy was lost or evicted are missing."
+                .to_owned(),
+        );
+    }
     let (sender, receiver) = mpsc::channel(1);
     tokio::spawn(
         api.services

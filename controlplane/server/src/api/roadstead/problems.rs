@@ -111,8 +111,15 @@ fn note_failure(observed: &mut Observed, part: &'static str, outcome: Result<(),
 
 async fn observe_servers(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
     let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
+    let summary = api.services.logs.summary();
     let servers = status.members.into_iter().map(|one| Server {
         id: one.id(),
+        host: one
+            .endpoint()
+            .parse()
+            .ok()
+            .and_then(|endpoint: roadstead_client::Endpoint| endpoint.host().map(str::to_owned)),
+        disk_pressure: summary.disk_pressure.contains(&one.id().unsigned_abs()),
         leads: one.leader(),
         votes: one.voter(),
         trouble: one.trouble,

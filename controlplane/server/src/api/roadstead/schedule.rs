@@ -96,9 +96,8 @@ async fn pause(api: &Api, request: wire::PauseScheduleRequest) -> Result<wire::S
             schedule.next = None;
         } else if schedule.paused {
             schedule.next = schedule
-                .calendar()
-                .map_err(Rejection::invalid)?
-                .next_after(clock::now());
+                .next_after(clock::now())
+                .map_err(Rejection::invalid)?;
         }
         schedule.paused = request.paused();
         Ok(Command::PutSchedule {

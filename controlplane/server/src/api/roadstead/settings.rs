@@ -28,7 +28,7 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 9] = [
+const SETTINGS: [Setting; 10] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
@@ -72,6 +72,25 @@ const SETTINGS: [Setting; 9] = [
                 "aws-secrets",
                 value,
             )?)))
+        },
+    },
+    Setting {
+        name: "console-url",
+        description: "Address of the console in the links of notifications",
+        get: |state| state.settings.console_url.clone(),
+        parse: |value| {
+            let url = value
+                .map(crate::webhook::check)
+                .transpose()
+                .map_err(|reason| Rejection::invalid(format!("console-url: {reason}.")))?;
+            let base = |url: reqwest::Url| {
+                url.origin().ascii_serialization()
+                    + url
+                        .path()
+                        .trim_end_matches('/')
+                        .trim_end_matches("/console")
+            };
+            Ok(SettingChange::ConsoleUrl(url.map(base)))
         },
     },
     Setting {

@@ -186,6 +186,48 @@ pub(crate) fn log_group(subject: &Subject<'_>) -> Vec<String> {
     })
 }
 
+pub(crate) fn topic(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(
+        &[
+            "TopicArn",
+            "TargetArn",
+            "SubscriptionArn",
+            "ResourceArn",
+            "Name",
+        ],
+        |text| {
+            Some(subject.state.arns().of(
+                "sns",
+                roadstead_core::document::sns::topic_name(text).unwrap_or(text),
+            ))
+        },
+    )
+}
+
+pub(crate) fn event_rule(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Name", "Rule", "ResourceARN"], |text| {
+        Some(subject.arn("events", "rule/", text))
+    })
+}
+
+pub(crate) fn schedule(subject: &Subject<'_>) -> Vec<String> {
+    let group = subject.members.text(&["GroupName"]).unwrap_or("default");
+    subject.each(&["Name"], |name| {
+        Some(
+            subject
+                .state
+                .arns()
+                .of("scheduler", &format!("schedule/{group}/{name}")),
+        )
+    })
+}
+
+pub(crate) fn schedule_group(subject: &Subject<'_>) -> Vec<String> {
+    subject.each(&["Name", "ResourceArn"], |text| {
+        Some(subject.arn("scheduler", "schedule-group/", text))
+    })
+}
+
 pub(crate) fn repository(subject: &Subject<'_>) -> Vec<String> {
     subject.each(
         &["repositoryName", "repositoryNames", "resourceArn"],

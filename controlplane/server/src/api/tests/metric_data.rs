@@ -46,3 +46,49 @@ async fn datapoints_are_returned_in_pages() {
         assert!(fault.message.contains(expected), "{}", fault.message);
     }
 }
+
+#[tokio::test]
+async fn expressions_combine_metrics_and_other_expressions() {
+    let server = Server::start().await;
+    let start = metrics::now() / 60 * 60 - 600;
+    let data = [("Calls", 0, 10), ("Calls", 1, 20), ("Errors", 1, 5)].map(|(name, minute, value)| json!({"MetricName": name, "Timestamp": start + minute * 60, "Value": value}));
+    server
+        .ok(
+            "cloudwatch:PutMetricData",
+            json!({"Namespace": "Shop", "MetricData": data}),
+        )
+        .await;
+    let metric = |id, name| json!({"Id": id, "ReturnData": false, "MetricStat": {"Metric": {"Namespace": "Shop", "MetricName": name}, "Period": 60, "Stat": "Sum"}});
+    let request = |expression| {
+        let filled = json!({"Id": "filled", "ReturnData": false, "Expression": "FILL(errors, 0)"});
+        let queries = [
+            json!({"Id": "result", "Expression": expression}),
+            filled,
+            metric("calls", "Calls"),
+            metric("errors", "Errors"),
+        ];
+        json!({"MetricDataQueries": queries, "StartTime": start, "EndTime": start + 120, "ScanBy": "TimestampAscending"})
+    };
+    for (expression, expected) in [
+        ("100 * filled / calls", [0.0, 25.0]),
+        ("SUM(METRICS())", [10.0, 25.0]),
+        ("IF(calls > 15, errors, -1)", [-1.0, 5.0]),
+    ] {
+        let response = server
+            .ok("cloudwatch:GetMetricData", request(expression))
+            .await;
+        assert_eq!(
+            response["MetricDataResults"][0]["Values"],
+            json!(expected),
+            "{expression}"
+        );
+    }
+    for (expression, reason) in [
+        ("ANOMALY_DETECTION_BAND(calls)", "ANOMALY_DETECTION_BAND"),
+        ("result + 1", "expression result"),
+    ] {
+        server
+            .rejects("cloudwatch:GetMetricData", request(expression), reason)
+            .await;
+    }
+}

@@ -59,7 +59,7 @@ pub(super) async fn put(api: &Api, request: PutMetricFilterRequest) -> Result<No
         |state, known: Option<MetricFilter>| {
             within(
                 state
-                    .log_group_documents(DocumentKind::MetricFilter, &filter.group)
+                    .documents_in(DocumentKind::MetricFilter, &filter.group)
                     .count()
                     + usize::from(known.is_none()),
                 MAX_FILTERS,

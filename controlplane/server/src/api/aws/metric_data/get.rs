@@ -6,6 +6,7 @@ use std::ops::Range;
 use roadstead_store::metrics::Tier;
 use serde::{Deserialize, Serialize};
 
+use super::math::{Math, Scope};
 use super::{Dimension, LONGEST_NAME, Metric, at_most, invalid, named, text, time};
 use crate::api::Api;
 use crate::error::Refusal;
@@ -13,7 +14,7 @@ use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
 
 /// CloudWatch's limits.
 const MOST_QUERIES: usize = 500;
-const MOST_DATAPOINTS: usize = 100_800;
+pub(super) const MOST_DATAPOINTS: usize = 100_800;
 const MOST_PERIODS: u64 = 1440;
 
 #[derive(Debug, Default, Deserialize)]
@@ -32,6 +33,8 @@ pub(super) struct GetMetricDataRequest {
 struct MetricDataQuery {
     id: String,
     metric_stat: MetricStat,
+    expression: Option<String>,
+    period: Option<i32>,
     label: Option<String>,
     return_data: Option<bool>,
 }
@@ -90,26 +93,28 @@ pub(super) async fn data(
     };
     let start = request.next_token.as_deref().map(PageStart::parse);
     let start = start.transpose()?.unwrap_or_default();
-    let (mut results, mut ids, mut next) = (Vec::new(), BTreeSet::new(), None);
-    for (index, asked) in request.metric_data_queries.into_iter().enumerate() {
-        if !ids.insert(text(&asked.id, LONGEST_NAME, "Id")?) {
-            return Err(invalid(format!("Id {} is given twice.", asked.id)));
-        }
-        let MetricStat {
-            metric,
-            period,
-            stat,
-            unit,
-        } = asked.metric_stat;
-        let query = query(&metric, &stat, period, &range)?;
+    let (mut results, mut next) = (Vec::new(), None);
+    let scope = scope(&request.metric_data_queries, &range)?;
+    for (index, asked) in request.metric_data_queries.iter().enumerate() {
         if asked.return_data == Some(false) || index < start.query || next.is_some() {
             continue;
         }
-        let (mut points, _) = api
-            .services
-            .metrics
-            .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
-            .await?;
+        let (mut points, label) = match scope.metrics.get(asked.id.as_str()).cloned() {
+            Some((query, unit)) => (
+                api.services
+                    .metrics
+                    .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
+                    .await?
+                    .0,
+                &asked.metric_stat.metric.metric_name,
+            ),
+            None => (
+                Math::new(&scope, &asked.id, asked.period, &range)?
+                    .evaluate(api)
+                    .await?,
+                &asked.id,
+            ),
+        };
         if descending {
             points.reverse();
         }
@@ -123,8 +128,8 @@ pub(super) async fn data(
         room -= points.len();
         let (timestamps, values) = points.iter().map(|point| (point.at, point.value)).unzip();
         results.push(MetricDataResult {
-            id: asked.id,
-            label: asked.label.unwrap_or(metric.metric_name),
+            id: asked.id.clone(),
+            label: asked.label.as_ref().unwrap_or(label).clone(),
             timestamps,
             values,
             status_code: if next.is_some() {
@@ -139,6 +144,46 @@ pub(super) async fn data(
         messages: [],
         next_token: next,
     })
+}
+
+fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope<'a>, Refusal> {
+    let (mut scope, mut ids) = (Scope::default(), BTreeSet::new());
+    for MetricDataQuery {
+        id,
+        metric_stat:
+            MetricStat {
+                metric,
+                period,
+                stat,
+                unit,
+            },
+        expression,
+        period: outer,
+        ..
+    } in queries
+    {
+        if !ids.insert(text(id, LONGEST_NAME, "Id")?) {
+            return Err(invalid(format!("Id {id} is given twice.")));
+        }
+        match expression {
+            Some(expression) if stat.is_empty() => scope
+                .expressions
+                .extend([(id.as_str(), expression.as_str())]),
+            Some(_) => {
+                return Err(invalid(format!(
+                    "Query {id} can have an Expression or a MetricStat, but not both."
+                )));
+            }
+            None => scope.metrics.extend([(
+                id.as_str(),
+                (
+                    query(metric, stat, outer.unwrap_or(*period), range)?,
+                    unit.clone(),
+                ),
+            )]),
+        }
+    }
+    Ok(scope)
 }
 
 /// The first datapoint of a page. A timestamp stays valid when newer datapoints arrive, which an offset would not.

@@ -153,7 +153,9 @@ pub(super) fn from_health(row: Row) -> Option<Finding> {
         .filter(|name| name.as_str() != "default");
     let cluster = cluster.map_or_else(String::new, |name| format!(" --cluster {name}"));
     let advice = match row.kind {
-        Kind::Task => return None,
+        // Backups have a check of their own.
+        Kind::Task | Kind::Backup => return None,
+        Kind::Schedule => format!("Run `ctl schedule describe {}{cluster}`.", row.name),
         Kind::Service | Kind::Instance => format!("Run `ctl why {}{cluster}`.", row.name),
         Kind::Alarm => format!("Run `ctl alarm describe {}`.", row.name),
         Kind::Certificate => "Run `ctl certificate list`.".to_owned(),

@@ -100,7 +100,31 @@ pub(super) const NO_MEMBER: [(&str, &str); 11] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 36] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 39] = [
+    (
+        "events",
+        &["PutRule", "PutTargets"],
+        &["RoleArn", "RetryPolicy"],
+        "the caller's permissions are checked instead, and retries are fixed",
+    ),
+    (
+        "scheduler",
+        &["CreateSchedule", "UpdateSchedule"],
+        &["Target.RoleArn", "Target.RetryPolicy"],
+        "the caller's permissions are checked instead, and retries are fixed",
+    ),
+    (
+        "sns",
+        &["CreateTopic", "SetTopicAttributes"],
+        &[
+            "DeliveryPolicy",
+            "DisplayName",
+            "SignatureVersion",
+            "TracingConfig",
+            "*Feedback*",
+        ],
+        "retries are fixed, and messages are neither signed nor logged",
+    ),
     ("ec2", &["CreateFlowLogs"], &["*"], "no traffic is recorded"),
     (
         "wafv2",

@@ -1,0 +1,261 @@
+//! Reduces the problem list to its causes. A host's agent and server are one alert, which also stands for the problems that follow.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::wording;
+use crate::document::notification::{Alert, HostImpact, Incident, Phase};
+use crate::health::{Kind, RECENT, Row, Server};
+use crate::id::{ContainerInstanceId, ServiceId, ServiceName};
+use crate::state::container_instance::InstanceStatus;
+use crate::state::task::LastStatus;
+use crate::{ClusterState, Timestamp};
+
+/// A task that failed with its host degrades its service for this long.
+const AFTERMATH: Duration = RECENT.saturating_add(Duration::from_mins(1));
+/// The parts of the control plane that suffer from the loss of any host.
+const SPREAD_PARTS: [&str; 2] = ["task network", "registry"];
+/// Keeps an incident within the size of a document.
+const MAX_SERVICE_BYTES: usize = 32 << 10;
+
+/// A host that has a problem, or had one a moment ago.
+struct Cause<'a> {
+    impact: &'a HostImpact,
+    severity: Phase,
+    began: Timestamp,
+    ended: Option<Timestamp>,
+}
+
+/// Returns the alerts by their keys.
+pub(super) fn from_problems(
+    state: &ClusterState,
+    problems: Vec<Row>,
+    servers: &[Server],
+    incidents: &[Incident],
+    now: Timestamp,
+) -> BTreeMap<String, Alert> {
+    let (mut by_host, mut others) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    // Whoever starts a one-off task sees it fail.
+    for row in problems.into_iter().filter(|row| row.kind != Kind::Task) {
+        match host_address(state, servers, &row) {
+            Some(address) => by_host.entry(address).or_default().push(row),
+            None => others.push(row),
+        }
+    }
+    let troubled = BTreeSet::from_iter(by_host.values().flat_map(|rows| instances(rows)));
+    let services = services_on(state, &troubled, now);
+    let hosts = Vec::from_iter(
+        by_host
+            .iter()
+            .map(|(address, rows)| wording::host(address, rows, impact(rows, &services))),
+    );
+    let is_open = |alert: &Alert, severity| {
+        incidents.iter().any(|open| {
+            open.alert.key == alert.key
+                && open.resolved_at.is_none()
+                && open.alert.severity >= severity
+        })
+    };
+    let unreported = hosts
+        .iter()
+        .filter(|alert| !is_open(alert, alert.severity))
+        .map(|alert| (alert, now, None));
+    let reported = incidents
+        .iter()
+        .map(|incident| (&incident.alert, incident.opened_at, incident.resolved_at));
+    let causes = Vec::from_iter(
+        unreported
+            .chain(reported)
+            .filter_map(|(alert, began, ended)| {
+                Some(Cause {
+                    impact: alert.host.as_ref()?,
+                    severity: alert.severity,
+                    began,
+                    ended,
+                })
+            }),
+    );
+    let own = others.iter().map(|row| (row, wording::alert(row)));
+    // A problem that was reported before the host's must not look resolved.
+    let own = Vec::from_iter(own.filter(|(row, alert)| {
+        is_open(alert, Phase::Degraded)
+            || !causes.iter().any(|cause| cause.explains(state, row, now))
+    }));
+    own.into_iter()
+        .map(|(_, alert)| alert)
+        .chain(hosts)
+        .map(|alert| (alert.key.clone(), alert))
+        .collect()
+}
+
+fn instances(rows: &[Row]) -> impl Iterator<Item = ContainerInstanceId> {
+    rows.iter()
+        .filter(|row| row.kind == Kind::Instance)
+        .map(|row| ContainerInstanceId::new(&row.id))
+}
+
+fn host_address(state: &ClusterState, servers: &[Server], row: &Row) -> Option<String> {
+    if row.kind == Kind::Instance {
+        return Some(
+            state
+                .container_instances
+                .get(&ContainerInstanceId::new(&row.id))?
+                .address
+                .clone(),
+        );
+    }
+    let server = servers
+        .iter()
+        .find(|server| row.kind == Kind::Server && server.name() == row.id)?;
+    let mut agents = state
+        .container_instances
+        .values()
+        .filter(|agent| agent.status != InstanceStatus::Inactive);
+    // A server without an address has only local agents.
+    let agent = agents.find(|agent| {
+        server.host.as_ref().is_none_or(|host| {
+            *host == agent.address || host.split('.').next() == Some(&agent.host_name)
+        })
+    });
+    Some(
+        agent
+            .map(|agent| &agent.address)
+            .or(server.host.as_ref())
+            .unwrap_or(&row.id)
+            .clone(),
+    )
+}
+
+type Services = BTreeMap<ContainerInstanceId, BTreeMap<ServiceId, Phase>>;
+
+/// Returns the services that have or just had tasks on each of these instances. One that runs nowhere else is down.
+fn services_on(
+    state: &ClusterState,
+    instances: &BTreeSet<ContainerInstanceId>,
+    now: Timestamp,
+) -> Services {
+    let mut services = Services::new();
+    let tasks = state
+        .tasks
+        .values()
+        .take_while(|_| !instances.is_empty())
+        .filter(|task| instances.contains(&task.container_instance));
+    for task in tasks.filter(|task| {
+        !task.stopped()
+            || task
+                .times
+                .stopped
+                .or(task.stopping_at)
+                .is_some_and(|at| now.since(at) < Duration::from_mins(2))
+    }) {
+        let Some(id) = task.service_id() else {
+            continue;
+        };
+        services
+            .entry(task.container_instance.clone())
+            .or_default()
+            .entry(id)
+            .or_insert_with_key(|id| {
+                let runs_elsewhere = state.live_tasks_of(id).any(|task| {
+                    task.last_status == LastStatus::Running
+                        && !instances.contains(&task.container_instance)
+                });
+                if runs_elsewhere {
+                    Phase::Degraded
+                } else {
+                    Phase::Down
+                }
+            });
+    }
+    services
+}
+
+fn impact(rows: &[Row], services: &Services) -> HostImpact {
+    // A host that is only degraded explains no outage.
+    let worst = rows
+        .iter()
+        .filter(|row| row.kind == Kind::Instance)
+        .map(wording::severity)
+        .max()
+        .unwrap_or_default();
+    let own = instances(rows)
+        .filter_map(|id| services.get(&id))
+        .flatten()
+        .map(|(id, health)| (format!("{}/{}", id.cluster, id.service), worst.min(*health)));
+    let mut bytes = 0;
+    let fitting = own.take_while(|(name, _)| {
+        bytes += name.len() + 16;
+        bytes <= MAX_SERVICE_BYTES
+    });
+    HostImpact {
+        instances: instances(rows).collect(),
+        names: rows.iter().map(|row| row.name.clone()).collect(),
+        services: fitting.collect(),
+    }
+}
+
+impl Cause<'_> {
+    fn explains(&self, state: &ClusterState, row: &Row, now: Timestamp) -> bool {
+        let is_recent = now.since(self.ended.unwrap_or(self.began)) < AFTERMATH;
+        if row.kind == Kind::Service {
+            return self.explains_service(state, row, is_recent) == Some(true);
+        }
+        let is_spread = row.kind == Kind::LoadBalancer
+            || row.kind == Kind::ControlPlane && SPREAD_PARTS.contains(&row.id.as_str());
+        let is_named = || {
+            row.reason.iter().any(|reason| {
+                self.impact
+                    .names
+                    .iter()
+                    .any(|name| reason.to_lowercase().contains(&name.to_lowercase()))
+            })
+        };
+        is_spread
+            && self.severity == Phase::Down
+            && self.ended.is_none()
+            && (is_recent || is_named())
+    }
+
+    fn explains_service(&self, state: &ClusterState, row: &Row, is_recent: bool) -> Option<bool> {
+        let id = ServiceId {
+            cluster: row.cluster.clone()?,
+            service: ServiceName::new(&row.id),
+        };
+        let (covered, service) = (
+            *self
+                .impact
+                .services
+                .get(&format!("{}/{}", id.cluster, id.service))?,
+            state.services.get(&id)?,
+        );
+        let is_here = |instance| self.impact.instances.contains(instance);
+        let failed = row
+            .failed_task
+            .as_ref()
+            .and_then(|task| state.tasks.get(task))
+            .filter(|task| {
+                task.times
+                    .stopped
+                    .is_none_or(|at| self.began.since(at) < RECENT)
+            });
+        // A task that failed elsewhere or later, or a failed deployment, is the service's own problem.
+        let has_own_cause = failed
+            .is_some_and(|task| !is_here(&task.container_instance) || task.created_at > self.began)
+            || service.primary().created_at > self.began
+                && (service.primary().rolls_back || service.primary().failure.is_some());
+        let lacks_host = service.problem.is_some()
+            || state
+                .live_tasks_of(&id)
+                .any(|task| is_here(&task.container_instance));
+        Some(
+            !has_own_cause
+                && match self.ended {
+                    None => {
+                        wording::severity(row) <= covered
+                            && (is_recent || lacks_host || failed.is_some())
+                    }
+                    Some(_) => wording::severity(row) == Phase::Degraded && is_recent,
+                },
+        )
+    }
+}

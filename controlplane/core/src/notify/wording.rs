@@ -1,0 +1,104 @@
+//! The title, the cause and the next step of each kind of alert.
+
+use crate::document::notification::{Alert, HostImpact, Phase};
+use crate::health::{Health, Kind, Row};
+
+const MAX_LISTED: usize = 10;
+
+pub(super) fn severity(row: &Row) -> Phase {
+    if row.health == Health::Down {
+        Phase::Down
+    } else {
+        Phase::Degraded
+    }
+}
+
+pub(super) fn alert(row: &Row) -> Alert {
+    let (name, health) = (&row.name, severity(row).name());
+    let cluster = row
+        .cluster
+        .as_ref()
+        .filter(|cluster| cluster.as_str() != "default");
+    let (flag, place) = cluster.map_or_else(Default::default, |cluster| {
+        (
+            format!(" --cluster {cluster}"),
+            format!(" in cluster {cluster}"),
+        )
+    });
+    let (title, next_step) = match row.kind {
+        Kind::Service => (format!("Service {name}{place} is {health}"), format!("Run `ctl why {name}{flag}` and `ctl logs {name}{flag} --since 15m`.")),
+        Kind::Schedule => (format!("Scheduled job {name}{place} failed"), format!("Fix the cause, then repeat the job with `ctl schedule run {name}{flag}`.")),
+        Kind::Backup => ("The scheduled backup failed".to_owned(), "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned()),
+        Kind::Alarm => (format!("Alarm {name} is firing"), "Run `ctl alarm list`.".to_owned()),
+        Kind::Certificate => (format!("The certificate for {name} needs attention ({})", row.detail), "Run `ctl certificate list`.".to_owned()),
+        Kind::Instance if row.health == Health::Down => (format!("Host {name} is down"), format!("Check its power, network and agent. If it is lost, run `ctl instance deregister --force {:.8}{flag}`.", row.id)),
+        Kind::Instance => (format!("Host {name} is degraded"), "Run `ctl doctor`.".to_owned()),
+        Kind::Server => (format!("Control plane {name} is {health}"), "Run `ctl status`, and check the server's disk and journal.".to_owned()),
+        Kind::LoadBalancer => (format!("Load balancer {} is {health}", row.detail), "Run `ctl doctor`.".to_owned()),
+        Kind::ControlPlane | Kind::Task => (format!("Problem with {name}"), "Run `ctl doctor`.".to_owned()),
+    };
+    let page = match (&row.cluster, &row.failed_task) {
+        (Some(cluster), _) if row.kind != Kind::Schedule => {
+            format!("{}/{cluster}/{}", row.kind.name(), row.id)
+        }
+        (Some(cluster), Some(task)) => format!("logs?cluster={cluster}&names={task}"),
+        _ => String::new(),
+    };
+    Alert {
+        key: row.key(),
+        kind: row.kind.name().to_owned(),
+        name: name.clone(),
+        cluster: row.cluster.clone(),
+        severity: severity(row),
+        title,
+        cause: format!("{:.1500}", row.reason.as_deref().unwrap_or(&row.detail)),
+        next_step,
+        page,
+        failed_task: row.failed_task.clone(),
+        host: None,
+    }
+}
+
+/// `rows` are the problems of one host's agents and servers.
+pub(super) fn host(address: &str, rows: &[Row], impact: HostImpact) -> Alert {
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|row| (row.health, row.kind != Kind::Instance));
+    let first = alert(rows[0]);
+    let others = rows[1..]
+        .iter()
+        .take(MAX_LISTED)
+        .map(|row| format!("{} too.", alert(row).title));
+    let services = [
+        (Phase::Down, "Services that run nowhere else"),
+        (Phase::Degraded, "Services with tasks there"),
+    ]
+    .map(|(health, heading)| {
+        let names = Vec::from_iter(
+            impact
+                .services
+                .iter()
+                .filter(|(_, own)| **own == health)
+                .map(|(name, _)| name.strip_prefix("default/").unwrap_or(name)),
+        );
+        let (listed, more) = names.split_at(names.len().min(MAX_LISTED));
+        let more = if more.is_empty() {
+            String::new()
+        } else {
+            format!(" and {} more", more.len())
+        };
+        (!listed.is_empty()).then(|| format!("{heading}: {}{more}.", listed.join(", ")))
+    });
+    let sentences = Vec::from_iter(
+        [first.cause]
+            .into_iter()
+            .chain(others)
+            .chain(services.into_iter().flatten()),
+    );
+    Alert {
+        key: format!("{}{address}", super::HOST_KEY),
+        title: format!("{} ({address})", first.title),
+        cause: sentences.join(" "),
+        host: Some(impact),
+        ..first
+    }
+}

@@ -1,0 +1,145 @@
+//! Which messages a channel gets as problems come and go.
+
+use std::time::Duration;
+
+use roadstead_core::Timestamp;
+use roadstead_core::document::notification::{Channel, Silence};
+use roadstead_core::document::{self, Document};
+use roadstead_core::health::{self, Observed};
+use roadstead_core::notify::{self, Tracker};
+
+use crate::world::{Step, World};
+
+struct Leader {
+    world: World,
+    tracker: Tracker,
+    channel: Channel,
+    /// An instance that has tasks.
+    host: usize,
+}
+
+impl Leader {
+    fn new() -> Self {
+        let mut world = World::new(50, 200);
+        world.settle();
+        let stored = include_str!("../documents/12/NotificationChannel.jsonl")
+            .lines()
+            .next()
+            .expect("a fixture");
+        let channel = Channel {
+            created_at: Timestamp(0),
+            ..serde_json::from_str(stored).expect("a channel")
+        };
+        Self {
+            host: world.instance_of_a_task_of_api(),
+            world,
+            tracker: Tracker::default(),
+            channel,
+        }
+    }
+
+    fn store<T: Document>(&mut self, name: &str, value: &T) {
+        let command = document::replacement(&self.world.state, name, value).expect("it is small");
+        self.world.state.apply(command).expect("it is current");
+    }
+
+    /// Lets time pass with the host connected or not, while the cluster repairs itself.
+    fn run(&mut self, is_connected: bool, seconds: u32) -> &mut Self {
+        self.world.take(&Step::Connect(self.host, is_connected));
+        let observed = Observed {
+            load_balancers: [("lb".to_owned(), None)].into(),
+            ..Observed::default()
+        };
+        for index in 0..seconds as usize / 5 {
+            for step in [
+                Step::Wait(5),
+                Step::Pass,
+                Step::TaskProgresses(index),
+                Step::TargetAnswers(index),
+                Step::DrainEnds(0),
+            ] {
+                self.world.take(&step);
+            }
+            let (state, now) = (&mut self.world.state, self.world.now);
+            for command in self.tracker.decide(
+                state,
+                health::problems(health::rows(state, &observed, now)),
+                &[],
+                now,
+            ) {
+                state.apply(command).expect("it is current");
+            }
+        }
+        self
+    }
+
+    fn deliver(&mut self) -> Vec<String> {
+        let mut messages = Vec::new();
+        for mut incident in notify::incidents(&self.world.state) {
+            while let Some(phase) = incident.owed_to(&self.channel) {
+                messages.push(format!("{} {}", incident.alert.kind, phase.name()));
+                incident.sent.insert(self.channel.name.clone(), phase);
+                self.store(&incident.name(), &incident);
+            }
+        }
+        messages
+    }
+}
+
+const NOTHING: [&str; 0] = [];
+
+#[test]
+fn a_lost_host_is_reported_once_for_all_its_tasks_and_by_all_leaders() {
+    let mut leader = Leader::new();
+    assert_eq!(leader.run(false, 60).deliver(), ["instance down"]);
+    assert!(
+        notify::incidents(&leader.world.state)[0]
+            .alert
+            .cause
+            .contains("api")
+    );
+    leader.tracker = Tracker::default();
+    assert_eq!(leader.run(false, 1800).deliver(), NOTHING);
+    assert_eq!(leader.run(true, 1800).deliver(), ["instance resolved"]);
+}
+
+#[test]
+fn a_restart_is_not_reported_but_flapping_is_reported_once() {
+    let mut leader = Leader::new();
+    assert_eq!(leader.run(false, 5).run(true, 120).deliver(), NOTHING);
+    for _ in 0..20 {
+        leader.run(false, 5).run(true, 10);
+    }
+    assert_eq!(leader.deliver(), ["instance down"]);
+}
+
+#[test]
+fn a_channel_that_was_unreachable_gets_both_messages_in_order() {
+    assert_eq!(
+        Leader::new().run(false, 60).run(true, 600).deliver(),
+        ["instance down", "instance resolved"]
+    );
+}
+
+#[test]
+fn only_a_problem_that_outlasts_its_silence_is_reported() {
+    let mut leader = Leader::new();
+    let until = leader.world.now.after(Duration::from_secs(600));
+    leader.store(
+        "*",
+        &Silence {
+            pattern: "*".to_owned(),
+            until,
+            reason: None,
+        },
+    );
+    assert_eq!(
+        leader
+            .run(false, 60)
+            .run(true, 60)
+            .run(false, 400)
+            .deliver(),
+        NOTHING
+    );
+    assert_eq!(leader.run(false, 100).deliver(), ["instance down"]);
+}

@@ -1,0 +1,183 @@
+//! Validation and permissions of channels, SNS, EventBridge and Scheduler.
+
+use roadstead_proto::console::PutChannelRequest;
+use roadstead_proto::console::notifications_rpc::PutChannel;
+use roadstead_wire::protocol::Protocol;
+use serde_json::json;
+
+use super::permissions::user;
+use super::server::Server;
+use crate::front::json_call::Via;
+
+const URL: &str = "https://hooks.example/T0/hunter2";
+
+#[tokio::test]
+async fn an_unsafe_mail_channel_is_rejected_without_repeating_its_password() {
+    let server = Server::start().await;
+    for (url, to, reason) in [
+        (
+            "smtp://me:hunter2@mail.example?tls=none",
+            "a@b.example",
+            "unencrypted",
+        ),
+        (
+            "smtp://me:hunter2@mail.example?tls=maybe",
+            "a@b.example",
+            "The only option",
+        ),
+        (
+            "smtp://me:hunter2/@mail.example",
+            "a@b.example",
+            "percent-encoded",
+        ),
+        (
+            "smtp://mail.example",
+            "a@b.example\r\nBcc: c@d.example",
+            "not a mail address",
+        ),
+    ] {
+        let request = PutChannelRequest {
+            kind: Some("mail".into()),
+            url: Some(url.into()),
+            mail_from: Some("me@b.example".into()),
+            mail_to: vec![to.into()],
+            ..PutChannelRequest::default()
+        };
+        let error = server.grpc(&PutChannel.0, &request).await.unwrap_err();
+        assert!(
+            error.message().contains(reason) && !error.message().contains("hunter2"),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn readers_do_not_see_the_urls_of_alarms_and_subscriptions() {
+    let server = Server::start().await;
+    let topic = server
+        .field("sns:CreateTopic", json!({"Name": "ops"}), "/TopicArn")
+        .await;
+    server
+        .ok(
+            "sns:Subscribe",
+            json!({"TopicArn": topic, "Protocol": "https", "Endpoint": URL}),
+        )
+        .await;
+    let alarm = json!({
+        "AlarmName": "a", "Namespace": "Shop", "MetricName": "Jobs", "Statistic": "Sum",
+        "ComparisonOperator": "GreaterThanThreshold", "Threshold": 1, "AlarmActions": [URL],
+    });
+    server.ok("cloudwatch:PutMetricAlarm", alarm).await;
+    let actions = ["sns:ListSubscriptions", "cloudwatch:DescribeAlarms"];
+    let reader = user(&server, "reader", &actions, &[]).await;
+    for action in actions {
+        assert!(server.ok(action, json!({})).await.to_string().contains(URL));
+        let masked = server
+            .call(reader.clone(), Via::Aws(Protocol::Json), action, json!({}))
+            .await
+            .unwrap()
+            .to_string();
+        assert!(
+            masked.contains("hooks.example/****") && !masked.contains("hunter2"),
+            "{masked}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_target_needs_the_permissions_of_its_action() {
+    let server = Server::start().await;
+    let author = user(&server, "author", &["events:*", "scheduler:*"], &[]).await;
+    server
+        .ok(
+            "events:PutRule",
+            json!({"Name": "a", "EventPattern": r#"{"source": ["aws.ecs"]}"#}),
+        )
+        .await;
+    let arn = |service, resource| server.api.newest().arns().of(service, resource);
+    let task = json!({"Id": "1", "Arn": arn("ecs", "cluster/default"), "EcsParameters": {"TaskDefinitionArn": "job"}});
+    let schedule = json!({"Name": "a", "ScheduleExpression": "rate(1 day)", "Target": task});
+    server
+        .expect(
+            &author,
+            "scheduler:CreateSchedule",
+            &schedule,
+            Err("ecs:RunTask"),
+        )
+        .await;
+    for (target, reason) in [
+        (task, "ecs:RunTask"),
+        (json!({"Id": "1", "Arn": arn("sns", "ops")}), "sns:Publish"),
+        (
+            json!({"Id": "1", "Arn": arn("logs", "log-group:a")}),
+            "logs:PutLogEvents",
+        ),
+        (
+            json!({"Id": "1", "Arn": arn("lambda", "function:a")}),
+            "not supported",
+        ),
+    ] {
+        server
+            .expect(
+                &author,
+                "events:PutTargets",
+                &json!({"Rule": "a", "Targets": [target]}),
+                Err(reason),
+            )
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn settings_that_cannot_take_effect_are_rejected() {
+    let server = Server::start().await;
+    let topic = server
+        .field("sns:CreateTopic", json!({"Name": "ops"}), "/TopicArn")
+        .await;
+    let denial = json!({"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "sns:*", "Resource": "*"}]});
+    for (action, input, reason) in [
+        ("sns:CreateTopic", json!({"Name": "a.fifo"}), "FIFO"),
+        (
+            "sns:CreateTopic",
+            json!({"Name": "a", "Attributes": {"Policy": denial.to_string()}}),
+            "can only deny",
+        ),
+        (
+            "sns:CreateTopic",
+            json!({"Name": "a", "Attributes": {"KmsMasterKeyId": "alias/none"}}),
+            "KMSNotFound",
+        ),
+        (
+            "sns:CreateTopic",
+            json!({"Name": "a", "DataProtectionPolicy": "{}"}),
+            "DataProtectionPolicy",
+        ),
+        (
+            "sns:Subscribe",
+            json!({"TopicArn": topic, "Protocol": "sms", "Endpoint": "1"}),
+            "sms is not supported",
+        ),
+        (
+            "sns:Publish",
+            json!({"TopicArn": topic, "Message": "a".repeat(50_000)}),
+            "40 KiB",
+        ),
+        (
+            "events:PutRule",
+            json!({"Name": "a", "EventPattern": r#"{"source": "aws.ecs"}"#}),
+            "InvalidEventPattern",
+        ),
+        (
+            "events:PutRule",
+            json!({"Name": "a", "ScheduleExpression": "rate(1 day)", "EventBusName": "b"}),
+            "only the default bus",
+        ),
+        (
+            "scheduler:CreateSchedule",
+            json!({"Name": "a", "KmsKeyArn": "key"}),
+            "KmsKeyArn",
+        ),
+    ] {
+        server.rejects(action, input, reason).await;
+    }
+}

@@ -1,0 +1,115 @@
+//! Tells people and other systems what happens. docs/design/0033-notifications.md explains the design.
+//!
+//! The leader stores `incidents` and `sns` messages in raft, and then delivers them, so its successor knows what is still owed.
+//! `events` feeds EventBridge rules. `quorum` reports the one problem that raft cannot store.
+
+pub(crate) mod channel;
+pub(crate) mod events;
+mod incidents;
+mod mail;
+mod message;
+mod quorum;
+pub(crate) mod sns;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use roadstead_client::Backoff;
+use roadstead_core::health::Observed;
+use tokio::time::{Instant, sleep};
+
+use crate::Config;
+use crate::container_logs::ContainerLogs;
+use crate::leader::Reigns;
+use crate::sealing::Sealing;
+use crate::store::Store;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+const LAST_RETRY: Duration = Duration::from_secs(60);
+const MAX_PARALLEL: usize = 64;
+
+/// Collects the observations for the problem list, which are in a higher layer.
+pub(crate) type Observe = Box<dyn Fn() -> BoxFuture<'static, Observed> + Send + Sync>;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Notifier {
+    pub(crate) store: Store,
+    pub(crate) config: Arc<Config>,
+    pub(crate) sealing: Arc<Sealing>,
+    pub(crate) logs: Arc<ContainerLogs>,
+    pub(crate) reigns: Reigns,
+    /// The address of this server's console.
+    pub(crate) listening: Arc<std::sync::OnceLock<std::net::SocketAddr>>,
+}
+
+/// One attempt to deliver what a recipient is owed. It returns whether everything arrived.
+type Attempt<'a> = BoxFuture<'a, bool>;
+
+impl Notifier {
+    pub(crate) async fn run(self, observe: Observe) {
+        let lead = async {
+            loop {
+                sleep(POLL_INTERVAL).await;
+                // The read makes the new leader see what its predecessor has delivered.
+                if let Ok(reign) = self.reigns.current()
+                    && self.store.read().await.is_ok()
+                {
+                    let jobs = async {
+                        tokio::join!(
+                            self.track_incidents(&observe),
+                            self.send_heartbeats(),
+                            self.deliver()
+                        )
+                    };
+                    reign.ended.run_until_cancelled(Box::pin(jobs)).await;
+                }
+            }
+        };
+        tokio::join!(
+            lead,
+            Box::pin(self.watch_quorum()),
+            Box::pin(self.route_events())
+        );
+    }
+
+    /// Runs one attempt at a time for each recipient, so that a slow one delays no other and its messages stay in order.
+    async fn deliver(&self) {
+        // The time of each recipient's next attempt, or `None` during one.
+        let mut recipients = BTreeMap::<String, (Option<Instant>, Backoff)>::new();
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            let state = self.store.newest();
+            let owed = BTreeMap::from_iter(
+                self.channel_attempts(&state)
+                    .into_iter()
+                    .chain(self.topic_attempts(&state)),
+            );
+            recipients.retain(|name, (next, _)| next.is_none() || owed.contains_key(name));
+            for (name, attempt) in owed {
+                let (next, _) = recipients.entry(name.clone()).or_insert_with(|| {
+                    (Some(Instant::now()), Backoff::new(FIRST_RETRY, LAST_RETRY))
+                });
+                if attempts.len() < MAX_PARALLEL
+                    && next.take_if(|at| *at <= Instant::now()).is_some()
+                {
+                    attempts.push(attempt.map(|succeeded| (name, succeeded)));
+                }
+            }
+            tokio::select! {
+                () = sleep(POLL_INTERVAL) => {}
+                Some((name, succeeded)) = attempts.next() => {
+                    if succeeded {
+                        recipients.remove(&name);
+                    } else if let Some((next, backoff)) = recipients.get_mut(&name) {
+                        *next = Some(Instant::now() + backoff.pause());
+                    }
+                }
+            }
+        }
+    }
+}

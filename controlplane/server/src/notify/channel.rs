@@ -1,0 +1,159 @@
+//! Sends one message to one channel.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ring::hmac;
+use roadstead_core::ClusterState;
+use roadstead_core::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
+
+use super::Notifier;
+use super::mail::Mail;
+pub(crate) use super::mail::{check_address, check_server};
+use super::message::Message;
+use crate::{clock, id, webhook};
+
+const KEY_PREFIX: &str = "whsec_";
+
+/// Returns the name under which a channel's URL and key are sealed.
+pub(crate) fn secret_name(channel: &str) -> String {
+    format!("channel/{channel}")
+}
+
+pub(crate) fn new_signing_key() -> String {
+    format!("{KEY_PREFIX}{}", STANDARD.encode(id::secret()))
+}
+
+/// As the Standard Webhooks specification defines it.
+fn signature(key: &str, id: &str, timestamp: &str, body: &str) -> Result<String, String> {
+    let key = STANDARD
+        .decode(key.trim_start_matches(KEY_PREFIX))
+        .map_err(|_| "the signing key is damaged")?;
+    Ok(format!(
+        "v1,{}",
+        STANDARD.encode(hmac::sign(
+            &hmac::Key::new(hmac::HMAC_SHA256, &key),
+            format!("{id}.{timestamp}.{body}").as_bytes()
+        ))
+    ))
+}
+
+impl Notifier {
+    pub(super) fn message<'a>(&self, incident: &'a Incident, phase: Phase) -> Message<'a> {
+        let state = self.store.newest();
+        let link = self
+            .console_url(&state)
+            .map(|url| format!("{url}/console/#/{}", incident.alert.page));
+        Message {
+            incident,
+            phase,
+            source: state.identity.region.clone(),
+            link,
+            log_lines: Vec::new(),
+        }
+    }
+
+    /// Without the setting, links point to the server that sends them, which is known to be up.
+    fn console_url(&self, state: &ClusterState) -> Option<String> {
+        let own = self.listening.get().map(|address| {
+            match self
+                .config
+                .remote
+                .as_ref()
+                .and_then(|remote| remote.endpoint.host())
+            {
+                Some(host)
+                    if !address.ip().is_loopback()
+                        && host.parse::<std::net::Ipv6Addr>().is_ok() =>
+                {
+                    format!("https://[{host}]:{}", address.port())
+                }
+                Some(host) if !address.ip().is_loopback() => {
+                    format!("https://{host}:{}", address.port())
+                }
+                Some(_) | None => format!("http://127.0.0.1:{}", address.port()),
+            }
+        });
+        state.settings.console_url.clone().or(own)
+    }
+
+    /// Returns a channel's URL and key.
+    pub(super) async fn open(&self, channel: &Channel) -> Result<(String, String), String> {
+        let secret = self
+            .sealing
+            .open(&secret_name(&channel.name), &channel.secret)
+            .await
+            .map_err(|error| error.to_string())?;
+        serde_json::from_slice(&secret).map_err(|_| "its secret is damaged".to_owned())
+    }
+
+    /// An error contains no secret.
+    pub(super) async fn send(
+        &self,
+        channel: &Channel,
+        message: &Message<'_>,
+    ) -> Result<(), String> {
+        Box::pin(self.transmit(channel, message))
+            .await
+            .map_err(|reason| format!("{reason:.300}"))
+    }
+
+    async fn transmit(&self, channel: &Channel, message: &Message<'_>) -> Result<(), String> {
+        let (url, key) = self.open(channel).await?;
+        let post =
+            |body: serde_json::Value| webhook::send(&url, &[webhook::JSON], Some(body.to_string()));
+        match channel.kind {
+            ChannelKind::Mail => {
+                Mail {
+                    id: message.id(),
+                    to: &channel.mail_to,
+                    subject: message.subject(),
+                    body: message.text(),
+                }
+                .send(channel, &url)
+                .await
+            }
+            ChannelKind::Heartbeat => webhook::send(&url, &[], None).await,
+            ChannelKind::Slack => post(message.slack()).await,
+            ChannelKind::PagerDuty => post(message.pager_duty(&key)).await,
+            ChannelKind::Webhook => {
+                let (id, timestamp, body) = (
+                    message.id(),
+                    (clock::now().0 / 1000).to_string(),
+                    message.webhook().to_string(),
+                );
+                let signature = signature(&key, &id, &timestamp, &body)?;
+                webhook::send(
+                    &url,
+                    &[
+                        webhook::JSON,
+                        ("webhook-id", &id),
+                        ("webhook-timestamp", &timestamp),
+                        ("webhook-signature", &signature),
+                    ],
+                    Some(body),
+                )
+                .await
+            }
+        }
+    }
+
+    /// Sends a sample. In PagerDuty it is resolved at once.
+    pub(crate) async fn test(&self, channel: &Channel) -> Result<(), String> {
+        let alert = Alert {
+            kind: "test".to_owned(),
+            name: channel.name.clone(),
+            title: "Test message from Roadstead".to_owned(),
+            cause: "Someone ran `ctl notify test`.".to_owned(),
+            next_step: "None. This channel works.".to_owned(),
+            ..Alert::default()
+        };
+        let incident = Incident::new(alert, clock::now());
+        self.send(channel, &self.message(&incident, Phase::Degraded))
+            .await?;
+        if channel.kind == ChannelKind::PagerDuty {
+            self.send(channel, &self.message(&incident, Phase::Resolved))
+                .await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,104 @@
+//! A server without a quorum reports that by itself, from the channels in its last state. Its incident exists only in memory.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use roadstead_core::document::notification::{Alert, Channel, Incident, Phase, Silence};
+use roadstead_core::health::Kind;
+use roadstead_core::notify::OPEN_AFTER;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::warn;
+
+use super::Notifier;
+use crate::clock;
+use crate::store::document;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+
+impl Notifier {
+    pub(super) async fn watch_quorum(&self) {
+        let (mut last_quorum, mut incident) = (Instant::now(), None::<Incident>);
+        loop {
+            sleep(INTERVAL).await;
+            let (state, now) = (self.store.newest(), clock::now());
+            let channels = document::readable::<Channel>(&state);
+            if channels.is_empty()
+                || timeout(INTERVAL, self.store.read())
+                    .await
+                    .is_ok_and(|read| read.is_ok())
+            {
+                last_quorum = Instant::now();
+                incident
+                    .iter_mut()
+                    .for_each(|incident| incident.resolved_at = incident.resolved_at.or(Some(now)));
+            } else if last_quorum.elapsed() >= OPEN_AFTER
+                && incident
+                    .as_ref()
+                    .is_none_or(|incident| incident.resolved_at.is_some())
+            {
+                let is_silenced = |alert: &Alert| {
+                    document::readable::<Silence>(&state)
+                        .iter()
+                        .any(|silence| silence.covers(alert, now))
+                };
+                incident = self
+                    .quorum_alert()
+                    .await
+                    .filter(|alert| !is_silenced(alert))
+                    .map(|alert| Incident::new(alert, now));
+            }
+            // If a server was cut off from the channels too, the majority has reported it.
+            incident.take_if(|incident| {
+                incident.resolved_at.is_some_and(|at| {
+                    incident.sent.is_empty() || now.since(at) > Duration::from_hours(1)
+                })
+            });
+            if let Some(incident) = &mut incident {
+                let sent = join_all(
+                    channels
+                        .iter()
+                        .map(|channel| self.send_next(incident, channel)),
+                )
+                .await;
+                incident.sent.extend(sent.into_iter().flatten());
+            }
+        }
+    }
+
+    async fn send_next(&self, incident: &Incident, channel: &Channel) -> Option<(String, Phase)> {
+        let phase = incident.owed_to(channel)?;
+        let sent = self.send(channel, &self.message(incident, phase)).await;
+        sent.inspect_err(|reason| {
+            warn!(
+                channel = channel.name,
+                reason, "cannot report the lost quorum"
+            );
+        })
+        .ok()
+        .map(|()| (channel.name.clone(), phase))
+    }
+
+    /// Of the servers that still reach each other, only the one with the lowest ID reports.
+    async fn quorum_alert(&self) -> Option<Alert> {
+        let (own, mut members) = (self.store.node.id(), self.store.node.survey().await);
+        members.retain(|(member, _)| member.votes);
+        let (reached, lost): (Vec<_>, Vec<_>) =
+            members.iter().partition(|(_, progress)| progress.is_ok());
+        let lost = lost.iter().map(|(member, _)| {
+            format!(
+                "Server {} ({}) does not respond. ",
+                member.id, member.endpoint
+            )
+        });
+        (reached.iter().map(|(member, _)| member.id).min() == Some(own)).then(|| Alert {
+            key: format!("Quorum/{own}"),
+            kind: Kind::Server.name().to_owned(),
+            name: format!("server {own}"),
+            severity: Phase::Down,
+            title: format!("Server {own} has lost the control plane's quorum"),
+            cause: String::from_iter(lost) + "Without a majority, containers and load balancers keep running, but no task is replaced and no other problem is reported.",
+            next_step: "Run `ctl status` on each server, and bring a majority of them back.".to_owned(),
+            ..Alert::default()
+        })
+    }
+}
