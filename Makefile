@@ -29,7 +29,7 @@ nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(n
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-network
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -149,7 +149,7 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
-	    tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
+	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
 	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
@@ -167,6 +167,12 @@ bench-lb:
 	$(MAKE) build-optimised
 	tests/bench/lb.sh "$(optimised)" all
 	tests/bench/instructions.sh "$(optimised)"
+
+# Intake, size and searches of container logs, against zstd and ripgrep. It needs 12 GB in /tmp.
+bench-logs:
+	tests/setup.sh build run bench
+	$(MAKE) build-optimised more="--bin bench"
+	ROADSTEAD_CTL="$(optimised)/ctl" tests/isolate.sh "$(optimised)/bench" --only logs
 
 # The links between hosts against the plain link and Docker Swarm's overlay. The kernel carries them, so nothing is optimised.
 bench-network:

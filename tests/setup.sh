@@ -124,6 +124,11 @@ for_mode() {
             need_command mmdebstrap mmdebstrap "makes the Debian in which the package is tried"
             need_command dnf dnf "installs the rpm"
             need_command ssh openssh-client "bootstraps a cluster"
+            need_command rsyslogd rsyslog "receives forwarded logs"
+            need_library boto3 boto3 "manages topics, rules and schedules"
+            need_library aiosmtpd aiosmtpd==1.4.6 "receives mail"
+            need_library standardwebhooks standardwebhooks==1.4.2 "verifies the signatures of webhooks"
+            need_library opentelemetry.proto opentelemetry-proto==1.46.2 "decodes OTLP"
             need_browser
             ;;
         long)
@@ -182,6 +187,8 @@ for_mode() {
             need_command openssl openssl "makes the certificate that they show"
             need_command python3 python3 "holds idle connections, and tells how far ratios may be by chance"
             need_command slowhttptest slowhttptest "attacks while others are served"
+            need_command rg ripgrep "the peer for log searches"
+            need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
             need_command dockerd docker.io "Swarm's overlay, to compare them with"
             need_browser
@@ -235,7 +242,7 @@ install_packages() {
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons
     command -v systemctl >/dev/null || return 0
-    for unit in containerd docker docker-registry nginx haproxy prometheus; do
+    for unit in containerd docker docker-registry nginx haproxy prometheus rsyslog; do
         if [[ " ${packages[*]/docker.io/docker} " == *" ${unit/%nginx/nginx-light} "* ]]; then
             systemctl --quiet disable "$unit"
         fi

@@ -105,3 +105,9 @@ fn terraform_finds_a_web_service_as_it_has_made_it() -> anyhow::Result<()> {
 fn terraform_finds_the_names_of_a_service_as_it_has_made_them() -> anyhow::Result<()> {
     terraform("names.tf", "6", "2")
 }
+
+#[test]
+#[ignore = "takes two minutes: `make test-long`"]
+fn terraform_manages_topics_rules_and_schedules() -> anyhow::Result<()> {
+    terraform("events.tf", "17", "2")
+}

@@ -3,6 +3,7 @@
 mod data;
 mod disk;
 mod exposure;
+mod notifications;
 mod releases;
 
 use std::time::Duration;

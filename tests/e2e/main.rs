@@ -39,6 +39,7 @@ mod load_balancers_say_what_they_do;
 mod manual;
 mod metrics_are_kept;
 mod mistakes_say_what_to_do;
+mod on_call_is_told_and_finds_logs;
 mod other_clients_get_their_answer;
 mod regions_serve_the_world;
 mod released_data;

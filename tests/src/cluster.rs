@@ -5,7 +5,7 @@
 //! logs.
 
 mod installation;
-mod power;
+pub(crate) mod power;
 
 use std::collections::BTreeMap;
 use std::fs;

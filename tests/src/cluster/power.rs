@@ -16,7 +16,7 @@ use crate::leftovers::processes;
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Kills all that runs for the agent of this name: containerd, shims, loggers, and the containers themselves.
-pub(super) async fn kill_everything(name: &str) -> anyhow::Result<()> {
+pub(crate) async fn kill_everything(name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "the end of all processes", async || {
         let mut running: Vec<i32> = processes(name)?.iter().map(|one| one.pid).collect();
         running.extend(contained(name)?);

@@ -230,6 +230,25 @@ impl Host {
         Ok(())
     }
 
+    /// Disconnects the host, and kills its roles, its containerd and its containers.
+    ///
+    /// # Errors
+    /// Fails if a process survives.
+    pub async fn power_off(&mut self) -> anyhow::Result<()> {
+        self.cut_off()?;
+        self.roles.values_mut().try_for_each(Process::kill)?;
+        crate::cluster::power::kill_everything(&self.namespace).await
+    }
+
+    /// Undoes [`Host::power_off`].
+    ///
+    /// # Errors
+    /// Fails if a role does not start.
+    pub fn power_on(&mut self) -> anyhow::Result<()> {
+        self.heal()?;
+        self.roles.values_mut().try_for_each(Process::start_again)
+    }
+
     pub(super) fn kill_all(&mut self) {
         self.roles.clear();
     }

@@ -8,6 +8,7 @@ mod bare;
 mod commits;
 mod console;
 mod failovers;
+mod logs;
 mod losses;
 mod memory;
 mod metrics;
@@ -49,6 +50,8 @@ enum Part {
     Wires,
     /// A browser with 2,000 services.
     Console,
+    /// Intake, size and searches of container logs. It runs only if named.
+    Logs,
 }
 
 #[derive(Debug, Parser)]
@@ -85,6 +88,12 @@ struct Args {
     /// Seconds of sampling; the store files its samples every 600.
     #[arg(long, default_value_t = 600)]
     metric_seconds: u64,
+    /// The total size of the logs.
+    #[arg(long, default_value_t = 5_000)]
+    log_megabytes: u32,
+    /// The megabytes per second at which containers write them.
+    #[arg(long, default_value_t = 30)]
+    log_rate: u32,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -147,6 +156,9 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if wanted(Part::Console) {
         console::measure().await?;
+    }
+    if args.only.contains(&Part::Logs) {
+        logs::measure(args.log_megabytes, args.log_rate).await?;
     }
     if wanted(Part::Wires) {
         wires::measure().await?;
