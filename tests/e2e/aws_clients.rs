@@ -109,5 +109,5 @@ fn terraform_finds_the_names_of_a_service_as_it_has_made_them() -> anyhow::Resul
 #[test]
 #[ignore = "takes two minutes: `make test-long`"]
 fn terraform_manages_topics_rules_and_schedules() -> anyhow::Result<()> {
-    terraform("events.tf", "17", "2")
+    terraform("events.tf", "19", "2")
 }

@@ -101,7 +101,7 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
     ]
 }
 
-fn notifications(state: &ClusterState) -> [Note; 4] {
+fn notifications(state: &ClusterState) -> [Note; 6] {
     let (rules, topics) = (readable::<EventRule>(state), readable::<Topic>(state));
     let is_heard = |arn: &str| {
         topics
@@ -109,6 +109,7 @@ fn notifications(state: &ClusterState) -> [Note; 4] {
             .any(|topic| topic_name(arn) == Some(&topic.name) && !topic.subscriptions.is_empty())
     };
     let alarms = crate::document::alarm::rules(state).into_iter().flatten();
+    let broken = alarms.clone().filter(|alarm| alarm.condition.is_err());
     let unheard = alarms.filter(|alarm| alarm.actions.iter().any(|(_, action)| matches!(action, Action::Call(arn) if arn.starts_with("arn:") && !is_heard(arn))));
     let foreign = rules.iter().filter(|rule| {
         rule.pattern
@@ -150,6 +151,18 @@ fn notifications(state: &ClusterState) -> [Note; 4] {
             .any(is_inert)
     });
     [
+        note(
+            "alarms that cannot be evaluated",
+            "They never fire. `ctl alarm describe` shows the reason.",
+            broken.map(|alarm| alarm.name),
+        ),
+        note(
+            "resource policies of CloudWatch Logs",
+            "They grant nothing. A rule writes to a log group if the author of its target may.",
+            state
+                .documents_of(DocumentKind::LogPolicy)
+                .map(|(name, _)| name.to_owned()),
+        ),
         note(
             "alarm actions without a recipient",
             "They name a resource in AWS, or an SNS topic without subscriptions. Subscribe to the topic, or run `ctl notify add`.",

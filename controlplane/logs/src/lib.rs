@@ -14,6 +14,7 @@
 
 mod block;
 mod conditions;
+mod dialect;
 mod index;
 pub mod insights;
 mod line;

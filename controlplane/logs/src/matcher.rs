@@ -173,11 +173,18 @@ impl Matcher {
 }
 
 pub(crate) fn compile(expression: &str) -> Parsed<Regex> {
-    let regex = RegexBuilder::new(expression)
-        .multi_line(true)
-        .size_limit(MAX_REGEX_BYTES)
-        .nest_limit(MAX_REGEX_DEPTH)
-        .build();
+    let build = |max_bytes| {
+        RegexBuilder::new(expression)
+            .multi_line(true)
+            .size_limit(max_bytes)
+            .nest_limit(MAX_REGEX_DEPTH)
+            .build()
+    };
+    // Matching needs memory for each group in each state.
+    let regex = build(MAX_REGEX_BYTES).and_then(|regex| match regex.captures_len().div_ceil(8) {
+        1 => Ok(regex),
+        factor => build(MAX_REGEX_BYTES / factor),
+    });
     regex.map_err(|error| {
         let error = error.to_string();
         let reason = error

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use regex::bytes::Regex;
 
 use crate::line::{Kind, Line};
-use crate::{SyntaxError, matcher};
+use crate::{SyntaxError, dialect, matcher};
 
 /// CloudWatch's classic limit. A longer event is split.
 pub const MAX_EVENT_BYTES: usize = 256 << 10;
@@ -14,7 +14,9 @@ pub const MAX_EVENT_BYTES: usize = 256 << 10;
 pub(crate) const MAX_EVENT_MS: i64 = 5000;
 const MAX_CACHED: usize = 64;
 
-const DIRECTIVES: [(&str, &str); 18] = [
+const DIRECTIVES: [(&str, &str); 20] = [
+    ("%F", "%Y-%m-%d"),
+    ("%T", "%H:%M:%S"),
     ("%a", "(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)"),
     ("%A", "(?:Mon|Tues|Wednes|Thurs|Fri|Satur|Sun)day"),
     ("%w", "[0-6]"),
@@ -46,7 +48,7 @@ pub fn expression(options: &BTreeMap<String, String>) -> Option<String> {
         return option("awslogs-multiline-pattern").cloned();
     };
     // Docker's %L includes the dot, but many formats have their own separator before it.
-    let format = format.replace("%L", r"\.?[0-9]{3}");
+    let format = escape_brackets(format).replace("%L", r"\.?[0-9]{3}");
     Some(
         DIRECTIVES
             .iter()
@@ -56,6 +58,14 @@ pub fn expression(options: &BTreeMap<String, String>) -> Option<String> {
     )
 }
 
+/// A format is a regular expression, but brackets around a date are meant as text.
+fn escape_brackets(format: &str) -> String {
+    match format.split_once("[%") {
+        Some((before, date)) if !before.ends_with('\\') => format!(r"{before}\[%{date}"),
+        Some(_) | None => format.to_owned(),
+    }
+}
+
 /// # Errors
 /// Fails if the expression is not valid.
 pub fn check(expression: &str) -> Result<(), SyntaxError> {
@@ -63,18 +73,7 @@ pub fn check(expression: &str) -> Result<(), SyntaxError> {
 }
 
 fn compile(expression: &str) -> Result<Regex, SyntaxError> {
-    // Go reads a brace that starts no repetition as text, and `^{` is the usual pattern for JSON.
-    let is_text = |at: usize| {
-        !expression[..at].ends_with('\\')
-            && !expression[at + 1..].starts_with(|next: char| next.is_ascii_digit())
-    };
-    let escaped = expression.char_indices().flat_map(|(at, character)| {
-        (character == '{' && is_text(at))
-            .then_some('\\')
-            .into_iter()
-            .chain([character])
-    });
-    matcher::compile(expression).or_else(|_| matcher::compile(&String::from_iter(escaped)))
+    matcher::compile(&dialect::translate(expression))
 }
 
 #[derive(Debug)]
@@ -104,6 +103,27 @@ impl Grouping {
                 .0
                 .as_ref()
                 .is_some_and(|start| !start.is_match(&line.text[..line.text.len() - 1])),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_around_a_date_need_no_backslashes() {
+        for format in ["[%F %T]", r"\[%Y-%m-%d[T ]%H:%M:%S\]"] {
+            let start = compile(
+                &expression(&[("awslogs-datetime-format".to_owned(), format.to_owned())].into())
+                    .unwrap(),
+            )
+            .unwrap();
+            assert!(
+                start.is_match(b"[2026-03-02 08:00:01] failed")
+                    && !start.is_match(b"  at Foo.bar(Foo.java:12)"),
+                "{format}"
+            );
         }
     }
 }

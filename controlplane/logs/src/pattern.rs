@@ -156,6 +156,11 @@ fn terms(scanner: &mut Scanner<'_>) -> Parsed<Matcher> {
 
 fn term(scanner: &mut Scanner<'_>) -> Parsed<Matcher> {
     if let Some(phrase) = scanner.delimited("\"")? {
+        if scanner.rest.starts_with(':') {
+            return invalid(format!(
+                "to match a JSON field, write {{ $.{phrase:.40} = VALUE }}"
+            ));
+        }
         return Ok(Matcher::text(&phrase));
     }
     if let Some(expression) = scanner.delimited("%")? {

@@ -117,6 +117,14 @@ impl<'a> Scanner<'a> {
         invalid(format!("a closing {delimiter} is missing"))
     }
 
+    /// Reads a regular expression of a query, if one is next: `/error/` or `/error/i`.
+    pub(crate) fn regex(&mut self) -> Parsed<Option<String>> {
+        Ok(self.delimited("/")?.map(|expression| {
+            let flags = if self.eat("i") { "(?i)" } else { "" };
+            format!("{flags}{}", crate::dialect::translate(&expression))
+        }))
+    }
+
     pub(crate) fn separated<T>(
         &mut self,
         separator: &str,

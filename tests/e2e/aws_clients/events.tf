@@ -49,6 +49,20 @@ resource "aws_cloudwatch_log_group" "shop" {
   name = "/ecs/shop"
 }
 
+resource "aws_cloudwatch_query_definition" "errors" {
+  name            = "errors"
+  log_group_names = [aws_cloudwatch_log_group.shop.name]
+  query_string    = "filter level = 'error'"
+}
+
+resource "aws_cloudwatch_log_resource_policy" "events" {
+  policy_name = "events"
+  policy_document = jsonencode({
+    Version   = "2012-10-17"
+    Statement = [{ Effect = "Allow", Principal = { Service = "events.amazonaws.com" }, Action = "logs:PutLogEvents", Resource = "*" }]
+  })
+}
+
 resource "aws_cloudwatch_log_metric_filter" "errors" {
   name           = "errors"
   log_group_name = aws_cloudwatch_log_group.shop.name

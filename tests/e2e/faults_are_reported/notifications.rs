@@ -93,7 +93,10 @@ async fn a_failed_job_and_a_failed_backup_are_notified() -> anyhow::Result<()> {
         &hosts,
         "service create report --image sample:v1 --desired-count 0",
     )?;
-    for (code, status, text) in [(7, "degraded", "ctl schedule run nightly"), (0, "resolved", "nightly")] {
+    for (code, status, text) in [
+        (7, "degraded", "ctl schedule run nightly"),
+        (0, "resolved", "nightly"),
+    ] {
         ctl(
             &hosts,
             &format!("schedule set nightly report --when @yearly --env AT_START=/exit?code={code}"),
@@ -207,15 +210,10 @@ async fn a_powered_off_leader_with_all_roles_is_notified() -> anyhow::Result<()>
     webhook
         .expect("down", &[&address, "web, worker", "Control plane server"])
         .await?;
+    let consequence = timeout(Duration::from_mins(12), webhook.0.recv()).await;
+    ensure!(consequence.is_err(), "{consequence:?}");
     // The server that sent the message does not stay the leader.
     let sender = hosts.leader().await?;
-    eventually(DEADLINE, "the record of the delivery", async || {
-        Ok(hosts[sender]
-            .ctl(&["notify", "list"], "")?
-            .contains("none waiting")
-            .then_some(()))
-    })
-    .await?;
     hosts.host(lost).power_on()?;
     hosts.host(sender).role(Role::Server)?.kill()?;
     hosts.leader().await?;

@@ -42,6 +42,13 @@ def alarms_reach_subscribers():
     message = mail.next()
     assert message["To"] == "team@shop.example" and message["Subject"].startswith('ALARM: "backlog"'), message
 
+    only_rules = {"Effect": "Allow", "Principal": {"Service": "events.amazonaws.com"}, "Action": "sns:Publish", "Resource": arn}
+    sns.set_topic_attributes(TopicArn=arn, AttributeName="Policy", AttributeValue=json.dumps({"Statement": [only_rules]}))
+    for state in ["OK", "ALARM"]:
+        cloudwatch.set_alarm_state(AlarmName="backlog", StateValue=state, StateReason="test")
+    eventually("ctl status", "Alarm backlog could not publish")
+    assert endpoint.empty()
+
 
 def messages_are_filtered_and_retried():
     arn, endpoint = topic("orders", RawMessageDelivery="true", FilterPolicy='{"total": [{"numeric": [">", 10]}]}')

@@ -79,3 +79,31 @@ pub struct LogDestination {
 impl Document for LogDestination {
     const KIND: DocumentKind = DocumentKind::LogDestination;
 }
+
+/// A saved Insights query, stored under its ID.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct QueryDefinition {
+    pub query_definition_id: String,
+    pub name: String,
+    pub query_string: String,
+    pub log_group_names: Vec<String>,
+    #[serde(skip_serializing)]
+    pub client_token: Option<String>,
+}
+
+impl Document for QueryDefinition {
+    const KIND: DocumentKind = DocumentKind::QueryDefinition;
+}
+
+/// A resource policy. AWS needs one before EventBridge can write to a log group.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct LogPolicy {
+    pub policy_name: String,
+    pub policy_document: String,
+}
+
+impl Document for LogPolicy {
+    const KIND: DocumentKind = DocumentKind::LogPolicy;
+}

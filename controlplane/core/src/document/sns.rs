@@ -18,6 +18,8 @@ pub struct Topic {
     pub attributes: BTreeMap<String, String>,
     pub tags: Tags,
     pub subscriptions: Vec<Subscription>,
+    /// Why an alarm last failed to publish. A change of the topic clears it.
+    pub failure: Option<String>,
 }
 
 impl Document for Topic {
@@ -99,6 +101,15 @@ pub(crate) fn problems(state: &ClusterState) -> Vec<(String, String)> {
     };
     readable::<Topic>(state)
         .into_iter()
-        .filter_map(|topic| Some((topic.name, topic.subscriptions.iter().find_map(problem)?)))
+        .filter_map(|topic| {
+            Some((
+                topic.name,
+                topic
+                    .subscriptions
+                    .iter()
+                    .find_map(problem)
+                    .or(topic.failure)?,
+            ))
+        })
         .collect()
 }

@@ -75,7 +75,9 @@ pub(super) fn from_problems(
                 })
             }),
     );
-    let own = others.iter().map(|row| (row, wording::alert(row)));
+    let own = others
+        .iter()
+        .map(|row| (row, wording::with_task(state, row)));
     // A problem that was reported before the host's must not look resolved.
     let own = Vec::from_iter(own.filter(|(row, alert)| {
         is_open(alert, Phase::Degraded)

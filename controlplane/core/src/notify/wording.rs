@@ -1,5 +1,6 @@
 //! The title, the cause and the next step of each kind of alert.
 
+use crate::ClusterState;
 use crate::document::notification::{Alert, HostImpact, Phase};
 use crate::health::{Health, Kind, Row};
 
@@ -13,7 +14,25 @@ pub(super) fn severity(row: &Row) -> Phase {
     }
 }
 
-pub(super) fn alert(row: &Row) -> Alert {
+/// Adds how the failed task ended, because the reason of a failed deployment does not say that.
+pub(super) fn with_task(state: &ClusterState, row: &Row) -> Alert {
+    let mut alert = alert(row);
+    let end = row
+        .failed_task
+        .as_ref()
+        .and_then(|id| state.tasks.get(id))
+        .map(|task| task.why_it_ended());
+    if let Some(end) = end
+        .as_deref()
+        .map(|end| end.trim_end_matches('.'))
+        .filter(|end| !alert.cause.contains(end))
+    {
+        alert.cause = format!("{} Last failed task: {end:.500}.", alert.cause);
+    }
+    alert
+}
+
+fn alert(row: &Row) -> Alert {
     let (name, health) = (&row.name, severity(row).name());
     let cluster = row
         .cluster

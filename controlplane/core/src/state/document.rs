@@ -76,6 +76,8 @@ pub enum DocumentKind {
     EventRule,
     EventSchedule,
     ScheduleGroup,
+    QueryDefinition,
+    LogPolicy,
 }
 
 /// A document, by its kind and its name.

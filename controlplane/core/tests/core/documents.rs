@@ -126,6 +126,8 @@ fn released_documents_keep_every_field() {
         EventRule: document::event_rule::EventRule,
         EventSchedule: document::event_rule::EventSchedule,
         ScheduleGroup: document::event_rule::ScheduleGroup,
+        QueryDefinition: document::logs::QueryDefinition,
+        LogPolicy: document::logs::LogPolicy,
     }
 }
 

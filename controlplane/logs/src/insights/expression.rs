@@ -156,7 +156,7 @@ impl ExpressionParser {
         let condition = if scanner.eat("like") || scanner.eat("=~") {
             let matcher = if let Some(text) = scanner.delimited("\"'")? {
                 Matcher::text(&text)
-            } else if let Some(expression) = scanner.delimited("/")? {
+            } else if let Some(expression) = scanner.regex()? {
                 self.count_regex()?;
                 Matcher::regex(&expression)?
             } else {

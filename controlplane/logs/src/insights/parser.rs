@@ -80,16 +80,14 @@ impl Parser {
             }
             "parse" => self.parse(scanner)?,
             "stats" if self.query.limit < MAX_ROWS => {
-                return invalid(
-                    "limit must come after stats, which covers all matching events".to_owned(),
-                );
+                return invalid("limit must come after stats, which covers all matching events");
             }
             "stats" => self.stats(scanner)?,
             "sort" => {
                 scanner.eat("by");
                 self.query.sort = scanner.separated(",", |scanner| {
                     Ok((
-                        self.field(scanner)?,
+                        self.sort_key(scanner)?,
                         !scanner.eat("asc") && scanner.eat("desc"),
                     ))
                 })?;
@@ -130,6 +128,50 @@ impl Parser {
             return invalid(format!("a query can have {MAX_FIELDS} fields"));
         }
         self.expressions.parse(scanner)
+    }
+
+    /// After `stats`, the fields of events are gone. People still write `count` for `count(*)`, and `@timestamp` for `bin(5m)`.
+    fn sort_key(&mut self, scanner: &mut Scanner<'_>) -> Parsed<Expression> {
+        let key = self.field(scanner)?;
+        let (Some((stats, _)), Expression::Field(name) | Expression::Call(name, ..)) =
+            (&self.query.stats, &key)
+        else {
+            return Ok(key);
+        };
+        let mut aggregates = stats
+            .aggregates
+            .iter()
+            .chain(&self.expressions.aggregates)
+            .map(|aggregate| &aggregate.name);
+        let exact = self
+            .query
+            .columns
+            .iter()
+            .chain(self.displayed.iter().flatten())
+            .chain(aggregates.clone())
+            .find(|column| *column == name);
+        let group = stats
+            .keys
+            .iter()
+            .find_map(|(alias, expression)| match expression {
+                Expression::Field(text) | Expression::Call(text, ..)
+                    if text == name || &**name == TIMESTAMP && text.starts_with("bin(") =>
+                {
+                    Some(alias)
+                }
+                _ => None,
+            });
+        match exact
+            .or(group)
+            .or_else(|| aggregates.find(|text| text.split('(').next() == Some(name)))
+        {
+            Some(column) => Ok(Expression::Field(Arc::clone(column))),
+            None if matches!(key, Expression::Call(..)) => Ok(key),
+            None => invalid(format!(
+                "cannot sort by {name}, because stats returns only {}",
+                self.query.columns.join(", ")
+            )),
+        }
     }
 
     /// Reads a list of `EXPRESSION [as NAME]`.
@@ -200,7 +242,7 @@ impl Parser {
                     matcher::compile(&format!("(?s){}{end}", parts.join("(.*?)")))?,
                     (1..).zip(names).collect(),
                 )
-            } else if let Some(expression) = scanner.delimited("/")? {
+            } else if let Some(expression) = scanner.regex()? {
                 // Names such as @user are common in queries, but the regex crate does not allow them.
                 const AT: &str = "__at_";
                 let regex = matcher::compile(&expression.replace("(?<@", &format!("(?<{AT}")))?;

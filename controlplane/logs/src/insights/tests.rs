@@ -60,6 +60,14 @@ fn queries_filter_parse_aggregate_and_sort() {
             "filter ispresent(level) | stats count(*) as n by level | sort count(*) desc",
             "level,n; info,2; error,1",
         ),
+        (
+            "filter level like /INFO|ERR/i | stats count() by level | sort count desc",
+            "level,count(); info,2; error,1",
+        ),
+        (
+            "stats count() as n by bin(1m) as t | sort @timestamp desc | display n",
+            "n; 3; 2",
+        ),
     ] {
         let table = run(LINES, query).unwrap();
         let rows = table
@@ -85,6 +93,11 @@ fn unsupported_commands_and_functions_are_rejected_by_name() {
         ("stats sum(max(a))", "another aggregate"),
         ("parse '* *' as a", "one name for each"),
         ("limit 0", "1 to 10000"),
+        ("stats count() by a | sort b", "returns only a, count()"),
+        (
+            &format!("parse /(?<a>.*){}(?:x{{5000}})?/", "()".repeat(1000)),
+            "size limit",
+        ),
         ("limit 5 | stats count(*)", "after stats"),
         ("fields a b", "at 'b'"),
         ("", "a command"),

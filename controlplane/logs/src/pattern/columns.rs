@@ -106,7 +106,10 @@ fn split(message: &str, max: usize) -> Vec<&str> {
     while !rest.is_empty() {
         let enclosed = |open, close| {
             let inner = rest.strip_prefix(open)?;
-            Some(inner.split_once(close).unwrap_or((inner, "")))
+            let end = inner
+                .match_indices(close)
+                .find(|(at, _)| !inner[..*at].ends_with('\\'));
+            Some(end.map_or((inner, ""), |(at, _)| (&inner[..at], &inner[at + 1..])))
         };
         let (value, after) = enclosed('"', '"')
             .or_else(|| enclosed('[', ']'))

@@ -75,7 +75,7 @@ impl Test {
         if let Some(expression) = scanner.delimited("%")? {
             return Self::Regex(matcher::compile(&expression)?).under(comparison);
         }
-        if let Some(text) = scanner.delimited("\"")? {
+        if let Some(text) = scanner.delimited("\"'")? {
             return Self::Text(text).under(comparison);
         }
         match scanner

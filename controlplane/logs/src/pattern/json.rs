@@ -10,7 +10,12 @@ use crate::scanner::{Parsed, Scanner};
 
 /// Returns the first JSON object of a message. As in CloudWatch, a timestamp or other text can come before it.
 pub(crate) fn parse(message: &str) -> Option<Value> {
-    serde_json::Deserializer::from_str(&message[message.find('{')?..])
+    let is_object = |(at, _): &(usize, &str)| message[at + 1..].trim_start().starts_with('"');
+    let (start, _) = message
+        .match_indices('{')
+        .find(is_object)
+        .or_else(|| message.match_indices('{').next())?;
+    serde_json::Deserializer::from_str(&message[start..])
         .into_iter()
         .next()?
         .ok()

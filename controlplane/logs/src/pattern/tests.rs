@@ -149,3 +149,23 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn other_braces_and_quotes_do_not_hide_a_match() {
+    check(
+        r#"request{id=7}: {"level":"error"}"#,
+        &["{ $.level = 'error' }"],
+        &["{ $.id = 7 }"],
+    );
+    check(
+        r#""GET /\"x\" HTTP/1.1" 404"#,
+        &["[request, status = 404]"],
+        &[],
+    );
+    assert!(
+        Pattern::parse(r#""allowed":false"#)
+            .unwrap_err()
+            .0
+            .contains("$.allowed")
+    );
+}

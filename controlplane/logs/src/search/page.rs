@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -146,7 +146,8 @@ pub struct Match {
 }
 
 impl Match {
-    fn bytes(&self) -> usize {
+    #[must_use]
+    pub fn bytes(&self) -> usize {
         self.line.message.len()
             + self
                 .before
@@ -209,7 +210,8 @@ impl Search {
     /// # Errors
     /// Fails if the search exceeds its time, or is cancelled.
     pub fn page(&self, request: &PageRequest) -> Result<Page, SearchError> {
-        let (direction, deadline) = (request.direction, Instant::now() + request.time);
+        // The blocks that the last page has begun do not count, or many parallel logs would leave no time for a new one.
+        let (direction, advanced_at) = (request.direction, OnceLock::new());
         let collector = Mutex::new(Collector {
             request,
             matches: BTreeMap::new(),
@@ -229,7 +231,8 @@ impl Search {
                 .from
                 .as_ref()
                 .is_none_or(|from| direction.precedes(from, &start_of(time)));
-            !(is_full || has_advanced && Instant::now() > deadline)
+            !(is_full
+                || has_advanced && advanced_at.get_or_init(Instant::now).elapsed() >= request.time)
         };
         let visit = |batch: &Batch<'_>| {
             self.collect(batch, request, &collector);
@@ -275,6 +278,16 @@ impl Search {
         let later =
             LazyCell::new(|| neighbour(Some(batch.offsets.end), batch.offsets.end..u64::MAX));
         let mut indexes = batch.matches.clone();
+        // Most lines of a block can lie outside the page, and need no lock.
+        let end = collector.lock().end.as_ref().map(|end| end.timestamp);
+        indexes.retain(|index| {
+            let time = &batch.events[*index].timestamp;
+            request
+                .from
+                .as_ref()
+                .is_none_or(|from| !request.direction.precedes(time, &from.timestamp))
+                && end.is_none_or(|end| !request.direction.precedes(&end, time))
+        });
         indexes.sort_by(|left, right| request.direction.compare(left, right));
         for index in indexes {
             let position = Position::new(&log, &batch.events[index]);

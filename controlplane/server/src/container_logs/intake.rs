@@ -11,8 +11,8 @@ use roadstead_proto::raft::{CopyLogsRequest, LogCopy};
 use tokio::sync::{Mutex, Semaphore};
 use tonic::Status;
 
-use super::ContainerLogs;
 use super::stream::{from_proto, stream_of, to_proto};
+use super::{ContainerLogs, unusable};
 use crate::{clock, disk, id};
 
 const MAX_REQUEST_BYTES: usize = 4 << 20;
@@ -139,52 +139,105 @@ impl ContainerLogs {
             }
             false
         };
-        let (stored, is_copied) = tokio::join!(self.append(copies, Replica::First), Box::pin(copy));
-        if is_copied { Ok(()) } else { stored }
+        let (failure, is_copied) =
+            tokio::join!(self.append(copies, Replica::First), Box::pin(copy));
+        match failure? {
+            Some(Failure { parts, .. }) if is_copied => {
+                // The lines will not arrive again, and the other server does not count them.
+                let count = self.counter();
+                self.with_store(&self.writers, move |store| {
+                    for (stream, part) in &parts {
+                        count(store, stream, &part.lines);
+                    }
+                    Ok(())
+                })
+                .await
+            }
+            failure => Failure::check(failure.as_ref()),
+        }
     }
 
     /// Stores the second copy of lines that another server has received.
     pub(crate) async fn keep(&self, copies: Vec<LogCopy>) -> Result<(), Status> {
-        self.append(copies, Replica::Second).await
+        if self.config.log_storage == 0 {
+            return Err(unusable("this server stores no logs"));
+        }
+        Failure::check(self.append(copies, Replica::Second).await?.as_ref())
     }
 
-    async fn append(&self, copies: Vec<LogCopy>, replica: Replica) -> Result<(), Status> {
-        let (config, filters, state) = (
-            Arc::clone(&self.config),
-            Arc::clone(&self.filters),
-            self.node.newest(),
-        );
-        let (now, compresses) = (clock::now().0, !self.has_old_server());
-        let stored = self.with_store(&self.writers, move |store| {
-            check_disk(store, &config.data_dir, now)?;
-            let append = |LogCopy {
-                              stream,
-                              begin,
-                              lines,
-                          }| {
-                let (stream, part) = (
+    /// Returns a function that feeds new lines to the metric filters and to the count of dropped lines.
+    fn counter(&self) -> impl Fn(&LogStore, &LogStream, &[u8]) + use<> {
+        let (filters, state) = (Arc::clone(&self.filters), self.node.newest());
+        move |store, stream, lines| {
+            store.count_dropped(&stream.group, lines, clock::now().0);
+            filters.count(&state, stream, lines);
+        }
+    }
+
+    async fn append(
+        &self,
+        copies: Vec<LogCopy>,
+        replica: Replica,
+    ) -> Result<Option<Failure>, Status> {
+        self.store().await?;
+        let (config, count) = (Arc::clone(&self.config), self.counter());
+        let (now, compresses) = (clock::now().0, self.may_compress());
+        let parts = copies.into_iter().map(
+            |LogCopy {
+                 stream,
+                 begin,
+                 lines,
+             }| {
+                (
                     from_proto(stream.unwrap_or_default()),
                     Part { begin, lines },
-                );
-                let new = store.append(&stream, &part, now)?;
-                if replica == Replica::First {
-                    store.count_dropped(&stream.group, new, now);
-                    filters.count(&state, &stream, new);
+                )
+            },
+        );
+        let append = move |store: &LogStore| {
+            if let Err(error) = check_disk(store, &config.data_dir, now) {
+                return Ok(Some(Failure {
+                    error,
+                    parts: parts.collect(),
+                }));
+            }
+            let mut failure = None;
+            for (stream, part) in parts {
+                match store.append(&stream, &part, now) {
+                    Ok(new) if replica == Replica::First => count(store, &stream, new),
+                    Ok(_) => {}
+                    // One log that cannot be written must not hold up the others.
+                    Err(error) => failure
+                        .get_or_insert(Failure {
+                            error,
+                            parts: Vec::new(),
+                        })
+                        .parts
+                        .push((stream.clone(), part)),
                 }
                 if compresses {
                     // The upkeep retries this, and reports a failure.
                     drop(store.compress(Some(&stream.key()), now));
                 }
-                Ok(())
-            };
-            // One log that cannot be written must not hold up the others.
-            let results: Vec<io::Result<()>> = copies.into_iter().map(append).collect();
+            }
             store.make_room(u64::MAX, now);
-            results.into_iter().collect()
-        });
-        let stored = stored.await;
-        self.note("store logs", &stored);
-        stored
+            Ok(failure)
+        };
+        let failure = self.with_store(&self.writers, append).await?;
+        self.note("store logs", &Failure::check(failure.as_ref()));
+        Ok(failure)
+    }
+}
+
+/// The parts that this server could not store.
+struct Failure {
+    error: io::Error,
+    parts: Vec<(LogStream, Part)>,
+}
+
+impl Failure {
+    fn check(failure: Option<&Self>) -> Result<(), Status> {
+        failure.map_or(Ok(()), |failure| Err(unusable(&failure.error)))
     }
 }
 

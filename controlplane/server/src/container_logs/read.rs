@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
@@ -16,7 +17,7 @@ use roadstead_proto::console::LogChunk;
 use roadstead_proto::container_log::Line;
 use roadstead_proto::raft;
 use tokio::sync::mpsc;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::ContainerLogs;
 use super::peer::List;
@@ -144,18 +145,22 @@ impl ContainerLogs {
         Ok(all.filter(|stream| seen.insert(stream.key())).collect())
     }
 
-    /// Returns the only container with a log of a task that may be forgotten.
+    /// Returns the named or the only container with a log of a task that may be forgotten, if the task was in this cluster.
     pub(crate) async fn container_of(
         &self,
         state: &ClusterState,
         cluster: &ClusterName,
         task: &TaskId,
+        named: Option<&str>,
     ) -> Result<Option<String>, Status> {
-        let mut names = self
+        let logs = self
             .list(state, cluster, task.as_str())
             .await?
             .into_iter()
-            .map(|stream| stream.container);
+            .filter(|log| log.task == task.as_str());
+        let mut names = logs
+            .map(|log| log.container)
+            .filter(|name| named.is_none_or(|named| named == name));
         Ok(names.next().filter(|_| names.next().is_none()))
     }
 
@@ -205,18 +210,29 @@ impl ContainerLogs {
                 })
                 .await
             }));
-        let mut later = Vec::new();
+        let (mut later, mut failures) = (Vec::new(), Vec::new());
         while let Some(response) = calls.next().await {
-            match response
-                .ok()
-                .filter(|part| !part.lines.is_empty())
-                .map(|part| Part {
-                    begin: part.begin,
-                    lines: part.lines,
-                }) {
-                Some(part) if part.begin == from => return Ok(Some(part)),
-                part => later.extend(part),
+            match response.map(|part| Part {
+                begin: part.begin,
+                lines: part.lines,
+            }) {
+                Ok(part) if part.lines.is_empty() => {}
+                Ok(part) if part.begin == from => return Ok(Some(part)),
+                Ok(part) => later.push(part),
+                Err(status) if status.code() == Code::Unimplemented => {}
+                Err(status) => failures.push(status),
             }
+        }
+        // A copy that cannot be read must not look like the end of the log.
+        if let Some(failure) = failures
+            .iter()
+            .find(|status| status.code() == Code::Internal)
+            .or(failures.get(1))
+        {
+            return Err(Status::data_loss(format!(
+                "Other servers cannot read the rest of the log: {}.",
+                failure.message()
+            )));
         }
         Ok(here?.into_iter().chain(later).min_by_key(|part| part.begin))
     }
@@ -310,12 +326,32 @@ impl ContainerLogs {
     async fn next_part(&self, wanted: &Wanted, previous: &Part) -> Result<Option<Part>, Status> {
         match previous.begin + previous.lines.len() as u64 {
             from if from < wanted.end => {
-                self.read(wanted.task.as_str(), &wanted.container, from)
-                    .await
+                let next = self
+                    .read(wanted.task.as_str(), &wanted.container, from)
+                    .await?;
+                Ok(next.or_else(|| backlog_notice(previous, from..wanted.end)))
             }
             _ => Ok(None),
         }
     }
+}
+
+/// Stands for the lines between the stored history and those that the host streams.
+fn backlog_notice(previous: &Part, gap: Range<u64>) -> Option<Part> {
+    if gap.end == u64::MAX {
+        return None;
+    }
+    let (timestamp, bytes) = (
+        lines(previous, gap.end).last()?.timestamp,
+        gap.end - gap.start,
+    );
+    let notice = format!(
+        "{timestamp} stderr [roadstead] skipped {bytes} bytes that the host has not delivered yet\n"
+    );
+    Some(Part {
+        begin: gap.end.checked_sub(notice.len() as u64)?,
+        lines: notice.into(),
+    })
 }
 
 fn lines(part: &Part, end: u64) -> impl Iterator<Item = Line> {

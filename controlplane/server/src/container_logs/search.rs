@@ -48,7 +48,8 @@ pub(crate) struct OpenSearch {
     search: Arc<Search>,
     pub(crate) absent_servers: usize,
     running: Arc<Semaphore>,
-    _slot: OwnedSemaphorePermit,
+    logs: usize,
+    slot: OwnedSemaphorePermit,
 }
 
 impl Drop for OpenSearch {
@@ -79,6 +80,19 @@ impl OpenSearch {
             });
         thread.map_err(unusable)?;
         Ok(result.await.map_err(unusable)??)
+    }
+
+    /// Returns whether the server would reject another search.
+    pub(crate) fn is_server_full(&self) -> bool {
+        self.slot.semaphore().available_permits() == 0
+    }
+
+    /// Returns how many times larger a page should be. Each page reads one block of every parallel log again, so many logs need
+    /// large pages. The open searches share the memory for that.
+    pub(crate) fn page_scale(&self) -> usize {
+        const MAX_SCALE: usize = 12;
+        let open = MAX_OPEN - self.slot.semaphore().available_permits();
+        (self.logs / 4).min(MAX_SCALE / open).max(1)
     }
 
     /// Fails if the result so far can lack stored lines. One absent server is tolerated, because lines have a second copy.
@@ -127,6 +141,7 @@ impl ContainerLogs {
                 .iter()
                 .map(|stream| stream.group.clone())
                 .collect(),
+            logs: plan.streams.len(),
             absent_servers: self.others().len().saturating_sub(members.len()),
             search: Search::new(
                 plan,
@@ -138,7 +153,7 @@ impl ContainerLogs {
             .into(),
             progress,
             running: Arc::clone(&self.searches.running),
-            _slot: slot,
+            slot,
         })
     }
 

@@ -195,7 +195,7 @@ impl ContainerLogs {
         let (state, now, compresses) = (
             self.node.read().await.ok(),
             clock::now().0,
-            !self.has_old_server(),
+            self.may_compress(),
         );
         self.queries.expire();
         self.with_store(&self.writers, move |store| {

@@ -268,6 +268,9 @@ impl Parser<'_> {
     fn unexpected(&self) -> String {
         match self.rest {
             "" => "the expression ends too early".to_owned(),
+            rest if rest.starts_with("SELECT") => {
+                "Metrics Insights queries (SELECT) are not supported".to_owned()
+            }
             rest => format!("the expression has an unknown ID or a syntax error at '{rest:.40}'"),
         }
     }

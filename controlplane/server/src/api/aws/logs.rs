@@ -4,10 +4,13 @@ mod declared_stream;
 mod event;
 mod insights;
 mod metric_filter;
+mod policy;
+mod saved_query;
 mod stream;
 
 use std::collections::BTreeMap;
 
+use roadstead_core::document::Document;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::log_group::LogGroup as Kept;
 use roadstead_core::state::tagged::Tagged;
@@ -17,7 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::{Refusal, fault};
+use crate::store::document;
 
 operations! {
     [aws(Logs)] {
@@ -39,6 +43,12 @@ operations! {
         StartQuery: insights::start, read(Global(Viewer)).on(&[on::log_group]);
         GetQueryResults: insights::results, read(Global(Viewer));
         StopQuery: insights::stop, read(Global(Viewer));
+        PutQueryDefinition: saved_query::put, write(Global(Operator));
+        DescribeQueryDefinitions: saved_query::describe, read(Global(Viewer));
+        DeleteQueryDefinition: saved_query::delete, write(Global(Operator));
+        PutResourcePolicy: policy::put, write(Global(Operator));
+        DescribeResourcePolicies: policy::describe, read(Global(Viewer));
+        DeleteResourcePolicy: policy::delete, write(Global(Operator));
         PutMetricFilter: metric_filter::put, write(Global(Operator)).on(&[on::log_group]);
         DeleteMetricFilter: metric_filter::delete, write(Global(Operator)).on(&[on::log_group]);
         DescribeMetricFilters: metric_filter::describe, read(Global(Viewer)).on(&[on::log_group]);
@@ -47,6 +57,20 @@ operations! {
 }
 
 const DEFAULT_PAGE: usize = 50;
+
+async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), Refusal> {
+    let missing = || {
+        fault(
+            "ResourceNotFoundException",
+            format!("{name:.100} does not exist."),
+        )
+    };
+    document::change::<T>(api, name, |_, known| {
+        known.map(|_| None).ok_or_else(missing)
+    })
+    .await
+    .map(drop)
+}
 
 #[derive(Debug, Serialize)]
 pub(in crate::api) struct Nothing {}

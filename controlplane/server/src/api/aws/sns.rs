@@ -66,6 +66,7 @@ async fn change(
     let name = find(api, &*api.read().await?, arn)?.name;
     document::change(api, &name, |state, _| {
         let mut topic = sns::find(state, arn)?;
+        topic.failure = None;
         edit(state, &mut topic).map(|()| Some(topic))
     })
     .await?;

@@ -16,7 +16,7 @@ use roadstead_proto::console::{
 use roadstead_proto::rpc::Messages;
 use serde_json::json;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
@@ -35,6 +35,7 @@ const MAX_MATCHES: u32 = 10_000;
 const PAGE_BYTES: usize = 2 << 20;
 /// For the newest matches, which are one page.
 const LIMITED_BYTES: usize = 8 << 20;
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 type Responses = mpsc::Sender<Result<SearchLogsResponse, Status>>;
@@ -161,7 +162,7 @@ pub(crate) async fn start(
             .run_until_cancelled_owned(async move {
                 let result = tokio::select! {
                     () = sender.closed() => return,
-                    () = report_progress(&search, &sender) => return,
+                    stalled = report_progress(&search, &sender) => Err(stalled.into()),
                     result = respond(&search, &request, query, &sender) => result,
                 };
                 let last = result
@@ -172,6 +173,7 @@ pub(crate) async fn start(
                         is_last: Some(true),
                         ..progress(&search)
                     });
+                drop(search);
                 drop(sender.send(last).await);
             }),
     );
@@ -253,10 +255,19 @@ fn progress(search: &OpenSearch) -> SearchLogsResponse {
     }
 }
 
-async fn report_progress(search: &OpenSearch, to: &Responses) {
+/// Returns when the client has stopped reading, as a pager does, and other searches need its slot.
+async fn report_progress(search: &OpenSearch, to: &Responses) -> Rejection {
     loop {
         sleep(PROGRESS_INTERVAL).await;
-        drop(to.try_send(Ok(progress(search))));
+        if timeout(STALL_TIMEOUT, to.send(Ok(progress(search))))
+            .await
+            .is_err()
+            && search.is_server_full()
+        {
+            return Rejection::client(
+                "The search was cancelled, because its output was not read and the server is busy.",
+            );
+        }
     }
 }
 
@@ -283,32 +294,7 @@ async fn respond(
         .await;
         return Ok(());
     }
-    let mut next = first_page(request);
-    while let Some(wanted) = next.take() {
-        let (page, wanted) = search
-            .run(|search| Ok((search.page(&wanted)?, wanted)))
-            .await?;
-        let is_cut = page.next.is_some() && page.matches.len() < request.limit() as usize;
-        let notes = Vec::from_iter(is_cut.then(|| {
-            format!(
-                "Only the newest {} MiB of matches are shown.",
-                LIMITED_BYTES >> 20
-            )
-        }));
-        next = page
-            .next
-            .filter(|_| request.limit.is_none())
-            .map(|from| PageRequest {
-                from: Some(from),
-                ..wanted
-            });
-        send(SearchLogsResponse {
-            matches: page.matches.into_iter().map(to_proto).collect(),
-            notes,
-            ..progress(search)
-        })
-        .await;
-    }
+    send_matches(search, request, to).await?;
     if let Some(intervals) = request
         .intervals
         .and_then(|intervals| u16::try_from(intervals).ok())
@@ -329,12 +315,50 @@ async fn respond(
     Ok(())
 }
 
-fn first_page(request: &SearchLogsRequest) -> Option<PageRequest> {
+async fn send_matches(
+    search: &OpenSearch,
+    request: &SearchLogsRequest,
+    to: &Responses,
+) -> Result<(), Refusal> {
+    let mut from = None;
+    while let Some(wanted) = page_request(request, search.page_scale()) {
+        let page = search
+            .run(move |search| search.page(&PageRequest { from, ..wanted }))
+            .await?;
+        let mut response = progress(search);
+        if page.next.is_some() && page.matches.len() < request.limit() as usize {
+            response.notes.push(format!(
+                "Only the newest {} MiB of matches are shown.",
+                LIMITED_BYTES >> 20
+            ));
+        }
+        let mut bytes = 0;
+        for found in page.matches {
+            bytes += found.bytes() + size_of::<LogMatch>();
+            response.matches.push(to_proto(found));
+            if request.limit.is_none() && bytes >= PAGE_BYTES {
+                drop(
+                    to.send(Ok(std::mem::replace(&mut response, progress(search))))
+                        .await,
+                );
+                bytes = 0;
+            }
+        }
+        drop(to.send(Ok(response)).await);
+        from = page.next;
+        if from.is_none() || request.limit.is_some() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn page_request(request: &SearchLogsRequest, scale: usize) -> Option<PageRequest> {
     let all = PageRequest {
         direction: Direction::OldestFirst,
         from: None,
-        max_matches: MAX_MATCHES as usize,
-        max_bytes: PAGE_BYTES,
+        max_matches: scale * MAX_MATCHES as usize,
+        max_bytes: scale * PAGE_BYTES,
         context: request.context() as usize,
         time: 2 * PROGRESS_INTERVAL,
     };

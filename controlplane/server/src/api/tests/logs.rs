@@ -1,5 +1,6 @@
 //! Order, paging and validation in CloudWatch Logs.
 
+use roadstead_proto::console::{TaskLogsRequest, console_rpc};
 use roadstead_proto::raft::{LogCopy, LogStream};
 use serde_json::{Value, json};
 
@@ -250,4 +251,22 @@ async fn concurrent_batches_are_stored_once_with_their_line_breaks() {
         server.ok("logs:GetLogEvents", stream).await["events"],
         json!([])
     );
+}
+
+#[tokio::test]
+async fn the_log_of_a_forgotten_task_is_read_only_through_its_own_cluster() {
+    let server = server_with(&["1 stdout private\n".to_owned()]).await;
+    server
+        .ok("ecs:CreateCluster", json!({"clusterName": "other"}))
+        .await;
+    for (cluster, expected) in [("default", Some("private")), ("other", None)] {
+        let request = TaskLogsRequest {
+            cluster: Some(cluster.into()),
+            task: Some("0".repeat(32)),
+            container: Some("web".into()),
+            ..TaskLogsRequest::default()
+        };
+        let line = server.grpc(&console_rpc::TaskLogs.0, &request).await;
+        assert_eq!(line.ok().and_then(|line| line.message).as_deref(), expected);
+    }
 }

@@ -138,6 +138,11 @@ async fn settings_that_cannot_take_effect_are_rejected() {
     for (action, input, reason) in [
         ("sns:CreateTopic", json!({"Name": "a.fifo"}), "FIFO"),
         (
+            "logs:PutResourcePolicy",
+            json!({"policyName": "a", "policyDocument": denial.to_string()}),
+            "only have Allow",
+        ),
+        (
             "sns:CreateTopic",
             json!({"Name": "a", "Attributes": {"Policy": denial.to_string()}}),
             "can only deny",

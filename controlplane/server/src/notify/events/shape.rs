@@ -88,8 +88,24 @@ fn deployment_detail(deployment: &Deployment) -> Value {
 fn service_detail(service: &Service) -> Value {
     match &service.problem {
         Some(reason) => {
-            json!({"eventType": "ERROR", "eventName": "SERVICE_TASK_PLACEMENT_FAILURE", "reason": reason})
+            json!({"eventType": "ERROR", "eventName": "SERVICE_TASK_PLACEMENT_FAILURE", "reason": placement_code(reason), "message": reason})
         }
         None => json!({"eventType": "INFO", "eventName": "SERVICE_STEADY_STATE"}),
     }
+}
+
+/// Rules match ECS's codes, and a service stores ECS's sentence.
+fn placement_code(sentence: &str) -> &str {
+    const CODES: [(&str, &str); 6] = [
+        ("insufficient CPU", "RESOURCE:CPU"),
+        ("insufficient memory", "RESOURCE:MEMORY"),
+        ("insufficient GPU", "RESOURCE:GPU"),
+        ("using a port", "RESOURCE:PORTS"),
+        ("missing an attribute", "ATTRIBUTE"),
+        ("No Container Instances", "RESOURCE:INSTANCE"),
+    ];
+    CODES
+        .into_iter()
+        .find(|(words, _)| sentence.contains(words))
+        .map_or(sentence, |(_, code)| code)
 }

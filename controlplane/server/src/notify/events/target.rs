@@ -47,8 +47,11 @@ pub(crate) fn run_task(
     event: &Value,
     rule: &str,
 ) -> Result<RunTaskRequest, Rejection> {
-    let invalid =
-        |reason: String| Rejection::validation(format!("The ECS target is not valid: {reason}"));
+    let invalid = |reason: String| {
+        Rejection::validation(format!(
+            "The target's EcsParameters, or the task overrides in its input, are not valid: {reason}"
+        ))
+    };
     let parameters = target
         .ecs_parameters
         .iter()

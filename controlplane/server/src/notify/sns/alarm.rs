@@ -1,6 +1,7 @@
 //! Publishes an alarm's change of state, in CloudWatch's message format.
 
 use roadstead_core::document::alarm::{self, Alarm, PutMetricAlarmRequest};
+use roadstead_core::document::sns::Topic;
 use roadstead_core::state::alarm::AlarmCall;
 use roadstead_core::{ClusterState, Command};
 use serde_json::{Value, json};
@@ -22,6 +23,7 @@ impl Notifier {
         let subject = format!("{}: \"{name:.60}\" in {region}", call.transition.to.name());
         let content =
             json!({"Subject": subject, "Message": message(&state, &said, &call).to_string()});
+        let mut failure = None;
         let outcome = match self
             .publish_from(
                 &arn,
@@ -41,9 +43,22 @@ impl Notifier {
             Err(refusal) => format!(
                 "Failed to execute action {}: {}",
                 call.url,
-                refusal.into_message()
+                failure.insert(refusal.into_message())
             ),
         };
+        let failure =
+            failure.map(|reason| format!("Alarm {name} could not publish: {reason:.300}"));
+        if let Ok(topic) = super::find(&state, &call.url)
+            && topic.failure != failure
+        {
+            // The alarm's history has the failure too.
+            drop(
+                document::update(&self.store, &topic.name, |stored: &mut Topic| {
+                    stored.failure.clone_from(&failure);
+                })
+                .await,
+            );
+        }
         self.store
             .command(Command::FinishAlarmCall {
                 name,

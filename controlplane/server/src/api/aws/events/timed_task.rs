@@ -47,9 +47,9 @@ impl TimedTask<'_> {
             || input
                 .as_ref()
                 .is_some_and(|input| input.contains("<aws.scheduler."));
-        if kind(self.target)? != Kind::Task || has_variables {
+        if kind(self.target) != Ok(Kind::Task) || has_variables {
             return Err(Rejection::validation(
-                "A schedule can only run an ECS task, with an input that has no variables.",
+                "A schedule can only run an ECS task, with an input that has no variables. To scale a service at set times, use a scheduled action of Application Auto Scaling.",
             ));
         }
         let (id, now) = (self.id(), clock::now());

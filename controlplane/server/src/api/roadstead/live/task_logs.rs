@@ -107,17 +107,13 @@ async fn forgotten(
 ) -> Result<Option<Lines>, Status> {
     let cluster = name::cluster(request.cluster.as_deref());
     let task = name::task(request.task.as_deref()).map_err(Refusal::from)?;
-    let container = match &request.container {
-        Some(named) => named.clone(),
-        None => match api
-            .services
-            .logs
-            .container_of(state, &cluster, &task)
-            .await?
-        {
-            Some(only) => only,
-            None => return Ok(None),
-        },
+    let Some(container) = api
+        .services
+        .logs
+        .container_of(state, &cluster, &task, request.container.as_deref())
+        .await?
+    else {
+        return Ok(None);
     };
     api.services
         .logs

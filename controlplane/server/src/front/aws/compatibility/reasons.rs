@@ -100,7 +100,13 @@ pub(super) const NO_MEMBER: [(&str, &str); 11] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 39] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 40] = [
+    (
+        "logs",
+        &["PutResourcePolicy"],
+        &["policyDocument"],
+        "it grants nothing, and denials are rejected",
+    ),
     (
         "events",
         &["PutRule", "PutTargets"],
