@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use roadstead_tests::cluster::Role;
+use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, debian, eventually};
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ const DEADLINE: Duration = Duration::from_mins(20);
 const LAST_LINE: &str = "EndOfTheBenchmark";
 /// Every block has its literal parts, so the index skips nothing.
 const REGEX: &str =
-    "(in|duration:) 109[0-9][. ]| 503 [0-9]{2} .* [89][0-9]{2}ms|ERROR.*:10[0-9]{2}[^0-9]";
+    "(in|duration:) 10[0-9]{2}[. ]| 503 [0-9]{3} .* [89][0-9]{2}ms|ERROR.*:9[0-9]{2}[^0-9]";
 const PACED_CAT: &str = "
 import sys, time
 file, rate, start = open(sys.argv[1], 'rb'), int(sys.argv[2]), time.monotonic()
@@ -39,15 +40,7 @@ pub(crate) async fn measure(megabytes: u32, rate: u32) -> anyhow::Result<()> {
         let files = hosts[WRITER].data_directory("corpus");
         ingest(&hosts, &files, megabytes, rate).await?;
         hosts.host(WRITER).power_off().await?;
-        hosts[0].ctl(
-            &[
-                "instance",
-                "deregister",
-                "--force",
-                &hosts[WRITER].container_instance_id()?,
-            ],
-            "",
-        )?;
+        wait_until_gone(&hosts).await?;
         size(&hosts, &files)?;
         searches(&mut hosts, &files)?;
         rollouts(&mut hosts).await?;
@@ -55,6 +48,29 @@ pub(crate) async fn measure(megabytes: u32, rate: u32) -> anyhow::Result<()> {
         hosts.finish().await?;
     }
     Ok(())
+}
+
+/// Until the host's connection times out, each search waits two seconds for its newest lines, and prints a note.
+async fn wait_until_gone(hosts: &Hosts) -> anyhow::Result<()> {
+    hosts[0].ctl(
+        &[
+            "instance",
+            "deregister",
+            "--force",
+            &hosts[WRITER].container_instance_id()?,
+        ],
+        "",
+    )?;
+    let socket = hosts[0].data_directory("controlplane/server.sock");
+    let notes = format!(
+        "ROADSTEAD_ENDPOINT=unix:{} {} logs mixed --limit 1 2>&1 >/dev/null",
+        socket.display(),
+        hosts[0].program.display()
+    );
+    eventually(DEADLINE, "a search without notes", async || {
+        Ok(hosts[0].shell(&notes)?.is_empty().then_some(()))
+    })
+    .await
 }
 
 fn search(hosts: &Hosts, flag: &str, value: &str) -> anyhow::Result<String> {
@@ -126,6 +142,7 @@ fn size(hosts: &Hosts, files: &Path) -> anyhow::Result<()> {
             .display()
             .to_string()
     });
+    let stores = Vec::from_iter(stores.into_iter().filter(|store| Path::new(store).exists()));
     let copies: f64 = hosts[0]
         .shell(&format!(
             "sync; du -csB1 {} | tail -1 | cut -f1",
@@ -215,10 +232,10 @@ fn searches(hosts: &mut Hosts, files: &Path) -> anyhow::Result<()> {
 
 async fn rollouts(hosts: &mut Hosts) -> anyhow::Result<()> {
     hosts.start_agent(1).await?;
+    hosts.start_load_balancer(0).await?;
+    Web::start(&hosts.client()?, 10).await?;
     let (hosts, term) = (&*hosts, hosts.client()?.term().await?);
-    let ctl = |line: &str| hosts[0].ctl(&Vec::from_iter(line.split(' ')), "");
-    ctl("service create web --image sample:v1 --desired-count 4 --min-ready 1s --wait")?;
-    let roll = || ctl("service update web --force-new-deployment");
+    let roll = || hosts[0].ctl(&["service", "update", WEB, "--force-new-deployment"], "");
     let (mut idle, mut busy) = (Samples::default(), Samples::default());
     for _ in 0..ROUNDS {
         timed(&mut idle, roll)?;
