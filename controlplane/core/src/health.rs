@@ -19,8 +19,8 @@ use serde::Serialize;
 pub use instance::without_room;
 pub use service::running_tasks;
 
-pub(crate) use jobs::BACKUPS;
-pub(crate) use task::has_failed_job;
+pub use jobs::essential_containers;
+pub(crate) use jobs::{BACKUPS, has_failed_job};
 pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.

@@ -210,7 +210,7 @@ async fn a_powered_off_leader_with_all_roles_is_notified() -> anyhow::Result<()>
     webhook
         .expect("down", &[&address, "web, worker", "Control plane server"])
         .await?;
-    let consequence = timeout(Duration::from_mins(12), webhook.0.recv()).await;
+    let consequence = timeout(Duration::from_mins(1), webhook.0.recv()).await;
     ensure!(consequence.is_err(), "{consequence:?}");
     // The server that sent the message does not stay the leader.
     let sender = hosts.leader().await?;

@@ -1,9 +1,9 @@
 """A failed job reaches each kind of channel once, also if the channel is down at first."""
 
 import json
+import os
 import ssl
 import subprocess
-from pathlib import Path
 
 from harness import Endpoint, MailServer, container, contains, ctl, register
 from live import eventually
@@ -31,8 +31,8 @@ def check_mail_security():
         ctl(f"notify add mail smtp://{url} {ADDRESSES} --replace")
         contains(ctl("notify test", fails=True), reason)
     assert plain.empty() and server.empty()
-    # The test has its own mount namespace, which the server shares.
-    subprocess.run(["mount", "--bind", Path("certificate.pem").resolve(), "/etc/ssl/certs/ca-certificates.crt"], check=True)
+    assert "ROADSTEAD_HOST_NETWORK" in os.environ, "replacing the CA bundle needs the mount namespace of isolate.sh"
+    subprocess.run(["mount", "--bind", "certificate.pem", os.environ.get("SSL_CERT_FILE", "/etc/ssl/certs/ca-certificates.crt")], check=True)
     ctl(f"notify add mail smtps://{implicit.address} {ADDRESSES} --replace")
     ctl("notify test mail")
     contains(implicit.next()["Subject"], "Test message")
@@ -40,7 +40,8 @@ def check_mail_security():
 
 
 def run_job(exit_code):
-    register("report", container(f"print({LOG_LINE!r}); exit({exit_code})"))
+    sidecars = container("exit(1)", "optional", essential=False), container("import signal; signal.pause()", "stubborn", stopTimeout=2)
+    register("report", container(f"print({LOG_LINE!r}); exit({exit_code})"), *sidecars)
     ctl("schedule set nightly report --when @yearly")
     ctl("schedule run nightly")
 

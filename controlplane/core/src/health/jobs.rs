@@ -1,11 +1,12 @@
 //! The health of work that nobody watches: scheduled tasks, backups and the delivery of messages.
 
-use super::{Health, Kind, Row, sentence, task};
+use super::{Health, Kind, Row, sentence};
 use crate::ClusterState;
 use crate::document::notification::Channel;
 use crate::document::{backup_schedule, readable};
 use crate::id::TaskId;
 use crate::state::schedule::{Run, Schedule, ScheduleId};
+use crate::state::task::{Container, StopCode, Task};
 
 pub(crate) const BACKUPS: &str = "backups";
 
@@ -87,7 +88,7 @@ fn outcome(state: &ClusterState, schedule: &Schedule, run: &Run) -> Option<Outco
     };
     match tasks
         .iter()
-        .find(|one| task::has_failed_job(one))
+        .find(|one| has_failed_job(state, one))
         .map(|one| &one.id)
         .or(run.failed.as_ref())
     {
@@ -100,4 +101,42 @@ fn outcome(state: &ClusterState, schedule: &Schedule, run: &Run) -> Option<Outco
             .all(|one| one.stopped())
             .then_some(Outcome::Succeeded),
     }
+}
+
+/// Returns whether a scheduled task has ended without doing its work, which includes the loss of its host.
+pub(crate) fn has_failed_job(state: &ClusterState, task: &Task) -> bool {
+    let essential = essential_containers(state, task);
+    task.stopped() && task.stop_code != Some(StopCode::UserInitiated) && !have_succeeded(&essential)
+}
+
+/// Returns the containers whose exit ends a task.
+#[must_use]
+pub fn essential_containers<'a>(state: &ClusterState, task: &'a Task) -> Vec<&'a Container> {
+    let defined = state
+        .task_definitions
+        .get(&task.task_definition)
+        .map_or(&[][..], |definition| &definition.content.containers);
+    task.containers
+        .iter()
+        .filter(|container| {
+            defined
+                .iter()
+                .all(|own| own.essential || own.name != container.name)
+        })
+        .collect()
+}
+
+/// When the work is done, essential sidecars get SIGTERM, and SIGKILL if they ignore it.
+fn have_succeeded(containers: &[&Container]) -> bool {
+    let is_clean = |container: &&Container| {
+        matches!(container.exit_code, Some(0 | 137 | 143))
+            && container
+                .reason
+                .as_ref()
+                .is_none_or(|reason| !reason.starts_with("OutOfMemory"))
+    };
+    containers
+        .iter()
+        .any(|container| container.exit_code == Some(0))
+        && containers.iter().all(is_clean)
 }

@@ -63,11 +63,6 @@ pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
     })
 }
 
-/// Returns whether a scheduled task has ended without doing its work, which includes the loss of its host.
-pub(crate) fn has_failed_job(task: &Task) -> bool {
-    task.stopped() && task.stop_code != Some(StopCode::UserInitiated) && !has_succeeded(task)
-}
-
 fn has_succeeded(task: &Task) -> bool {
     /// Of a sidecar that is stopped after the work is done.
     const TERMINATED: i32 = 143;

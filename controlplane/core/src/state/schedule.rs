@@ -278,6 +278,7 @@ impl ClusterState {
     /// Keeps the end of a task that is being forgotten, so that the morning still knows how the night's run went.
     pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
         let Some(id) = task.schedule_id() else { return };
+        let has_failed = crate::health::has_failed_job(self, task);
         let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
             return;
         };
@@ -285,7 +286,7 @@ impl ClusterState {
         if let Some(run) = schedule.runs.iter_mut().find(has_it) {
             run.ends
                 .insert(task.id.clone(), format!("{:.255}", task.why_it_ended()));
-            if crate::health::has_failed_job(task) {
+            if has_failed {
                 run.failed = Some(task.id.clone());
             }
             schedule.version = self.version;

@@ -163,7 +163,7 @@ impl Notifier {
         // The lines of sidecars that were stopped afterwards would hide those of the container that failed.
         let failed = task
             .iter()
-            .flat_map(|task| &task.containers)
+            .flat_map(|task| health::essential_containers(&self.store.newest(), task))
             .filter(|container| !matches!(container.exit_code, None | Some(0 | 143)))
             .min_by_key(|container| container.exit_code);
         let since = if alert.failed_task.is_some() {
