@@ -106,7 +106,9 @@ fn outcome(state: &ClusterState, schedule: &Schedule, run: &Run) -> Option<Outco
 /// Returns whether a scheduled task has ended without doing its work, which includes the loss of its host.
 pub(crate) fn has_failed_job(state: &ClusterState, task: &Task) -> bool {
     let essential = essential_containers(state, task);
-    task.stopped() && task.stop_code != Some(StopCode::UserInitiated) && !have_succeeded(&essential)
+    task.stopped()
+        && task.stop_code != Some(StopCode::UserInitiated)
+        && !have_succeeded(&essential, task.stop_code)
 }
 
 /// Returns the containers whose exit ends a task.
@@ -126,14 +128,16 @@ pub fn essential_containers<'a>(state: &ClusterState, task: &'a Task) -> Vec<&'a
         .collect()
 }
 
-/// When the work is done, essential sidecars get SIGTERM, and SIGKILL if they ignore it.
-fn have_succeeded(containers: &[&Container]) -> bool {
+/// When the work is done, essential sidecars get SIGTERM, and SIGKILL if they ignore it. After a quick job, they never start.
+fn have_succeeded(containers: &[&Container], stop_code: Option<StopCode>) -> bool {
     let is_clean = |container: &&Container| {
-        matches!(container.exit_code, Some(0 | 137 | 143))
-            && container
-                .reason
-                .as_ref()
-                .is_none_or(|reason| !reason.starts_with("OutOfMemory"))
+        matches!(
+            (container.exit_code, stop_code),
+            (Some(0 | 137 | 143), _) | (None, Some(StopCode::EssentialContainerExited))
+        ) && container
+            .reason
+            .as_ref()
+            .is_none_or(|reason| !reason.starts_with("OutOfMemory"))
     };
     containers
         .iter()
