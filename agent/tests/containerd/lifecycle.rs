@@ -212,6 +212,7 @@ async fn a_log_is_read_from_its_tail_and_followed_to_its_end() {
         std::fs::read_to_string(&log)
             .unwrap_or_default()
             .lines()
+            .filter(|line| !line.starts_with('#'))
             .count()
             == 3
     })

@@ -143,9 +143,25 @@ pub struct Match {
     pub line: Line,
     pub before: Vec<Line>,
     pub after: Vec<Line>,
+    /// Counts the log's events with this timestamp, from 1. It is `None` if an earlier block may have such events too.
+    number: Option<usize>,
 }
 
 impl Match {
+    /// Returns CloudWatch's `eventId`. Clients store it, so it has the form of version 0.2.0 wherever that is unique.
+    #[must_use]
+    pub fn id(&self) -> String {
+        let Position {
+            timestamp,
+            log,
+            offset,
+        } = &self.position;
+        self.number.map_or_else(
+            || format!("{log}/{timestamp}/@{offset}"),
+            |number| format!("{log}/{timestamp}/{number}"),
+        )
+    }
+
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.line.message.len()
@@ -277,6 +293,7 @@ impl Search {
             LazyCell::new(|| neighbour(batch.offsets.start.checked_sub(1), 0..batch.offsets.start));
         let later =
             LazyCell::new(|| neighbour(Some(batch.offsets.end), batch.offsets.end..u64::MAX));
+        let numbers = LazyCell::new(|| number_events(batch));
         let mut indexes = batch.matches.clone();
         // Most lines of a block can lie outside the page, and need no lock.
         let end = collector.lock().end.as_ref().map(|end| end.timestamp);
@@ -316,8 +333,27 @@ impl Search {
                 line: Line::new(batch.block, &batch.events[index], usize::MAX),
                 before,
                 after: after.take(request.context).collect(),
+                number: numbers[index],
             };
             collector.lock().add(found);
         }
     }
+}
+
+fn number_events(batch: &Batch<'_>) -> Vec<Option<usize>> {
+    let mut counts = BTreeMap::new();
+    // Clients of `PutLogEvents` can repeat any timestamp.
+    let is_only_here = |event: &Event| {
+        batch.offsets.start == 0
+            || !batch.stream.cluster.is_empty() && event.timestamp > batch.events[0].timestamp
+    };
+    let number = |event: &Event| {
+        is_only_here(event).then(|| {
+            *counts
+                .entry(event.timestamp)
+                .and_modify(|count| *count += 1)
+                .or_insert(1)
+        })
+    };
+    batch.events.iter().map(number).collect()
 }

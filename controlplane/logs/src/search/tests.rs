@@ -129,3 +129,20 @@ fn a_search_ends_at_its_time_limit_or_when_it_is_cancelled() {
     search.progress.is_cancelled.store(true, Relaxed);
     assert_eq!(search.histogram(1, 0).unwrap_err(), SearchError::Cancelled);
 }
+
+#[test]
+fn events_of_one_millisecond_have_different_ids_across_blocks() {
+    let folders = [server_with(
+        &stream("web", "1"),
+        &format!("5 stdout {:999}\n", "").repeat(2500),
+    )];
+    let matches = search(&folders, Matcher::default())
+        .page(&request())
+        .unwrap()
+        .matches;
+    assert_eq!(matches[1].id(), "1/app/5/2");
+    assert_eq!(
+        std::collections::BTreeSet::from_iter(matches.iter().map(Match::id)).len(),
+        2500
+    );
+}

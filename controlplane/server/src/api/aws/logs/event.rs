@@ -154,7 +154,7 @@ pub(super) async fn filter(
         .await?;
     let events = page.matches.into_iter().map(|found| Event {
         log_stream_name: Some(found.stream.name.clone()),
-        event_id: Some(found.position.to_string()),
+        event_id: Some(found.id()),
         ..found.into()
     });
     Ok(FilterLogEventsResponse {
