@@ -2,7 +2,10 @@
 //!
 //! Numbers keep their letters too. What YAML 1.1 took for more, such as `yes` and `22:22`, is a text.
 
-use std::collections::BTreeMap;
+pub mod compose;
+mod repair;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
@@ -18,12 +21,27 @@ const VALUE: usize = 32;
 /// # Errors
 /// Says in which line and column what is wrong.
 pub fn parse(text: &str) -> Result<Value, String> {
-    let mut builder = Builder::default();
+    let mut documents = parse_documents(text, Dialect::Standard)?;
+    Ok(documents.pop().unwrap_or(Value::Null))
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Dialect {
+    #[default]
+    Standard,
+    Compose,
+}
+
+fn parse_documents(text: &str, dialect: Dialect) -> Result<Vec<Value>, String> {
+    let mut builder = Builder {
+        dialect,
+        ..Builder::default()
+    };
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| at(error.marker(), error.info()))?;
         builder.take(event).map_err(|what| at(&span.start, &what))?;
     }
-    Ok(builder.document.unwrap_or(Value::Null))
+    Ok(builder.documents)
 }
 
 fn at(marker: &Marker, what: &str) -> String {
@@ -40,9 +58,10 @@ enum Open {
 
 #[derive(Default)]
 struct Builder {
-    document: Option<Value>,
-    /// The outermost first, each with its anchor.
-    open: Vec<(usize, Open)>,
+    dialect: Dialect,
+    documents: Vec<Value>,
+    /// The outermost first, each with its anchor and its Compose tag.
+    open: Vec<(usize, Option<&'static str>, Open)>,
     anchors: BTreeMap<usize, Value>,
     repeated: usize,
 }
@@ -56,20 +75,24 @@ impl Builder {
             | Event::DocumentStart(_)
             | Event::DocumentEnd => Ok(()),
             Event::Scalar(text, style, anchor, tag) => {
-                let value = scalar(&text, style, tag.as_deref())?;
+                let value = match self.dialect {
+                    Dialect::Standard => scalar(&text, style, tag.as_deref())?,
+                    Dialect::Compose => compose::scalar(&text, style, tag.as_deref())?,
+                };
                 self.add(anchor, value)
             }
-            Event::SequenceStart(_, Some(tag)) | Event::MappingStart(_, Some(tag))
-                if !tag.is_yaml_core_schema() =>
-            {
-                Err(format!("the tag {tag} is not supported"))
+            Event::SequenceStart(anchor, tag) => {
+                self.begin(anchor, tag.as_deref(), Open::List(Vec::new()))
             }
-            Event::SequenceStart(anchor, _) => self.begin(anchor, Open::List(Vec::new())),
-            Event::MappingStart(anchor, _) => self.begin(anchor, Open::Members(Vec::new(), None)),
+            Event::MappingStart(anchor, tag) => {
+                self.begin(anchor, tag.as_deref(), Open::Members(Vec::new(), None))
+            }
             Event::SequenceEnd | Event::MappingEnd => match self.open.pop() {
-                Some((anchor, Open::List(values))) => self.add(anchor, Value::List(values)),
-                Some((anchor, Open::Members(members, _))) => {
-                    self.add(anchor, Value::Members(merged(members)?))
+                Some((anchor, tag, Open::List(values))) => {
+                    self.add(anchor, compose::wrap(tag, Value::List(values)))
+                }
+                Some((anchor, tag, Open::Members(members, _))) => {
+                    self.add(anchor, compose::wrap(tag, Value::Members(merged(members)?)))
                 }
                 None => Ok(()),
             },
@@ -86,11 +109,20 @@ impl Builder {
         }
     }
 
-    fn begin(&mut self, anchor: usize, open: Open) -> Result<(), String> {
+    fn begin(&mut self, anchor: usize, tag: Option<&Tag>, open: Open) -> Result<(), String> {
+        let key = tag
+            .and_then(compose::tag_key)
+            .filter(|_| self.dialect == Dialect::Compose);
+        if let Some(tag) = tag
+            && key.is_none()
+            && !tag.is_yaml_core_schema()
+        {
+            return Err(format!("the tag {tag} is not supported"));
+        }
         if self.open.len() >= DEEPEST {
             return Err(format!("values are nested more than {DEEPEST} levels deep"));
         }
-        self.open.push((anchor, open));
+        self.open.push((anchor, key, open));
         Ok(())
     }
 
@@ -101,15 +133,15 @@ impl Builder {
             self.anchors.insert(anchor, value.clone());
         }
         match self.open.last_mut() {
-            None if self.document.is_some() => {
+            None if self.dialect == Dialect::Standard && !self.documents.is_empty() => {
                 return Err(
                     "a second document ends here; put each YAML document in its own file"
                         .to_owned(),
                 );
             }
-            None => self.document = Some(value),
-            Some((_, Open::List(values))) => values.push(value),
-            Some((_, Open::Members(members, name))) => match (name.take(), value) {
+            None => self.documents.push(value),
+            Some((_, _, Open::List(values))) => values.push(value),
+            Some((_, _, Open::Members(members, name))) => match (name.take(), value) {
                 (Some(name), value) => members.push((name, value)),
                 (None, Value::Text(text) | Value::Number(text)) => *name = Some(text),
                 (None, Value::Bool(flag)) => *name = Some(flag.to_string()),
@@ -147,17 +179,24 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, St
 fn merged(members: Vec<(String, Value)>) -> Result<Vec<(String, Value)>, String> {
     let (merges, mut members): (Vec<_>, Vec<_>) =
         members.into_iter().partition(|(name, _)| name == "<<");
+    if merges.is_empty() {
+        return Ok(members);
+    }
+    let mut names: BTreeSet<String> = members.iter().map(|(name, _)| name.clone()).collect();
     for (_, merge) in merges {
         let sources = match merge {
             Value::List(sources) => sources,
             one => vec![one],
         };
         for source in sources {
+            if compose::untag(&source).0.is_some() {
+                return Err("<< cannot merge a mapping tagged !reset or !override".to_owned());
+            }
             let Value::Members(source) = source else {
                 return Err("<< expects a mapping, or a list of mappings".to_owned());
             };
             for (name, value) in source {
-                if !members.iter().any(|(own, _)| *own == name) {
+                if names.insert(name.clone()) {
                     members.push((name, value));
                 }
             }
