@@ -54,6 +54,12 @@ need_program() {
     programs+=("$2")
 }
 
+need_compose() {
+    "$(dirname "$(realpath "$0")")/docker-compose.sh" version >/dev/null 2>&1 && return
+    echo "missing: a recent Docker Compose (the reference for Compose files; see https://docs.docker.com/compose/install/)"
+    programs+=('docker-compose>=5.5')
+}
+
 # need_library MODULE REQUIREMENT WHY: a Python package from PyPI, in the virtual environment target/python.
 need_library() {
     "$python/bin/python" -c "import $1" 2>/dev/null && return
@@ -111,6 +117,7 @@ for_mode() {
             need_command htpasswd apache2-utils "makes the registry's password file"
             need_command dockerd docker.io "builds an image and pushes it to the cluster's registry"
             need_command buildah buildah "does the same without a daemon"
+            need_compose
             need_command podman podman "a third client of the registry"
             need_command skopeo skopeo "the fourth"
             need_command umoci umoci "makes an image for the test of backups"

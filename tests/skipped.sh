@@ -22,4 +22,8 @@ shape = boto3.client("ecs", region_name="us-east-1", aws_access_key_id="-", aws_
 assert "critical" in shape("CreateDaemonRequest").members'
 python3 -c "$recent" 2>/dev/null || skip a_recent_sdk "python3 has no boto3 that knows managed daemons"
 
+if [ -z "${CI-}" ] && ! "$(dirname "$0")/docker-compose.sh" version >/dev/null 2>&1; then
+    skip docker_compose "a recent Docker Compose is not installed; run tests/setup.sh test"
+fi
+
 echo "$filter"
