@@ -119,6 +119,8 @@ fn new_in_format_12(command: &Command) -> Option<String> {
         hosts
             .any(crate::id::ContainerInstanceId::is_unplaced)
             .then_some("PROVISIONING")
+    } else if let Command::PutSchedule { schedule, .. } = command {
+        (!schedule.acknowledged.is_empty()).then_some("acknowledged runs")
     } else if let Command::CreateRole { role } = command {
         role.permissions_boundary
             .as_ref()

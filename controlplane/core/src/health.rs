@@ -19,12 +19,13 @@ use serde::Serialize;
 pub use instance::without_room;
 pub use service::running_tasks;
 
-pub use jobs::essential_containers;
-pub(crate) use jobs::{BACKUPS, has_failed_job};
+pub(crate) use jobs::{BACKUPS, has_failed_job, run_report};
+pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containers, run_reports};
 pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
 pub(crate) const RECENT: Duration = Duration::from_mins(10);
+const PROJECT_TAG: &str = "roadstead:project";
 
 /// How something fares, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -98,6 +99,9 @@ pub struct Row {
     /// Why the loss of one host would be an outage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<String>,
+    /// The project of a service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
 }
 
 impl Row {
@@ -112,6 +116,7 @@ impl Row {
             reason: None,
             failed_task: None,
             risk: None,
+            project: None,
         }
     }
 
@@ -214,6 +219,10 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
             row.health == Health::Down || row.health == Health::Degraded && now.since(*at) < RECENT
         });
         row.failed_task = failure.map(|(_, task)| (*task).clone());
+        let mut tags = one.spec.settings.tags.iter();
+        row.project = tags
+            .find(|(key, _)| key == PROJECT_TAG)
+            .map(|(_, name)| name.clone());
         Some(row)
     }));
     rows.extend(

@@ -1,12 +1,14 @@
 //! The health of work that nobody watches: scheduled tasks, backups and the delivery of messages.
 
-use super::{Health, Kind, Row, sentence};
-use crate::ClusterState;
+use serde::Serialize;
+
+use super::{Health, Kind, Row, Rows, sentence};
 use crate::document::notification::Channel;
 use crate::document::{backup_schedule, readable};
 use crate::id::TaskId;
 use crate::state::schedule::{Run, Schedule, ScheduleId};
 use crate::state::task::{Container, StopCode, Task};
+use crate::{ClusterState, Timestamp};
 
 pub(crate) const BACKUPS: &str = "backups";
 
@@ -56,21 +58,113 @@ enum Outcome {
     Failed(String, Option<TaskId>),
 }
 
-/// A schedule has a problem from a failed run until a later run succeeds, or until it is paused.
+/// A schedule has a problem from a failed run until a later run succeeds, a user acknowledges the run, or the schedule is paused.
 fn schedule(state: &ClusterState, id: &ScheduleId, schedule: &Schedule) -> Option<Row> {
     match schedule
         .runs
         .iter()
         .filter(|_| !schedule.paused)
-        .find_map(|run| outcome(state, schedule, run))?
+        .find_map(|run| Some((run.due, outcome(state, schedule, run)?)))?
     {
-        Outcome::Succeeded => None,
-        Outcome::Failed(reason, failed_task) => Some(Row {
+        (_, Outcome::Succeeded) => None,
+        (due, _) if schedule.acknowledged.contains(&due) => None,
+        (_, Outcome::Failed(reason, failed_task)) => Some(Row {
             cluster: Some(id.cluster.clone()),
             detail: schedule.expression.clone(),
             failed_task,
             ..failed(Kind::Schedule, &id.name, &reason)
         }),
+    }
+}
+
+/// Adds a row for each schedule with unacknowledged failures, even if later runs have succeeded.
+///
+/// Only the console shows the added rows. An incident must resolve when the job works again, so that the next failure opens a new one.
+pub fn add_unacknowledged_runs(state: &ClusterState, rows: &mut Rows) {
+    for (id, schedule) in &state.schedules {
+        let mut failures = run_reports(state, schedule);
+        failures.retain(RunReport::needs_attention);
+        let Some(newest) = failures.first() else {
+            continue;
+        };
+        let reason = format!("An earlier run failed: {}", newest.reason);
+        let row = Row {
+            cluster: Some(id.cluster.clone()),
+            ..failed(Kind::Schedule, &id.name, &reason)
+        };
+        rows.entry(row.key()).or_insert(row).detail = match failures.len() {
+            1 => "1 failed run".to_owned(),
+            count => format!("{count} failed runs"),
+        };
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum RunStatus {
+    Waiting,
+    Running,
+    Skipped,
+    /// Its tasks succeeded, or a user stopped them.
+    Finished,
+    Failed,
+}
+
+/// One run of a schedule, as the console shows it.
+#[derive(Debug, Serialize)]
+pub struct RunReport {
+    pub due: Timestamp,
+    pub status: RunStatus,
+    pub tasks: Vec<TaskId>,
+    /// How its tasks ended, or why none started.
+    pub reason: String,
+    pub acknowledged: bool,
+}
+
+impl RunReport {
+    pub(crate) fn needs_attention(&self) -> bool {
+        self.status == RunStatus::Failed && !self.acknowledged
+    }
+}
+
+/// Returns the runs of a schedule, newest first.
+#[must_use]
+pub fn run_reports(state: &ClusterState, schedule: &Schedule) -> Vec<RunReport> {
+    let older = schedule.older_failure.iter().map(|run| RunReport {
+        due: run.due,
+        status: RunStatus::Failed,
+        tasks: run.tasks.clone(),
+        reason: run.reason.clone(),
+        acknowledged: false,
+    });
+    let recent = schedule.runs.iter();
+    recent
+        .map(|run| run_report(state, schedule, run))
+        .chain(older)
+        .collect()
+}
+
+pub(crate) fn run_report(state: &ClusterState, schedule: &Schedule, run: &Run) -> RunReport {
+    let status = match outcome(state, schedule, run) {
+        Some(Outcome::Succeeded) => RunStatus::Finished,
+        Some(Outcome::Failed(..)) => RunStatus::Failed,
+        None if run.tasks.is_ok() => RunStatus::Running,
+        None if run.was_skipped() => RunStatus::Skipped,
+        None => RunStatus::Waiting,
+    };
+    let (tasks, reason) = match &run.tasks {
+        Ok(tasks) => {
+            let ends = tasks.iter().filter_map(|id| run.end_of(state, id));
+            (tasks.clone(), Vec::from_iter(ends).join("; "))
+        }
+        Err(reason) => (Vec::new(), reason.clone()),
+    };
+    RunReport {
+        due: run.due,
+        status,
+        tasks,
+        reason,
+        acknowledged: schedule.acknowledged.contains(&run.due),
     }
 }
 

@@ -50,6 +50,12 @@ pub struct Schedule {
     pub next: Option<Timestamp>,
     /// Newest first.
     pub runs: VecDeque<Run>,
+    /// The due times of the failed runs that a user has acknowledged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub acknowledged: Vec<Timestamp>,
+    /// The newest unacknowledged failure that no longer fits in `runs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub older_failure: Option<Box<FailedRun>>,
     /// The tasks of the last run that started any.
     pub last_tasks: Vec<TaskId>,
     /// The version of the state in which it last changed.
@@ -67,6 +73,14 @@ pub struct Run {
     /// One of the forgotten tasks that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<TaskId>,
+}
+
+/// What remains of a failed run after it has left the schedule's history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedRun {
+    pub due: Timestamp,
+    pub tasks: Vec<TaskId>,
+    pub reason: String,
 }
 
 impl Task {
@@ -195,6 +209,16 @@ impl Schedule {
         })
     }
 
+    /// Acknowledges the failed runs with these due times.
+    pub fn acknowledge(&mut self, state: &ClusterState, seen: &[Timestamp]) {
+        self.older_failure.take_if(|run| seen.contains(&run.due));
+        self.acknowledged = crate::health::run_reports(state, self)
+            .into_iter()
+            .filter(|run| run.acknowledged || (run.needs_attention() && seen.contains(&run.due)))
+            .map(|run| run.due)
+            .collect();
+    }
+
     /// Returns a task of an earlier run that prevents another run.
     fn blocking_task<'a>(&self, state: &'a ClusterState) -> Option<&'a Arc<Task>> {
         let mut earlier = self.last_tasks.iter().filter_map(|id| state.tasks.get(id));
@@ -268,6 +292,16 @@ impl ClusterState {
             ends: BTreeMap::new(),
             failed: None,
         });
+        if let Some(oldest) = schedule.runs.get(MOST_RUNS) {
+            let report = crate::health::run_report(self, &schedule, oldest);
+            if report.needs_attention() {
+                schedule.older_failure = Some(Box::new(FailedRun {
+                    due: report.due,
+                    tasks: report.tasks,
+                    reason: report.reason,
+                }));
+            }
+        }
         schedule.runs.truncate(MOST_RUNS);
         schedule.next = run.next;
         schedule.version = self.version;

@@ -3,7 +3,7 @@
 use roadstead_core::id::TaskId;
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::task::{NewTask, StopCode, TaskSettings};
-use roadstead_core::{ClusterState, Command, Exception, Timestamp};
+use roadstead_core::{ClusterState, Command, Exception, Timestamp, health};
 
 use crate::world::{World, cluster};
 
@@ -139,4 +139,36 @@ fn runs_need_not_overlap_and_their_ends_outlast_their_tasks() {
         "enough"
     );
     assert_eq!(run(&mut state, 400, true), Ok(1));
+}
+
+#[test]
+fn a_failed_run_outlasts_the_history_until_it_is_acknowledged() {
+    let details = |state: &ClusterState| {
+        let mut rows = health::Rows::new();
+        health::add_unacknowledged_runs(state, &mut rows);
+        Vec::from_iter(rows.into_values().map(|row| row.detail))
+    };
+    let acknowledge = |state: &mut ClusterState, due: i64| {
+        let mut schedule = Schedule::clone(&state.schedules[&id()]);
+        schedule.acknowledge(state, &[minute(due)]);
+        let command = Command::PutSchedule {
+            id: id(),
+            before: Some(schedule.version),
+            schedule,
+        };
+        state.apply(command).unwrap();
+    };
+    let mut state = every_hundred_minutes(true);
+    for too_late in [161, 261] {
+        run(&mut state, too_late, true).unwrap_err();
+    }
+    assert_eq!(details(&state), ["2 failed runs"]);
+    acknowledge(&mut state, 200);
+    assert_eq!(run(&mut state, 300, true), Ok(1));
+    for skipped in 4..30 {
+        run(&mut state, skipped * 100, true).unwrap_err();
+    }
+    assert_eq!(details(&state), ["1 failed run"]);
+    acknowledge(&mut state, 100);
+    assert!(details(&state).is_empty());
 }
