@@ -22,6 +22,7 @@ use super::placement::strategy_to_proto;
 use super::{count, seconds};
 
 pub(crate) use request::{spec_from_request, update_from_request};
+pub(crate) use url::urls;
 pub(crate) use view::view;
 
 /// Describes a service.

@@ -9,6 +9,7 @@ mod logs;
 mod monitor;
 mod operations;
 mod overview;
+mod redact;
 mod shell;
 mod views;
 

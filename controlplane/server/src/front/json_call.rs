@@ -50,7 +50,8 @@ impl JsonCall {
         let RequestContext { caller, peer, .. } = &api.context;
         let check = Check::of(operation, input);
         let audit = || {
-            let resources = check.resources(&state, caller);
+            let mut resources = check.resources(&state, caller);
+            resources.extend(check.subject_names());
             api.services.audit.begin(
                 peer.clone(),
                 Some(origin.address),

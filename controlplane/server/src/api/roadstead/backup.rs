@@ -20,11 +20,13 @@ use crate::store::document;
 
 operations! {
     [grpc(console::backups_rpc)] {
-        PutBackupSchedule: put_schedule, write(Global(Admin));
         FinishRestore: finish_restore, write(Global(Admin));
     }
     [grpc(console::backup_files_rpc)] {
         CreateBackup: create, write(Global(Admin));
+    }
+    [grpc(console::backups_rpc), console] {
+        PutBackupSchedule: put_schedule, write(Global(Admin));
     }
 }
 

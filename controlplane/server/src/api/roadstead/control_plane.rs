@@ -14,7 +14,7 @@ use crate::backup::schedule;
 use crate::raft::Member;
 
 operations! {
-    [grpc(console::console_rpc), servers] {
+    [grpc(console::console_rpc), console, servers] {
         DescribeControlPlane: describe, read(InAnyCluster(Viewer));
     }
 }

@@ -40,8 +40,6 @@ operations! {
         ListLogStreams: list_log_streams, read(InCluster(Viewer)).on(&[on::clusters]);
         PutRetentionPolicy: put_retention_policy, same_as("logs:PutRetentionPolicy");
         ListLogGroups: super::logs::list_groups, read(Global(Viewer));
-        ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
-        RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
         ListVolumeCopies: volume_copies::list, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
         UseVolumeCopy: volume_copies::use_copy, write(InCluster(Admin)).on(&[on::clusters]).on_leader();
         DeleteVolumeCopy: volume_copies::delete, write(InCluster(Admin)).on(&[on::clusters]).on_leader();
@@ -51,6 +49,8 @@ operations! {
         DescribeTraffic: describe_traffic, read(InAnyCluster(Viewer)).on_leader();
     }
     [grpc(console::console_rpc), console, servers] {
+        ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
+        RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
         PauseDeployment: pause_deployment, same_as("ecs:StopServiceDeployment");
         PreviewTaskDefinition: preview_task_definition,
             read(InAnyCluster(Viewer)).or_in_console(alias::register_task_definition);

@@ -17,7 +17,7 @@ use crate::store::document;
 use crate::{clock, webhook};
 
 operations! {
-    [grpc(console::notifications_rpc)] {
+    [grpc(console::notifications_rpc), console] {
         PutChannel: put, write(Global(Admin));
         DeleteChannel: delete, write(Global(Admin));
         TestChannels: test, write(Global(Operator));

@@ -23,11 +23,13 @@ use crate::store::document;
 
 operations! {
     [grpc(console::operators_rpc)] {
+        PutLoginProvider: login::put_provider, write(Global(Admin));
+        DescribeLoginProvider: login::describe_provider, read(Global(Admin));
+    }
+    [grpc(console::operators_rpc), console] {
         PutOperator: put, write(Global(Admin));
         ListOperators: list, read(Global(Admin));
         DeleteOperator: delete, write(Global(Admin));
-        PutLoginProvider: login::put_provider, write(Global(Admin));
-        DescribeLoginProvider: login::describe_provider, read(Global(Admin));
     }
 }
 

@@ -25,11 +25,13 @@ operations! {
         GetRegistryLogin: login, read_secret(Global(Operator));
         PutAdvisories: put_advisories, write(Global(Admin)).large();
         PutRepository: repository::put, write(Global(Operator));
+        ScanImage: image::scan, write(Global(Operator));
+    }
+    [grpc(console::image_registry_rpc), console] {
         ListRepositories: repository::list, read(InAnyCluster(Viewer));
         DeleteRepository: repository::delete, write(Global(Operator));
         ListImages: image::list, read(InAnyCluster(Viewer));
         DeleteImage: image::delete, write(Global(Operator));
-        ScanImage: image::scan, write(Global(Operator));
     }
 }
 

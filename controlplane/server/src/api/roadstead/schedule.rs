@@ -1,10 +1,11 @@
-//! Schedules of tasks, for `ctl schedule`.
+//! Schedules of tasks, for `ctl schedule` and the console.
 
 use roadstead_core::id::TaskId;
 use roadstead_core::state::schedule::{Run, STARTED_BY, Schedule, ScheduleId};
-use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_core::{ClusterState, Command, Rejection, Timestamp, health};
 use roadstead_proto::console as wire;
 use roadstead_wire::json::Value;
+use serde::Deserialize;
 
 use crate::api::table::prelude::{InCluster, Operator, on, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
@@ -18,11 +19,17 @@ use crate::launch::scheduled;
 operations! {
     [grpc(console::schedules_rpc)] {
         PutSchedule: put, by_request(put_requirement);
+    }
+    [grpc(console::schedules_rpc), console] {
         PauseSchedule: pause, write(InCluster(Operator)).on(&[on::clusters]);
         RunSchedule: run_now, write(InCluster(Operator)).on(&[on::clusters]);
         GetSchedule: get, read(InCluster(Viewer)).on(&[on::clusters]);
         DeleteSchedule: delete, write(InCluster(Operator)).on(&[on::clusters]);
         ListSchedules: list, read(InCluster(Viewer)).on(&[on::clusters]);
+    }
+    [console] {
+        ListScheduleRuns: list_runs, same_as("roadstead:GetSchedule");
+        AcknowledgeRuns: acknowledge, write(InCluster(Operator)).on(&[on::clusters]);
     }
 }
 
@@ -125,6 +132,42 @@ async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::S
 async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Schedule, Refusal> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     described(&*api.read().await?, &id)
+}
+
+async fn list_runs(
+    api: &Api,
+    request: wire::GetScheduleRequest,
+) -> Result<Vec<health::RunReport>, Refusal> {
+    let id = id(request.cluster.as_deref(), request.name.as_deref())?;
+    let state = api.read().await?;
+    Ok(health::run_reports(&state, state.schedule(&id)?))
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct AcknowledgeRunsRequest {
+    cluster: Option<String>,
+    name: Option<String>,
+    /// The due times of the runs that the user has seen, in milliseconds. A run that has failed since stays unacknowledged.
+    runs: Vec<i64>,
+}
+
+async fn acknowledge(
+    api: &Api,
+    request: AcknowledgeRunsRequest,
+) -> Result<wire::Schedule, Refusal> {
+    let id = id(request.cluster.as_deref(), request.name.as_deref())?;
+    let seen = Vec::from_iter(request.runs.iter().copied().map(Timestamp));
+    let put = api.change(|state| {
+        let mut schedule = Schedule::clone(state.schedule(&id)?);
+        schedule.acknowledge(state, &seen);
+        Ok(Command::PutSchedule {
+            id: id.clone(),
+            before: Some(schedule.version),
+            schedule,
+        })
+    });
+    described(&*put.await?, &id)
 }
 
 async fn delete(

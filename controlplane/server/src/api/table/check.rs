@@ -130,6 +130,15 @@ impl Check {
         arns
     }
 
+    /// Names the subject of one of our own operations for the audit log.
+    pub(crate) fn subject_names(&self) -> Vec<String> {
+        NAME_FIELDS
+            .into_iter()
+            .filter(|_| self.service.is_none())
+            .filter_map(|field| Some(on::field(&self.input, field)?.text()?.to_owned()))
+            .collect()
+    }
+
     pub(crate) fn authorize(
         &self,
         state: &ClusterState,

@@ -8,7 +8,7 @@ use roadstead_core::state::service::{Service, ServiceLoadBalancer};
 const MAX_URLS: usize = 3;
 
 /// Returns one URL for each default action and rule that forwards to the service.
-pub(super) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
+pub(crate) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
     let balancers = &service.spec.load_balancers;
     let forwards_to_service = |action: &Action| {
         let mut groups = balancers

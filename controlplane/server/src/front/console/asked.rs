@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::monitor::Monitor;
+use super::redact;
 use crate::access::permission::Origin;
 use crate::api::Api;
 use crate::api::roadstead::console_session;
@@ -21,7 +22,7 @@ use crate::api::{Dialect, RequestContext};
 use crate::error::Refusal;
 use crate::front::json_call::{JsonCall, Via};
 
-/// What pages call. IAM and the stores of secrets are left out, since no page shows a secret or makes a key.
+/// The services that pages may call. IAM is left out, because no page creates a key.
 const SERVICES: [Service; 7] = [
     Service::Ecs,
     Service::Ecr,
@@ -30,6 +31,17 @@ const SERVICES: [Service; 7] = [
     Service::CloudWatch,
     Service::Logs,
     Service::Acm,
+];
+
+/// Pages may list, write and delete secrets, but never read a value.
+const SECRET_ACTIONS: [&str; 7] = [
+    "secretsmanager:ListSecrets",
+    "secretsmanager:CreateSecret",
+    "secretsmanager:PutSecretValue",
+    "secretsmanager:DeleteSecret",
+    "ssm:DescribeParameters",
+    "ssm:PutParameter",
+    "ssm:DeleteParameter",
 ];
 
 /// How a call ends.
@@ -98,7 +110,7 @@ impl Tab {
             via: Via::Console,
             seen,
         };
-        Ok(call.run(api).await?)
+        Ok(redact::response(operation.name, call.run(api).await?))
     }
 
     pub(super) async fn say(&self, message: String) {
@@ -151,13 +163,34 @@ pub(super) fn find(name: &str) -> Result<&'static Operation, Rejection> {
     let operation = table::find(name).or_else(|| table::find(&format!("roadstead:{name}")));
     let is_offered = |operation: &&Operation| {
         operation.json.is_some()
+            && operation.name != "GetAuthorizationToken"
             && operation
                 .service
-                .is_none_or(|service| SERVICES.contains(&service))
+                .is_none_or(|service| SERVICES.contains(&service) || SECRET_ACTIONS.contains(&name))
     };
     operation.filter(is_offered).ok_or_else(|| {
         Rejection::invalid(format!(
             "The console has no operation {name:.100}; load the page again."
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_can_write_secrets_but_not_read_them() {
+        for action in SECRET_ACTIONS {
+            assert!(find(action).is_ok(), "{action}");
+        }
+        for action in [
+            "secretsmanager:GetSecretValue",
+            "ssm:GetParameter",
+            "ecr:GetAuthorizationToken",
+            "GetRegistryLogin",
+        ] {
+            assert!(find(action).is_err(), "{action}");
+        }
+    }
 }

@@ -93,8 +93,12 @@ impl Monitor {
         loop {
             let (state, began) = (Arc::clone(&states.borrow_and_update()), Instant::now());
             let (majority, observed) = observations.borrow_and_update().clone();
-            let rows =
-                Arc::new(elsewhere(move || health::rows(&state, &observed, clock::now())).await);
+            let rows = elsewhere(move || {
+                let mut rows = health::rows(&state, &observed, clock::now());
+                health::add_unacknowledged_runs(&state, &mut rows);
+                Arc::new(rows)
+            })
+            .await;
             overviews.send_replace(Some(Overview { rows, majority }));
             rest(began).await;
             tokio::select! {

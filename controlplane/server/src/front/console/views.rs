@@ -70,6 +70,7 @@ pub(super) async fn service(asked: &Asked) -> Outcome {
             "deployments": Value::from_iter(deployments.map(|(_, one)| deployment(one))),
             "rollback": rollback(state, service),
             "listeners": listeners(state, service),
+            "urls": convert::service::urls(state, service),
         }))
     })
     .await
