@@ -28,21 +28,24 @@ async function submit(page, name) {
 }
 
 async function makeRepository(page) {
+  await button(page, "Create repository").waitFor();
+  await look(page, "repository");
   await submit(page, "Create repository");
+  await see(page, "Created repository my-app.");
+}
+
+async function pushImage(page) {
   const [, image] = (await region(page, "Push an image").innerText()).match(/docker push (\S+)/);
   const { username, password } = ctl("registry login");
   shell(`sample-service image --version pushed --output image.tar
     skopeo --insecure-policy copy --dest-tls-verify=false --dest-creds ${username}:${password} oci-archive:image.tar docker://${image}`);
   await see(page, "It has 1 image.");
-  await look(page, "repository");
-  await follow(page, "Next: cluster");
 }
 
 async function makeCluster(page) {
-  await submit(page, "Create cluster");
-  await page.getByRole("option", { name: "production, on the hosts of default", selected: true }).waitFor({ state: "attached" });
   await look(page, "cluster");
-  await follow(page, "Next: task definition");
+  await submit(page, "Create cluster");
+  await see(page, "Created cluster production.");
 }
 
 async function makeDefinition(page) {
@@ -52,7 +55,7 @@ async function makeDefinition(page) {
   assert(await button(page, "Register task definition").isDisabled());
   await fill(page, "JSON", json.slice(0, -2));
   await see(page.getByRole("status"), /line \d+/);
-  await fill(page, "JSON", `\ufeff${json.replace('"512"', "128")}`);
+  await fill(page, "JSON", `\ufeff${json.replace('"256"', "128")}`);
   assert.equal(await page.getByLabel("CPU").inputValue(), "128");
   await fill(page, "Memory", "128");
   await fill(page, "Environment", `PORT=80\nODD=${ODD}`);
@@ -97,9 +100,11 @@ await story(async (open) => {
   await follow(page, "Five steps lead to the first.");
   await makeRepository(page);
   await makeCluster(page);
+  await pushImage(page);
   await makeDefinition(page);
   await makeLoadBalancer(page, port);
   await see(page, "--load-balancer my-app:my-app:80");
+  await page.getByRole("option", { name: "production, on the hosts of default", selected: true }).waitFor({ state: "attached" });
   await look(page, "create-service");
   await submit(page, "Create service");
   await see(page.locator(".title"), "Healthy");

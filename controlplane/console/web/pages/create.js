@@ -6,11 +6,11 @@ import { plural, sh } from "../format.js";
 import { Action, Command } from "../parts/action.js";
 import { Field } from "../parts/field.js";
 import { Failure, Page, Section, Tabs } from "../parts/page.js";
-import { go, link } from "../route.js";
+import { link } from "../route.js";
 import { html } from "../view.js";
 import { DefinitionStep } from "./create/definition.js";
-import { useDraft } from "./create/draft.js";
-import { ClusterChoice, ServiceStep } from "./create/service.js";
+import { advance, useDraft } from "./create/draft.js";
+import { ServiceStep } from "./create/service.js";
 
 function Push({ repositoryName, repositoryUri }) {
   const { data, error } = useCall("ecr:ListImages", { repositoryName }, { every: 2 });
@@ -18,32 +18,32 @@ function Push({ repositoryName, repositoryUri }) {
   return html`
     <${Section} title="Push an image to ${repositoryName}">
       <${Command} text=${sh`ctl registry login\ndocker build --tag ${image} .\ndocker push ${image}`} />
-      <p class="note ${pushed ? "healthy" : "changing"}" role="status">${pushed ? `It has ${plural(pushed, "image")}.` : "Waiting for an image…"}</p>
+      <p class="note ${pushed ? "healthy" : "changing"}" role="status">${pushed ? `It has ${plural(pushed, "image")}.` : "Waiting for an image. Tasks cannot start until you push it."}</p>
       <${Failure} error=${error} />
     <//>
   `;
 }
 
 function RepositoryStep() {
-  const { draft, change, field } = useDraft();
+  const { draft, field } = useDraft();
+  const next = ([{ repository }]) => advance("cluster", `Created repository ${repository.repositoryName}.`, { madeRepository: repository });
   return html`
-    <${Section} title="A repository for your images">
+    <${Section} title="Create a repository">
       <p class="muted">Skip this if your images are in another registry.</p>
-      <${Action} action=${actions.createRepository(draft)} onDone=${([{ repository }]) => change({ madeRepository: repository })}>
+      <${Action} action=${actions.createRepository(draft)} onDone=${next}>
         <${Field} label="Repository name" required ...${field("repository")} />
         <${Field} label="Scan images on push" type="checkbox" ...${field("scanOnPush")} />
       <//>
     <//>
-    ${draft.madeRepository && html`<${Push} ...${draft.madeRepository} />`}
   `;
 }
 
-function ClusterStep({ overview }) {
+function ClusterStep() {
   const { draft, field } = useDraft();
   return html`
-    <${Section} title="The cluster that runs the service"><${ClusterChoice} overview=${overview} /><//>
-    <${Section} title="Or a new one">
-      <${Action} action=${actions.createCluster(draft.newCluster)} onDone=${() => field("cluster").onValue(draft.newCluster)}>
+    <${Section} title="Create a cluster">
+      <p class="muted">Skip this to use an existing cluster, which you select in the last step.</p>
+      <${Action} action=${actions.createCluster(draft.newCluster)} onDone=${() => advance("definition", `Created cluster ${draft.newCluster}.`, { cluster: draft.newCluster })}>
         <${Field} label="Cluster name" hint="A new cluster borrows hosts from the pool until it has its own." required ...${field("newCluster")} />
       <//>
     <//>
@@ -51,13 +51,11 @@ function ClusterStep({ overview }) {
 }
 
 function LoadBalancerStep() {
-  const { draft, change, field } = useDraft();
-  function next() {
-    change({ chosenGroup: draft.targetGroup });
-    go(["create", "service"]);
-  }
+  const { draft, field } = useDraft();
+  const next = () => advance("service", `Created load balancer ${draft.loadBalancer}.`, { chosenGroup: draft.targetGroup });
   return html`
-    <${Section} title="A port that leads to healthy tasks">
+    <${Section} title="Create a load balancer">
+      <p class="muted">Skip this if the service receives no requests, or uses an existing target group.</p>
       <${Action} action=${actions.createLoadBalancer(draft)} onDone=${next}>
         <div class="fields">
           <${Field} label="Load balancer name" required ...${field("loadBalancer")} />
@@ -79,6 +77,7 @@ const STEPS = [
 ];
 
 export function Create({ path: [wanted], ...rest }) {
+  const { confirmation, madeRepository } = useDraft().draft;
   if (rest.query.from) return html`<${Page} title="A new revision from ${rest.query.from}"><${DefinitionStep} ...${rest} /><//>`;
   const at = Math.max(
     0,
@@ -88,8 +87,10 @@ export function Create({ path: [wanted], ...rest }) {
   return html`
     <${Page} title="Create a service">
       <${Tabs} label="Steps" tabs=${STEPS.map(({ name, label }, index) => [`${index + 1}. ${label}`, link(["create", name]), index === at])} />
+      ${confirmation?.step === STEPS[at].name && html`<p class="note healthy">${confirmation.message}</p>`}
+      ${madeRepository && ["definition", "service"].includes(wanted) && html`<${Push} ...${madeRepository} />`}
       <${STEPS[at].View} ...${rest} />
-      ${next && html`<p><a href=${link(["create", next.name])}>Next: ${next.label.toLowerCase()}</a></p>`}
+      ${next && html`<p><a href=${link(["create", next.name])}>Skip this step</a></p>`}
     <//>
   `;
 }

@@ -9,15 +9,16 @@ import { Loaded, Section } from "../../parts/page.js";
 import { useDefinition } from "../../parts/revisions.js";
 import { go } from "../../route.js";
 import { html, useState } from "../../view.js";
-import { useDraft } from "./draft.js";
+import { ContainerFields } from "./container.js";
+import { advance, useDraft } from "./draft.js";
 
 const print = (definition) => JSON.stringify(definition, null, 2);
 
 const example = (image) => ({
   family: "my-app-task",
   networkMode: "awsvpc",
-  cpu: "512",
-  memory: "1024",
+  cpu: "256",
+  memory: "256",
   containerDefinitions: [{ name: "my-app", image, portMappings: [{ containerPort: 80 }] }],
 });
 
@@ -59,9 +60,10 @@ function Fields({ definition, onChange }) {
       <${Field} label="Container port" type="number" value=${port?.containerPort || ""} onValue=${setPort} />
       <${Field} label="Image" value=${container.image} onValue=${(image) => set({ image })} />
       <${Field} label="Execution role" hint="Optional" ...${ofTask("executionRoleArn")} />
-      <${Field} label="Environment" rows="4" readonly=${hasBreaks}
+      <${Field} label="Environment" rows="3" readonly=${hasBreaks}
         hint=${hasBreaks ? "A value has several lines; change it in the JSON." : "KEY=VALUE on each line"}
         value=${typed ?? environment.map(({ name, value = "" }) => `${name}=${value}`).join("\n")} onValue=${setEnvironment} onBlur=${() => setTyped()} />
+      <${ContainerFields} definition=${definition} onChange=${onChange} />
     </div>
   `;
 }
@@ -76,7 +78,7 @@ function Editor({ json, setJson, onDone }) {
       ? ["healthy", `Valid. It becomes ${family}:${revision}.`]
       : ["idle", "Checking…"];
   return html`
-    <${Section} title="What a task runs">
+    <${Section} title="Register a task definition">
       <div class="columns">
         ${
           definition
@@ -98,7 +100,8 @@ export function DefinitionStep({ query: { from, cluster, service } }) {
   const key = `definition ${from}`;
   function next(family) {
     change({ family, [key]: undefined });
-    go(service ? ["service", cluster, service, "change"] : from ? ["definitions", family] : ["create", "load-balancer"]);
+    if (from) go(service ? ["service", cluster, service, "change"] : ["definitions", family]);
+    else advance("load-balancer", `Registered task definition ${family}.`);
   }
   const edit = (first) =>
     html`<${Editor} json=${draft[key] ?? print(first)} setJson=${(json) => change({ [key]: json })} onDone=${next} />`;

@@ -1,6 +1,7 @@
 // What the five steps have been told so far. It lasts until the tab is loaded again.
 
 import { useStore } from "../../data.js";
+import { go } from "../../route.js";
 import { store } from "../../store.js";
 
 const drafts = store({
@@ -10,7 +11,7 @@ const drafts = store({
   loadBalancer: "my-app-alb",
   port: 80,
   targetGroup: "my-app",
-  healthCheckPath: "/health",
+  healthCheckPath: "/",
   service: "my-app-service",
   desiredCount: 2,
   scales: true,
@@ -23,6 +24,12 @@ const drafts = store({
 });
 
 const change = (values) => drafts.set({ ...drafts.get(), ...values });
+
+/** Ends a step: records its results, and opens the next step with a confirmation. */
+export function advance(step, message, values) {
+  change({ ...values, confirmation: { step, message } });
+  go(["create", step]);
+}
 
 /** `field(name)` gives a `Field` its `value` and `onValue`. */
 export function useDraft() {

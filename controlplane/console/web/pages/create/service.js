@@ -14,7 +14,7 @@ import { useDraft } from "./draft.js";
 
 const clusterOf = (draft, overview) => draft.cluster ?? overview.clusters[0] ?? "default";
 
-export function ClusterChoice({ overview }) {
+function ClusterChoice({ overview }) {
   const { draft, field } = useDraft();
   const cluster = clusterOf(draft, overview);
   const hosts = [...overview.rows.values()].filter((row) => row.kind === "instance" && row.health === "healthy");
@@ -71,7 +71,7 @@ export function ServiceStep({ overview }) {
   const action = createService({ cluster, service, taskDefinition: family, desiredCount, target, scaling: draft.scales && draft });
   const groupNames = (groups.data ?? []).map((group) => group.TargetGroupName);
   return html`
-    <${Section} title="Tasks that are kept running">
+    <${Section} title="Create the service">
       <${Failure} error=${families.error ?? groups.error ?? definition.error} />
       <${Action} action=${action} disabled=${family && !definition.data} onDone=${() => go(["service", cluster, service])}>
         <div class="fields pairs">
