@@ -7,7 +7,10 @@ export const plural = (value, one, many = `${one}s`) => `${count(value)} ${value
 export const number = (value) => value.toLocaleString("en", { maximumFractionDigits: value < 1 ? 2 : value < 100 ? 1 : 0 });
 export const percent = (value) => `${number(value)} %`;
 export const latency = (seconds) => (seconds < 1 ? `${number(seconds * 1000)} ms` : `${number(seconds)} s`);
-export const bytes = (value) => (value < 2 ** 30 ? `${number(value / 2 ** 20)} MiB` : `${number(value / 2 ** 30)} GiB`);
+export function bytes(value) {
+  if (value > 0 && value < 2 ** 20) return `${number(value / 2 ** 10)} KiB`;
+  return value < 2 ** 30 ? `${number(value / 2 ** 20)} MiB` : `${number(value / 2 ** 30)} GiB`;
+}
 export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** The audit name of a caller, reworded as `ctl` does it. */
@@ -16,7 +19,9 @@ export const caller = (name) =>
 
 /** The reason for a deployment's state, without ECS's name. */
 export const deploymentReason = (reason = "") =>
-  reason.replace("ECS deployment circuit breaker:", "The circuit breaker tripped:").replace("ECS deployment ", "Deployment ");
+  reason
+    .replace("ECS deployment circuit breaker:", "The circuit breaker tripped:")
+    .replace(/ECS deployment (ecs-svc\/\d+ )?/, "The deployment ");
 
 export function duration(seconds) {
   const [size, unit] = [

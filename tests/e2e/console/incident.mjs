@@ -137,6 +137,7 @@ async function rollBack(page) {
   await press(page, "Roll back to web:1");
   await see(page.locator(".title"), "Rolled back");
   assert.match(await region(page, "Receipt").innerText(), /Served\s+[1-9][^]*5xx from this revision\s+[1-9][^]*Unanswered\s+0/);
+  await see(page, /\d requests failed during this deployment/);
   await look(page, "receipt");
   await follow(page, "web");
   await see(page, "Rolled back");
@@ -153,7 +154,7 @@ async function goBackInTime(page) {
   await see(region(page, "Deployments"), "In progress");
   await see(region(page, "Events"), "billing");
   assert.doesNotMatch(await region(page, "Events").innerText(), /a user stopped it/);
-  await see(page.getByRole("figure", { name: "Errors" }), /^(?!0 %)[\d.]+ %$/);
+  await see(page.getByRole("figure", { name: "Errors" }).locator(".readings"), /^(?!0 %)[\d.]+ %$/);
   await look(page, "timeline");
 }
 

@@ -3,11 +3,11 @@
 import * as actions from "../actions.js";
 import { now } from "../connection.js";
 import { useLive, useTick } from "../data.js";
-import { capital, count, deploymentReason, duration, lastPart, latency, percent, time } from "../format.js";
+import { capital, count, deploymentReason, duration, lastPart, latency, percent, plural, time } from "../format.js";
 import { traffic } from "../metrics.js";
 import { Action } from "../parts/action.js";
 import { Charts } from "../parts/chart.js";
-import { DeploymentBadge, isWorse } from "../parts/deployments.js";
+import { DeploymentBadge, failedRequests, isWorse } from "../parts/deployments.js";
 import { Reason, Tasks, findRow } from "../parts/health.js";
 import { Facts, Failure, Loaded, Page, Section } from "../parts/page.js";
 import { Comparison } from "../parts/revisions.js";
@@ -107,10 +107,12 @@ function Rollout({ of, view, deployment }) {
     health: "down",
     reason: `A new task has failed: ${newestFailure}`,
   };
+  const failures = failedRequests(deployment);
   const isNewest = view.deployments[0].report.deployment === report.deployment && view.service.status === "ACTIVE";
   return html`
     ${deployment.stoppedAt && html`<p class="note degraded">${deploymentReason(deployment.statusReason)}</p>`}
-    ${verdict && html`<p class="note ${health}" role="status"><b>${verdict}</b></p>`}
+    ${failures > 0 && html`<p class="note degraded"><b>${plural(failures, "request")} failed during this deployment.</b></p>`}
+    ${verdict && !(failures > 0 && health === "healthy") && html`<p class="note ${health}" role="status"><b>${verdict}</b></p>`}
     <${Reason} row=${failure} withLog />
     ${finishedAt && html`<${Receipt} deployment=${deployment} />`}
     <div class="sides">

@@ -17,11 +17,15 @@ const STATUSES = {
 
 export const isWorse = ({ report }) => ["MORE_ERRORS", "SLOWER"].includes(report.comparison?.verdict);
 
+/** Counts the requests that got no response, were cut off, or got a 5xx from the new revision. */
+export const failedRequests = ({ report: { failed = 0, cut = 0, serverErrors = 0 } }) => failed + cut + serverErrors;
+
 /** Its ARN ends with its cluster, its service and its number. */
 export const deploymentLink = (deployment) => link(["deployment", ...deployment.serviceDeploymentArn.split("/").slice(-3)]);
 
 export function DeploymentBadge({ deployment }) {
   const [health, label] = STATUSES[deployment.status];
+  if (health === "healthy" && failedRequests(deployment) > 0) return html`<${Badge} health="degraded" label="Completed with errors" />`;
   return health === "healthy" && isWorse(deployment)
     ? html`<${Badge} health="degraded" label="Completed, but worse" />`
     : html`<${Badge} health=${health} label=${label} />`;
@@ -35,8 +39,8 @@ export function Deployments({ deployments, withService }) {
     ...(withService && { Service: (one) => lastPart(one.serviceArn) }),
     Began: (one) => time(one.createdAt),
     Took: (one) => one.finishedAt && duration(one.finishedAt - one.createdAt),
-    Unanswered: ({ finishedAt, report: { served, failed } }) =>
-      finishedAt && served + failed > 0 && `${count(failed)} of ${count(served + failed)}`,
+    "Failed requests": ({ finishedAt, report }) =>
+      finishedAt && report.served + report.failed > 0 && `${count(failedRequests({ report }))} of ${count(report.served + report.failed)}`,
   };
   const why = (one) => one.finishedAt && one.stoppedAt && html`<p class="muted">${deploymentReason(one.statusReason)}</p>`;
   return html`<div class="labelled"><${Table} rows=${deployments} columns=${columns} below=${why} empty="There is no deployment." /></div>`;

@@ -5,6 +5,7 @@ import { useCall, useLive, useLoad } from "../data.js";
 import { caller, sh, time } from "../format.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
+import { sentence } from "../wording.js";
 import { Command } from "./action.js";
 import { Loaded } from "./page.js";
 
@@ -20,7 +21,7 @@ function List({ cluster, result, command }) {
     <li key=${action.position}>
       <time>${time(action.createdAt)}</time>
       <a href=${subject(cluster, action)}>${action.kind}</a>
-      <span>${action.message}${action.by && html` <span class="muted">By ${caller(action.by)}.</span>`}</span>
+      <span>${sentence(action.message)}${action.by && html` <span class="muted">By ${caller(action.by)}.</span>`}</span>
     </li>
   `;
   const list = ({ actions, unreachableServers: away }) => html`

@@ -24,7 +24,7 @@ export function Comparison({ from, to, showsValues }) {
   const data = before.data && after.data && differences(before.data.taskDefinition, after.data.taskDefinition, showsValues);
   const absent = html`<span class="muted">not set</span>`;
   const columns = {
-    Member: (row) => row.path,
+    Field: (row) => row.path,
     [from]: (row) => (row.before ? html`<del>${row.before}</del>` : absent),
     [to]: (row) => (row.after ? html`<ins>${row.after}</ins>` : absent),
   };
