@@ -32,6 +32,11 @@ async fn a_session_has_the_rights_of_its_user_and_no_more() -> anyhow::Result<()
 }
 
 #[tokio::test]
+async fn an_operator_manages_the_resources_of_a_cluster() -> anyhow::Result<()> {
+    on_one_host("manage").await
+}
+
+#[tokio::test]
 async fn any_server_serves_it_and_says_when_it_does_not_know() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&[0, 1, 2]).await?;

@@ -14,6 +14,8 @@ export const connection = store({ state: "connecting", epoch: 0 });
 
 const calls = new Map();
 let socket, credentials, retry;
+const queue = [];
+let freeSlots = 32;
 let heardAt = 0;
 let lastId = 0;
 let clockOffset = 0;
@@ -108,8 +110,19 @@ export function open(operation, input, onData, onEnd) {
   };
 }
 
-/** Makes a call with one answer. It is never repeated. */
-export function call(operation, input = {}) {
+/** Makes a call with one answer. It is never repeated. A table makes calls for each row, so calls queue below the server's limit. */
+export async function call(operation, input = {}) {
+  if (freeSlots > 0) freeSlots--;
+  else await new Promise((resolve) => queue.push(resolve));
+  try {
+    return await callNow(operation, input);
+  } finally {
+    if (queue.length) queue.shift()();
+    else freeSlots++;
+  }
+}
+
+function callNow(operation, input) {
   return new Promise((resolve, reject) => {
     let answer;
     open(
@@ -125,9 +138,9 @@ export function call(operation, input = {}) {
 export async function callPages(operation, input, member) {
   const all = [];
   for (let next = {}; next;) {
-    const { [member]: items = [], nextToken, NextMarker } = await call(operation, { ...input, ...next });
+    const { [member]: items = [], nextToken, NextToken, NextMarker } = await call(operation, { ...input, ...next });
     all.push(...items);
-    next = (nextToken && { nextToken }) || (NextMarker && { Marker: NextMarker });
+    next = (nextToken && { nextToken }) || (NextToken && { NextToken }) || (NextMarker && { Marker: NextMarker });
   }
   return all;
 }

@@ -1,10 +1,14 @@
 // Hooks that bring the server's data to a page. Each returns `{data, error}`, and asks again on a new connection.
 
 import { call, connection, encode, open } from "./connection.js";
+import { store } from "./store.js";
 import { useEffect, useLayoutEffect, useState } from "./view.js";
 
 const RETRY_MS = 2000;
 const TYPING_MS = 250;
+
+/** Counts the changes that this tab has made, so that lists can reload after each. */
+export const writes = store(0);
 
 export function useStore(store) {
   const [value, setValue] = useState(store.get());

@@ -13,7 +13,7 @@ export function useKeys(menu) {
   useLayoutEffect(() => {
     let previous;
     function onKey(event) {
-      if (event.ctrlKey || event.metaKey || event.altKey) return;
+      if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
       if (event.target.matches("input, textarea, select")) {
         if (event.key === "ArrowDown" && event.target.type === "search") moveInTable(1);
         return;

@@ -15,7 +15,9 @@ import { html, render, useEffect, useErrorBoundary, useLayoutEffect, useState } 
 // The first screen does not wait for the files of the others.
 const PAGES = [
   { name: "", View: Overview, label: "Overview" },
+  { name: "projects", View: later("Projects"), label: "Projects" },
   { name: "hosts", View: Hosts, label: "Hosts" },
+  { name: "manage", View: later("Manage"), label: "Manage" },
   { name: "timeline", View: later("ClusterTimeline"), label: "Timeline" },
   { name: "logs", View: later("Logs"), label: "Search" },
   { name: "definitions", View: later("Definitions"), label: "Definitions" },

@@ -8,3 +8,5 @@ export { Logs } from "./pages/logs.js";
 export { Service } from "./pages/service.js";
 export { Task } from "./pages/task.js";
 export { ClusterTimeline } from "./pages/timeline.js";
+export { Manage } from "./pages/manage.js";
+export { Projects } from "./pages/projects.js";

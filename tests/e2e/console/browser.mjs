@@ -65,8 +65,8 @@ export const commandOf = (page, name) =>
     .locator("> .command")
     .textContent();
 
-/** Checks a page at three widths, in dark and light: nothing sticks out, and axe finds nothing serious. */
-export async function look(page, name) {
+/** Checks a page at three widths, in dark and light: nothing sticks out, and axe finds nothing serious. `quick` runs axe at the last width only. */
+export async function look(page, name, { quick = false } = {}) {
   await settled(page);
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
   for (const { colorScheme, ...size } of SCREENS) {
@@ -75,6 +75,7 @@ export async function look(page, name) {
     await page.evaluate(() => scrollTo(0, 0));
     if (pictures) await page.screenshot({ path: `${pictures}/${name}-${size.width}.png`, fullPage: true, caret: "initial" });
     assert((await page.evaluate(() => document.documentElement.scrollWidth)) <= size.width, `${name} is wider than ${size.width}`);
+    if (quick && size.width < SCREENS.at(-1).width) continue;
     const { violations } = await page.evaluate(() => window.axe.run({ iframes: false, preload: false, resultTypes: ["violations"] }));
     const serious = violations.filter(({ impact }) => ["serious", "critical"].includes(impact));
     assert.deepEqual(

@@ -9,6 +9,7 @@ import { Badge, Reason, Tasks, findRow } from "../parts/health.js";
 import { Facts, Loaded, Page, Section } from "../parts/page.js";
 import { Plan } from "../parts/plan.js";
 import { Timeline } from "../parts/timeline.js";
+import { useUsage } from "../parts/usage.js";
 import { html } from "../view.js";
 
 function Plans({ cluster, id, isActive, refresh }) {
@@ -29,8 +30,9 @@ function Plans({ cluster, id, isActive, refresh }) {
 export function Instance({ path: [cluster, id], overview, query }) {
   const result = useLive("WatchInstance", { cluster, name: id });
   const row = findRow(overview, "instance", cluster, id);
+  const usage = Object.fromEntries(Object.entries(useUsage(id).columns).map(([name, cell]) => [name, row && cell(row)]));
   const draw = ({ instance: { status, versionInfo }, address, tasks }) => html`
-    <div class="card"><${Facts} of=${{ Status: status, Address: address, Capacity: row?.detail, Agent: versionInfo?.agentVersion }} /></div>
+    <div class="card"><${Facts} of=${{ Status: status, Address: address, ...usage, Reservations: row?.detail, Agent: versionInfo?.agentVersion }} /></div>
     ${row && html`<${Plans} cluster=${cluster} id=${id} isActive=${status === "ACTIVE"} refresh=${row.health} />`}
     <${Section} title="Tasks"><${Tasks} ...${tasks} withService /><//>
   `;

@@ -3,7 +3,8 @@
 import { count, plural } from "../format.js";
 import { Field } from "../parts/field.js";
 import { Badge, HEALTHS, Name, Reason } from "../parts/health.js";
-import { Page, Table } from "../parts/page.js";
+import { Failure, Page, Table } from "../parts/page.js";
+import { useUsage } from "../parts/usage.js";
 import { setQuery } from "../route.js";
 import { html, useMemo } from "../view.js";
 
@@ -28,6 +29,7 @@ const { compare } = new Intl.Collator("en", { numeric: true });
 const worstFirst = (one, other) =>
   HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health) ||
   KIND_ORDER.indexOf(one.kind) - KIND_ORDER.indexOf(other.kind) ||
+  compare(one.project ?? "", other.project ?? "") ||
   compare(one.name, other.name);
 
 const useRows = (overview) => useMemo(() => [...overview.rows.values()].sort(worstFirst), [overview.rows]);
@@ -60,17 +62,19 @@ function Risks({ rows }) {
   );
 }
 
-function Rows({ rows, overview, query: { text = "", health } }) {
+function Rows({ rows, overview, usage, query: { text = "", health } }) {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const has = (row, word) =>
-    `${row.name} ${KINDS[row.kind]} ${row.cluster ?? ""} ${row.detail}`.toLowerCase().includes(word) || row.id.startsWith(word);
+    `${row.name} ${KINDS[row.kind]} ${row.cluster ?? ""} ${row.project ?? ""} ${row.detail}`.toLowerCase().includes(word) ||
+    row.id.startsWith(word);
   const found = rows.filter((row) => words.every((word) => has(row, word)));
   const columns = {
     Name: (row) => html`<${Name} row=${row} />`,
     Health: (row) => html`<${Badge} health=${row.health} />`,
-    Kind: (row) => KINDS[row.kind],
+    ...(usage ?? { Kind: (row) => KINDS[row.kind] }),
+    ...(rows.some((row) => row.project) && { Project: (row) => row.project }),
     ...(overview.clusters.length !== 1 && { Cluster: (row) => row.cluster }),
-    Now: (row) => row.detail,
+    [usage ? "Capacity" : "Now"]: (row) => row.detail,
   };
   function filter(one) {
     const number = found.filter((row) => row.health === one).length;
@@ -84,10 +88,10 @@ function Rows({ rows, overview, query: { text = "", health } }) {
   const below = (row, index) => row.reason && html`<${Reason} row=${row} withLog=${index < WITH_LOG} />`;
   return html`
     <div class="toolbar filters">
-      <${Field} type="search" label="Filter" placeholder="Filter by name, kind or revision" value=${text} onValue=${(text) => setQuery({ text })} />
+      <${Field} type="search" label="Filter" placeholder="Filter by name, kind, project or revision" value=${text} onValue=${(text) => setQuery({ text })} />
       ${HEALTHS.map(filter)}
     </div>
-    <section class="card" aria-label="Health">
+    <section class="card ${usage ? "labelled resources" : ""}" aria-label="Health">
       <${Table} rows=${found.filter((row) => !health || row.health === health)} columns=${columns} below=${below} empty="Nothing matches." />
       ${overview.hidden > 0 && html`<p class="muted">Your policies hide ${plural(overview.hidden, "row")}.</p>`}
     </section>
@@ -108,10 +112,12 @@ export function Overview({ overview, query }) {
 
 export function Hosts({ overview, query }) {
   const rows = useRows(overview);
+  const usage = useUsage();
   return html`
     <${Page} title="Hosts">
+      <${Failure} error=${usage.error} />
       <${Risks} rows=${rows} />
-      <${Rows} rows=${rows.filter((row) => row.kind === "instance")} overview=${overview} query=${query} />
+      <${Rows} rows=${rows.filter((row) => row.kind === "instance")} usage=${usage.columns} overview=${overview} query=${query} />
     <//>
   `;
 }

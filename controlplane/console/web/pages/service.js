@@ -6,26 +6,34 @@ import { capital, lastPart } from "../format.js";
 import { ofService, traffic } from "../metrics.js";
 import { Action } from "../parts/action.js";
 import { Charts } from "../parts/chart.js";
-import { Deployments, deploymentLink } from "../parts/deployments.js";
+import { DeploymentBadge, Deployments, deploymentLink } from "../parts/deployments.js";
 import { Events } from "../parts/events.js";
 import { Field } from "../parts/field.js";
 import { Badge, Reason, Tasks, findRow } from "../parts/health.js";
 import { Log } from "../parts/search.js";
 import { Facts, Failure, Loaded, Page, Section, Tabs } from "../parts/page.js";
-import { Comparison, useRevisions } from "../parts/revisions.js";
+import { externalLink } from "../parts/resources.js";
+import { Comparison, useDefinition, useRevisions } from "../parts/revisions.js";
 import { Timeline } from "../parts/timeline.js";
 import { go, link } from "../route.js";
 import { html, useState } from "../view.js";
 
-const describeListener = ({ loadBalancer, protocol, port, host }) => `${protocol} ${port} of ${loadBalancer}${host ? ` at ${host}` : ""}`;
+const describeListener = ({ loadBalancer, protocol, port }) =>
+  html`<p><a href=${link(["manage", "load-balancers", loadBalancer])}>${protocol} ${port} of ${loadBalancer}</a></p>`;
 
-function Status({ of, row, view: { service, tasks, listeners, deployments } }) {
+function Status({ of, row, view: { service, tasks, listeners, deployments, urls = [] } }) {
   const revision = lastPart(service.taskDefinition);
   const [running, stopped] = [false, true].map((is) => tasks.rows.filter((task) => task.stopped === is));
+  const containers = useDefinition(revision).data?.taskDefinition.containerDefinitions;
   const facts = {
+    Application: urls.length > 0 && urls.map((url) => html`<p>${externalLink(url)}</p>`),
+    Image: containers?.map(({ image }) => html`<p><code title=${image}>${image.replace(/(@sha256:\w{12})\w+/, "$1…")}</code></p>`),
+    Project: row?.project && html`<a href=${link(["projects"])}>${row.project}</a>`,
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
-    Listeners: listeners.map(describeListener).join(", "),
+    Listeners: listeners.length > 0 && listeners.map(describeListener),
+    "Last deployment":
+      deployments[0] && html`<a href=${deploymentLink(deployments[0])}><${DeploymentBadge} deployment=${deployments[0]} /></a>`,
     "If a host is lost": row?.risk,
   };
   return html`

@@ -1,7 +1,7 @@
 // A button of actions.js, with its command and what it would do. Who may not press it does not see it.
 
 import { call, connection, encode, now } from "../connection.js";
-import { usePermission, useStore } from "../data.js";
+import { usePermission, useStore, writes } from "../data.js";
 import { time } from "../format.js";
 import { html, useRef, useState } from "../view.js";
 import { Form } from "./field.js";
@@ -36,8 +36,8 @@ async function carryOut(calls, done) {
   return answers;
 }
 
-/** Its children are the fields of its form. `refresh` changes when the plan should be made anew. */
-export function Action({ action, disabled, refresh, onDone, children }) {
+/** Its children are the fields of its form. `refresh` changes when the plan should be made anew. `confirmed` skips the question. */
+export function Action({ action, disabled, confirmed, refresh, onDone, children }) {
   const { allowed, refusal } = usePermission(action.needs ?? action.calls.map(([operation, input]) => [operation, inputOf(input, [])]));
   const isLive = useStore(connection).state === "live";
   const [{ asks, isBusy, accepted, error }, setPhase] = useState({});
@@ -46,7 +46,7 @@ export function Action({ action, disabled, refresh, onDone, children }) {
 
   async function press() {
     if (isOff || !allowed) return;
-    if (action.danger && !asks) return setPhase({ asks: true });
+    if (action.danger && !confirmed && !asks) return setPhase({ asks: true });
     setPhase({ isBusy: true });
     try {
       const answers = await carryOut(action.calls, done.current);
@@ -55,10 +55,12 @@ export function Action({ action, disabled, refresh, onDone, children }) {
     } catch (error) {
       setPhase({ error });
     }
+    writes.set(writes.get() + 1);
   }
 
   if (!allowed && !children) return null;
   const button = () => html`
+    ${confirmed && action.effect && html`<p>${action.effect}</p>`}
     <div class="buttons">
       <button class=${action.danger && "danger"} aria-disabled=${Boolean(isOff)} onClick=${ignoreDoubleClick}>
         ${asks ? `Yes, ${action.label.toLowerCase()}` : action.label}${isBusy && "…"}
@@ -66,8 +68,8 @@ export function Action({ action, disabled, refresh, onDone, children }) {
       ${asks && html`<button type="button" class="quiet" onClick=${() => setPhase({})}>Cancel</button>`}
       <span class="muted" role="status">${accepted}</span>
     </div>
-    <${Command} text=${action.command} />
-    ${action.effect && html`<p class="muted">${action.effect}</p>`}
+    ${action.command && html`<${Command} text=${action.command} />`}
+    ${!confirmed && action.effect && html`<p class="muted">${action.effect}</p>`}
     ${action.plan && !disabled && html`<${Plan} request=${action.plan} refresh=${refresh} />`}
   `;
   return html`

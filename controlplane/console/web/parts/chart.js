@@ -1,7 +1,7 @@
 // A metric over time. It begins at zero, and a gap in the samples is a gap in the line.
 
 import { useCall } from "../data.js";
-import { time } from "../format.js";
+import { bytes, time } from "../format.js";
 import { html, useState } from "../view.js";
 import { Loaded } from "./page.js";
 
@@ -15,9 +15,21 @@ function stepOf(seconds) {
   return Math.ceil(seconds / POINTS / unit) * unit;
 }
 
+/** Rounds the top of an axis up, so that it and its half are round numbers. */
+function axisTop(max, format) {
+  if (format === bytes) return 2 ** Math.ceil(Math.log2(max));
+  const unit = 10 ** Math.floor(Math.log10(max));
+  return unit * [1, 2, 4, 6, 8, 10].find((factor) => factor * unit >= max || factor === 10);
+}
+
+function timeTick(at, seconds) {
+  const format = seconds > 2 * 86400 ? { month: "short", day: "numeric" } : { timeStyle: seconds > 600 ? "short" : "medium" };
+  return new Date(at * 1000).toLocaleString("en-GB", format);
+}
+
 function Plot({ metric, answer: { series, start, end }, step, marks = [], cursor, nameOf }) {
   const [pointer, setPointer] = useState();
-  const top = Math.max(metric.least, ...series.flatMap(({ values }) => values));
+  const top = axisTop(Math.max(metric.least, ...series.flatMap(({ values }) => values)), metric.format);
   const x = (at) => ((at - start) / (end - start)) * WIDTH;
   const y = (value) => HEIGHT - 2 - (value / top) * (HEIGHT - 4);
   const path = ({ timestamps, values }) =>
@@ -33,15 +45,17 @@ function Plot({ metric, answer: { series, start, end }, step, marks = [], cursor
   return html`
     <p class="readings">
       ${series.length ? series.toSorted(oldFirst).map(reading) : html`<span class="muted">No samples</span>`}
-      <small>${at ? `at ${time(at)}` : `0 to ${metric.format(top)}`}</small>
+      <small>${at && `at ${time(at)}`}</small>
     </p>
+    <small class="scale">${[top, top / 2, 0].map((value) => html`<span>${metric.format(value)}</span>`)}</small>
     <svg role="img" aria-label="${metric.title} over time" viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none"
       onPointerMove=${point} onPointerLeave=${() => setPointer()}>
+      <path class="grid" d="M0 ${y(top)}H${WIDTH}M0 ${y(top / 2)}H${WIDTH}" />
       ${marks.map((mark) => rule("mark", Math.min(mark, end)))}
       ${series.map((one) => html`<path class="curve ${nameOf?.(one.labels)}" d=${path(one)} />`)}
       ${at && rule("cursor", at)}
     </svg>
-    <small class="axis"><span>${time(start)}</span><span>${time(end)}</span></small>
+    <small class="axis">${[start, (start + end) / 2, end].map((tick) => html`<span>${timeTick(tick, end - start)}</span>`)}</small>
   `;
 }
 

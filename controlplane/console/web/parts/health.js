@@ -17,8 +17,14 @@ export const Badge = ({ health, label }) => html`<span class="badge ${health}">$
 export const TaskBadge = ({ health, stopped }) =>
   html`<${Badge} health=${health} label=${stopped ? (health === "down" ? "Failed" : "Stopped") : undefined} />`;
 
-export const Name = ({ row: { kind, cluster, id, name } }) =>
-  cluster && kind !== "schedule" ? html`<a href=${link([kind, cluster, id])}>${name}</a>` : name;
+function pathOf({ kind, cluster, id }) {
+  if (kind === "schedule") return ["manage", "schedules", cluster, id];
+  if (kind === "alarm" || kind === "certificate") return ["manage", `${kind}s`, id];
+  if (kind === "backup") return ["manage", "backups"];
+  return cluster && [kind, cluster, id];
+}
+
+export const Name = ({ row }) => (pathOf(row) ? html`<a href=${link(pathOf(row))}>${row.name}</a>` : row.name);
 
 /** A reason may have a command in backticks. */
 export const Sentences = ({ text }) =>

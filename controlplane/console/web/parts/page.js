@@ -6,7 +6,7 @@ import { html, useLayoutEffect, useRef, useState } from "../view.js";
 const ROWS_AT_ONCE = 100;
 
 /** Takes the focus when it appears, so that keyboards and screen readers begin at the new page. */
-export function Page({ title, above, badge, children }) {
+export function Page({ title, above, badge, actions, children }) {
   const heading = useRef();
   useLayoutEffect(() => void (document.title = `${title} · Roadstead`), [title]);
   useLayoutEffect(() => {
@@ -18,12 +18,18 @@ export function Page({ title, above, badge, children }) {
       ${above && html`<p class="muted">${above}</p>`}
       <h1 ref=${heading} tabindex="-1">${title}</h1>
       ${badge}
+      ${actions && html`<div class="buttons">${actions}</div>`}
     </div>
     ${children}
   `;
 }
 
-export const Section = ({ title, children }) => html`<section class="card" aria-label=${title}><h2>${title}</h2>${children}</section>`;
+export const Section = ({ title, actions, children }) => html`
+  <section class="card" aria-label=${title}>
+    <div class="heading"><h2>${title}</h2>${actions && html`<div class="buttons">${actions}</div>`}</div>
+    ${children}
+  </section>
+`;
 
 /** `tabs` has `[label, address, isCurrent]`. */
 export const Tabs = ({ label, tabs }) => html`
@@ -36,6 +42,8 @@ export const Failure = ({ error }) => error && html`<p class="note down lines" r
 
 /** Gives the data of a hook to the function that is its child. `missing` stands for `null`. */
 export function Loaded({ result: { data, error }, missing, children }) {
+  if (error?.code?.startsWith("AccessDenied"))
+    return html`<div class="note idle" role="alert"><b>You do not have permission to view this.</b><small>${error.message}</small></div>`;
   if (error) return html`<${Failure} error=${error} />`;
   if (data === undefined) return html`<p class="muted" aria-busy="true">Loading…</p>`;
   return data === null ? html`<p class="note idle">${missing}</p>` : children(data);
@@ -48,14 +56,14 @@ export function Facts({ of }) {
 }
 
 /** `columns` maps headings to functions of a row; the first names the row. `below` adds a line to it. */
-export function Table({ rows, columns, below, empty }) {
+export function Table({ rows, columns, below, empty, rowKey }) {
   const [most, setMost] = useState(ROWS_AT_ONCE);
   if (!rows.length) return html`<p class="muted">${empty}</p>`;
   const [[, name], ...others] = Object.entries(columns);
   const draw = (row, index) => {
     const more = below?.(row, index);
     return html`
-      <tbody key=${row.key ?? row.id ?? index}>
+      <tbody key=${rowKey?.(row) ?? row.key ?? row.id ?? index}>
         <tr><th scope="row">${name(row)}</th>${others.map(([heading, cell]) => html`<td data-heading=${heading}>${cell(row)}</td>`)}</tr>
         ${more && html`<tr class="below"><td colspan=${others.length + 1}>${more}</td></tr>`}
       </tbody>
@@ -63,7 +71,7 @@ export function Table({ rows, columns, below, empty }) {
   };
   return html`
     <table>
-      <thead><tr>${Object.keys(columns).map((heading) => html`<th scope="col">${heading}</th>`)}</tr></thead>
+      <thead><tr>${Object.keys(columns).map((heading) => html`<th scope="col" data-heading=${heading}>${heading}</th>`)}</tr></thead>
       ${rows.slice(0, most).map(draw)}
     </table>
     ${rows.length > most && html`<button class="quiet" onClick=${() => setMost(2 * most)}>Show more of ${count(rows.length)}</button>`}
