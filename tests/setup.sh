@@ -184,6 +184,12 @@ for_mode() {
             need_program ruff ruff "checks Python scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
+            need_module eslint@9.39.5 "lints the console"
+            need_module @eslint/js@9.39.5 "ESLint's recommended rules"
+            need_module globals@16.5.0 "lists the globals of browsers for ESLint"
+            need_module typescript@5.9.3 "checks the console's JSDoc types"
+            need_module @types/node@18.19.130 "types for the browser tests"
+            need_module playwright-core@1.56.1 "types for the browser tests"
             need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
             ;;
         bench)
