@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 
-use roadstead_client::proto::ecs::PortMapping;
+use roadstead_client::proto::ecs::{HostPort, PortMapping};
 
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, NetworkMode, Phase, Protocol, Task};
@@ -109,6 +109,39 @@ impl Pool {
         if mode == NetworkMode::None {
             return Ok(attachment);
         }
+        attachment.bindings = self.bind(mode, mappings, taken, is_free)?;
+        attachment.address = match (mode, shared) {
+            (NetworkMode::Host | NetworkMode::None, _) => None,
+            (NetworkMode::Awsvpc, Some(address)) => Some(address),
+            (NetworkMode::Bridge | NetworkMode::Awsvpc, _) => Some(self.address(taken)?),
+        };
+        Ok(attachment)
+    }
+
+    /// Allocates the ports that an `awsvpc` container publishes on its host. They follow the rules of `bridge` mode.
+    pub(crate) fn publish(
+        &mut self,
+        ports: &[HostPort],
+        taken: &Taken,
+        is_free: impl Fn(Protocol, u16) -> bool,
+    ) -> Result<Vec<Binding>, AllocationError> {
+        let mappings = Vec::from_iter(ports.iter().map(|port| PortMapping {
+            container_port: port.container_port,
+            host_port: port.host_port,
+            protocol: port.udp().then(|| "udp".to_owned()),
+            ..PortMapping::default()
+        }));
+        self.bind(NetworkMode::Bridge, &mappings, taken, is_free)
+    }
+
+    fn bind(
+        &mut self,
+        mode: NetworkMode,
+        mappings: &[PortMapping],
+        taken: &Taken,
+        is_free: impl Fn(Protocol, u16) -> bool,
+    ) -> Result<Vec<Binding>, AllocationError> {
+        let mut bindings: Vec<Binding> = Vec::new();
         for mapping in mappings {
             let (protocol, container_port, host_port) = parse(mapping)?;
             let host_port = match mode {
@@ -122,28 +155,20 @@ impl Pool {
                     }
                     host_port
                 }
-                // What a definition in mode `awsvpc` calls a host port is a port of the task's own address.
-                NetworkMode::Bridge | NetworkMode::Awsvpc => {
-                    let chosen = &attachment.bindings;
-                    self.dynamic_port(|port| {
-                        !taken.ports.contains(&(protocol, port))
-                            && !chosen.iter().any(|b| b.host_port == port)
-                            && is_free(protocol, port)
-                    })?
-                }
+                // In `awsvpc` mode, a mapping's host port only repeats its container port.
+                NetworkMode::Bridge | NetworkMode::Awsvpc => self.dynamic_port(|port| {
+                    !taken.ports.contains(&(protocol, port))
+                        && !bindings.iter().any(|b| b.host_port == port)
+                        && is_free(protocol, port)
+                })?,
             };
-            attachment.bindings.push(Binding {
+            bindings.push(Binding {
                 protocol,
                 container_port,
                 host_port,
             });
         }
-        attachment.address = match (mode, shared) {
-            (NetworkMode::Host | NetworkMode::None, _) => None,
-            (NetworkMode::Awsvpc, Some(address)) => Some(address),
-            (NetworkMode::Bridge | NetworkMode::Awsvpc, _) => Some(self.address(taken)?),
-        };
-        Ok(attachment)
+        Ok(bindings)
     }
 
     fn address(&mut self, taken: &Taken) -> Result<Ipv4Addr, AllocationError> {

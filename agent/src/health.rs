@@ -5,6 +5,7 @@
 //! ECS, whose first probe waits for a whole interval, the first interval is probed early and often
 //! until a success, and failures there do not count: a container that is ready is seen to be.
 
+mod image;
 mod probe;
 
 use std::time::{Duration, Instant};
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 use roadstead_client::proto::ecs::HealthCheck;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use image::ImageCheck;
 pub(crate) use probe::Probe;
 
 const FIRST_PROBE: Duration = Duration::from_secs(1);
@@ -53,6 +55,8 @@ pub struct Check {
     pub timeout: Duration,
     pub retries: u32,
     pub start_period: Duration,
+    /// The longest pause between probes during the start period.
+    pub start_interval: Option<Duration>,
 }
 
 impl Check {
@@ -73,6 +77,7 @@ impl Check {
             timeout: seconds(definition.timeout, 5).max(Duration::from_secs(1)),
             retries: retries.unwrap_or(3).max(1),
             start_period: seconds(definition.start_period, 0),
+            start_interval: None,
         })
     }
 }
@@ -185,9 +190,12 @@ impl Health {
         if early {
             clock.early = (clock.early * 2).min(check.interval);
             clock.due = now + clock.early;
-            return;
         }
-        if !self.settled && age < check.start_period {
+        let is_starting = !self.settled && age < check.start_period;
+        if let Some(interval) = check.start_interval.filter(|_| is_starting) {
+            clock.due = clock.due.min(now + interval);
+        }
+        if early || is_starting {
             return;
         }
         self.failures = self.failures.saturating_add(1);

@@ -14,6 +14,7 @@
 
 mod agent;
 mod allocation;
+mod archives;
 mod cluster_registry;
 mod config;
 mod disk;

@@ -37,19 +37,24 @@ impl Names {
     #[must_use]
     pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut clusters = BTreeMap::<String, ClusterNames>::new();
-        let on_bridge = tasks
-            .values()
-            .filter(|task| task.definition.assigned_address.is_none());
-        for task in on_bridge.filter(|task| !task.is_ending()) {
+        for task in tasks.values().filter(|task| !task.is_ending()) {
             let Some(service) = task.definition.group.strip_prefix(OF_SERVICE) else {
                 continue;
             };
             let Some((container, address)) = task.containers.iter().find_map(reachable) else {
                 continue;
             };
+            // A Compose task that version 0.2.0 deployed must still find the services that have moved to a named network.
+            let is_on_bridge = task.definition.assigned_address.is_none();
+            if !is_on_bridge && project(container).is_none() {
+                continue;
+            }
             let cluster = &task.definition.cluster;
             let names = clusters.entry(cluster.clone()).or_default();
-            for name in [service.to_owned(), format!("{service}.{cluster}.internal")] {
+            for name in [service.to_owned(), format!("{service}.{cluster}.internal")]
+                .into_iter()
+                .filter(|_| is_on_bridge)
+            {
                 names.everywhere.entry(name).or_default().insert(address);
             }
             if let Some((project, name)) = project(container).zip(label(container, SERVICE)) {
@@ -66,7 +71,9 @@ impl Names {
         let Some(names) = self.0.get(&task.definition.cluster) else {
             return String::new();
         };
-        let own = project(container).and_then(|project| names.projects.get(project));
+        let own = project(container)
+            .filter(|_| container.definition.roadstead.is_none())
+            .and_then(|project| names.projects.get(project));
         let own = own.into_iter().flatten();
         // A short name of the project's own wins over a service of that name elsewhere.
         let hidden = |name: &String| own.clone().any(|(other, _)| other == name);
@@ -92,6 +99,13 @@ fn said(container: &Container) -> BTreeSet<&str> {
     hosts
         .chain(links)
         .chain(definition.hostname.as_deref())
+        .chain(
+            definition
+                .roadstead
+                .iter()
+                .flat_map(|extensions| extensions.network_names.iter().chain(&extensions.own_names))
+                .map(String::as_str),
+        )
         .collect()
 }
 

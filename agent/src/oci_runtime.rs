@@ -79,7 +79,9 @@ fn add_secrets(run_dir: &Path, arguments: &mut [OsString]) -> io::Result<()> {
         let path = Path::new(&arguments[bundle]).join(SPECIFICATION);
         let mut specification = read(&path)?;
         add(&mut specification["process"], &variables);
-        mount(&mut specification, &secrets::files(&directory)?);
+        let mut files = secrets::files(&directory)?;
+        files.retain(|(_, path)| !path.starts_with(crate::archives::PARTS));
+        mount(&mut specification, &files);
         let complete = directory.join(SPECIFICATION);
         secrets::write(&complete, specification.to_string().as_bytes(), 0o600)?;
         secrets::lead(&path, &complete)

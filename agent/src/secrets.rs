@@ -186,7 +186,7 @@ impl Secrets {
         }
     }
 
-    fn directory_of(&self, container: &ContainerId) -> PathBuf {
+    pub(crate) fn directory_of(&self, container: &ContainerId) -> PathBuf {
         directory_of(&self.run_dir, OsStr::new(&container.to_string()))
     }
 }

@@ -118,6 +118,8 @@ pub struct Image {
     /// Empty for a task that an older agent started, whose containers have those files in their writable layers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health_check: Option<crate::health::ImageCheck>,
 }
 
 /// How far the stop of a container has come. Not kept: the next agent begins anew.

@@ -153,6 +153,25 @@ impl Volumes {
     #[must_use]
     pub(crate) fn mounts(&self, task: &Task, container: usize) -> Vec<VolumeMount> {
         let mut mounts = Vec::new();
+        let archives = task.containers[container]
+            .definition
+            .roadstead
+            .iter()
+            .flat_map(|extensions| &extensions.archives);
+        for (index, archive) in archives
+            .enumerate()
+            .filter(|(_, archive)| archive.host_path.is_none())
+        {
+            mounts.push(VolumeMount {
+                container_path: archive.container_path().to_owned(),
+                source: Source::Host(
+                    self.of_task(&task.definition.id)
+                        .join(format!("archive.{container}.{index}")),
+                ),
+                read_only: archive.read_only(),
+                inherited: false,
+            });
+        }
         let own = Owner {
             container,
             read_only: false,

@@ -12,7 +12,7 @@ use crate::protocol::Transport;
 
 /// ELB's reason code of a target that has not been probed.
 pub(crate) const UNPROBED: &str = "Elb.RegistrationInProgress";
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const SUSPECT_INTERVAL: Duration = Duration::from_secs(1);
 const SUSPECT_CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const MOST_PAUSE: Duration = Duration::from_millis(250);

@@ -149,7 +149,7 @@ impl Registry {
         let kept = self.groups.entry(group.arn.clone());
         let kept = kept.or_insert_with(|| KeptGroup {
             rounds: Arc::new(Rounds::new(workers)),
-            room: Arc::default(),
+            room: Arc::new(Room::new(Arc::clone(&self.changed))),
             traffic: Arc::new(Traffic::new(workers)),
         });
         let (rounds, room) = (Arc::clone(&kept.rounds), Arc::clone(&kept.room));

@@ -274,6 +274,10 @@ impl Target {
             self.group_context.changed.notify_one();
             self.group_context.room.call_all();
         }
+        if health.state() == State::Initial && !self.group_context.room.is_empty() {
+            // Requests are waiting for this target to start.
+            return crate::health::FIRST_PAUSE;
+        }
         health.pause(check)
     }
 

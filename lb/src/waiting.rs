@@ -18,9 +18,23 @@ pub(crate) struct Room {
     waiting: AtomicUsize,
     calls: AtomicU64,
     notify: Notify,
+    /// Asks the control loop for a report.
+    report: Arc<Notify>,
 }
 
 impl Room {
+    pub(crate) fn new(report: Arc<Notify>) -> Self {
+        Self {
+            report,
+            ..Self::default()
+        }
+    }
+
+    /// Reports the waiting requests at once, so that the control plane can wake a sleeping service.
+    pub(crate) fn report_now(&self) {
+        self.report.notify_one();
+    }
+
     /// Returns how many calls there were. Read this before looking for a target, so that no later call is missed.
     pub(crate) fn calls(&self) -> u64 {
         self.calls.load(SeqCst)

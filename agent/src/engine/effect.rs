@@ -173,7 +173,20 @@ impl<R: Runtime> Engine<R> {
             Some(network) => Ok(network),
             None => {
                 let shared = task.address().or(task.definition.assigned_address);
-                self.pool.attach(mode, mappings, shared, &taken, is_free)
+                let extensions = task.containers[container].definition.roadstead.as_ref();
+                let host_ports = extensions.map_or(&[][..], |extensions| &extensions.host_ports);
+                self.pool
+                    .publish(host_ports, &taken, is_free)
+                    .and_then(|published| {
+                        let is_free = |protocol, port| {
+                            !published.iter().any(|binding| binding.host_port == port)
+                                && is_free(protocol, port)
+                        };
+                        let mut network =
+                            self.pool.attach(mode, mappings, shared, &taken, is_free)?;
+                        network.bindings.extend(published);
+                        Ok(network)
+                    })
             }
         };
         let network = match attached {

@@ -12,6 +12,8 @@ pub enum Probe {
     Tcp { port: u16 },
     /// `["GRPC", ":50051"]` or `["GRPC", ":50051/SERVICE"]`: healthy when it says SERVING (gRPC's health protocol).
     Grpc { port: u16, service: String },
+    /// Always passes: the container uses its image's check, and the image has none.
+    Running,
 }
 
 impl Probe {

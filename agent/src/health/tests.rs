@@ -7,6 +7,7 @@ fn check(start_period: u64) -> Check {
         timeout: Duration::from_secs(5),
         retries: 3,
         start_period: Duration::from_secs(start_period),
+        start_interval: None,
     }
 }
 

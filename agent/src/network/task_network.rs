@@ -17,6 +17,7 @@ mod security_groups;
 mod silence;
 mod topology;
 mod views;
+mod virtual_addresses;
 mod vxlan;
 mod wireguard;
 

@@ -14,6 +14,7 @@ fn image() -> Image {
     Image {
         digest: "sha256:x".into(),
         pull_error: None,
+        health_check: None,
         stop_signal: 3,
         volumes: Vec::new(),
     }

@@ -32,7 +32,7 @@ macro_rules! same {
         }
     )*};
 }
-same!(bool, i32, String, BTreeMap<String, String>);
+same!(bool, i32, u32, String, BTreeMap<String, String>);
 
 /// Declares how a message of the wire is written down. Each conversion names every field, so that one which comes to
 /// the wire does not compile until it stands here too.
@@ -81,6 +81,38 @@ messages! {
     FirelensConfiguration {
         r#type: Option<String>,
         options: BTreeMap<String, String>,
+    }
+    ContainerExtensions {
+        cpu_limit: Option<u32>,
+        process_limit: Option<u32>,
+        stop_signal: Option<String>,
+        groups: Vec<String>,
+        seccomp_unconfined: Option<bool>,
+        image_health_check: Option<ImageHealthCheck>,
+        host_ports: Vec<HostPort>,
+        archives: Vec<FileArchive>,
+        secret_templates: BTreeMap<String, String>,
+        own_names: Vec<String>,
+        health_start_interval: Option<u32>,
+        network_names: Vec<String>,
+    }
+    ImageHealthCheck {
+        disabled: Option<bool>,
+        interval: Option<i32>,
+        timeout: Option<i32>,
+        retries: Option<i32>,
+        start_period: Option<i32>,
+    }
+    HostPort {
+        container_port: Option<i32>,
+        host_port: Option<i32>,
+        udp: Option<bool>,
+        address: Option<String>,
+    }
+    FileArchive {
+        container_path: Option<String>,
+        read_only: Option<bool>,
+        host_path: Option<String>,
     }
     HostVolumeProperties {
         source_path: Option<String>,
@@ -193,6 +225,8 @@ pub(super) struct AdvancedParameters {
     pub(super) resource_requirements: Vec<ResourceRequirement>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) firelens_configuration: Option<FirelensConfiguration>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) roadstead: Option<ContainerExtensions>,
 }
 
 impl AdvancedParameters {

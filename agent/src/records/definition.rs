@@ -129,6 +129,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
             disable_networking,
             resource_requirements,
             firelens_configuration,
+            roadstead,
         } = definition;
         Self {
             name,
@@ -173,6 +174,7 @@ impl From<ecs::ContainerDefinition> for ContainerDefinition {
                 disable_networking: disable_networking.written(),
                 resource_requirements: resource_requirements.written(),
                 firelens_configuration: firelens_configuration.written(),
+                roadstead: roadstead.written(),
             },
         }
     }
@@ -225,6 +227,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             disable_networking,
             resource_requirements,
             firelens_configuration,
+            roadstead,
         } = advanced;
         Self {
             name,
@@ -268,6 +271,7 @@ impl From<ContainerDefinition> for ecs::ContainerDefinition {
             disable_networking: disable_networking.written(),
             resource_requirements: resource_requirements.written(),
             firelens_configuration: firelens_configuration.written(),
+            roadstead: roadstead.written(),
         }
     }
 }

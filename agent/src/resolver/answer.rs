@@ -173,11 +173,11 @@ fn empty_answer(question: &Message) -> Message {
 /// A client's aliases come first. It asks for a short one with its search domain behind it.
 fn find<'a>(names: &'a Names, name: &str, client: IpAddr) -> Option<&'a Records> {
     let is_client = |address: &u32| client == Ipv4Addr::from_bits(*address);
-    let scope = names
+    let mut scopes = names
         .aliases
         .iter()
-        .find(|scope| scope.clients.iter().any(is_client));
-    let alias = scope.and_then(|scope| {
+        .filter(|scope| scope.clients.iter().any(is_client));
+    let alias = scopes.find_map(|scope| {
         let domain = match scope.search_domain.as_str() {
             "" => &names.search_domain,
             own => own,

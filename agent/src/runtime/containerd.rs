@@ -258,11 +258,15 @@ impl Runtime for Containerd {
         match pulled.await {
             Ok(ready) => {
                 let config = ready.config.config().as_ref();
-                let signal = config.and_then(|config| config.stop_signal().clone());
+                let extensions = definition.roadstead.as_ref();
+                let signal = extensions
+                    .and_then(|extensions| extensions.stop_signal.clone())
+                    .or_else(|| config?.stop_signal().clone());
                 let volumes = config.and_then(|config| config.volumes().as_deref());
                 Ok(Image {
                     digest: ready.digest.clone(),
                     pull_error: ready.pull_error.clone(),
+                    health_check: extensions.and(ready.health_check.clone()),
                     stop_signal: image::stop_signal(signal.as_deref()),
                     volumes: volume::declared(volumes.unwrap_or_default()),
                 })
@@ -303,6 +307,7 @@ impl Runtime for Containerd {
         timeout: Duration,
     ) -> Result<ProbeResult, RuntimeError> {
         match probe {
+            Probe::Running => Ok(ProbeResult::Passed),
             Probe::Command(command) => self.run_probe(id, command, timeout).await,
             Probe::Http { .. } | Probe::Tcp { .. } | Probe::Grpc { .. } => {
                 let namespace = namespace.map(|id| self.network.path(id));

@@ -138,6 +138,7 @@ impl Runtime for Fake {
                 digest: format!("sha256:{image}"),
                 stop_signal: SIGTERM,
                 pull_error: None,
+                health_check: None,
                 volumes: Vec::new(),
             }),
         }

@@ -221,6 +221,7 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
         secrets: _,
         environment_files: _,
         firelens_configuration: _,
+        roadstead: _,
         repository_credentials: _,
         image: _,
         cpu: _,

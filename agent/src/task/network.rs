@@ -38,11 +38,22 @@ impl Task {
                 ip_address: Some(address.to_string()),
             })
         });
+        let own_names = definition
+            .roadstead
+            .iter()
+            .flat_map(|extensions| &extensions.own_names);
+        let own = own_names.filter_map(|name| {
+            Some(HostEntry {
+                hostname: Some(name.clone()),
+                ip_address: Some(self.address()?.to_string()),
+            })
+        });
         definition
             .extra_hosts
             .iter()
             .cloned()
             .chain(links)
+            .chain(own)
             .collect()
     }
 

@@ -195,6 +195,7 @@ mod tests {
         Image {
             digest: "sha256:1".into(),
             pull_error: None,
+            health_check: None,
             stop_signal: 15,
             volumes: Vec::new(),
         }

@@ -330,7 +330,26 @@ impl Container {
     /// Returns the health check of the definition, if it has one.
     #[must_use]
     pub fn check(&self) -> Option<Check> {
-        self.definition.health_check.as_ref().and_then(Check::of)
+        let extensions = self.definition.roadstead.as_ref();
+        let image_check = self
+            .image
+            .as_ref()
+            .and_then(|image| image.health_check.as_ref());
+        let own = self.definition.health_check.as_ref().and_then(Check::of);
+        let check = own.or_else(|| {
+            Some(Check::from_image(
+                image_check,
+                extensions?.image_health_check.as_ref()?,
+            ))
+        })?;
+        // Docker's default is 5 s.
+        let start_interval = extensions.map(|extensions| {
+            Duration::from_secs(extensions.health_start_interval.unwrap_or(5).max(1).into())
+        });
+        Some(Check {
+            start_interval,
+            ..check
+        })
     }
 }
 

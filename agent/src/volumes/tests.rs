@@ -105,6 +105,7 @@ fn with_images(desired: &DesiredTask, declared: &[&[&str]]) -> Vec<String> {
         container.image = Some(Image {
             digest: "sha256:1".into(),
             pull_error: None,
+            health_check: None,
             stop_signal: 15,
             volumes: paths.iter().map(|path| (*path).to_owned()).collect(),
         });

@@ -311,6 +311,12 @@ pub enum Command {
         service: ServiceId,
         change: ScalingChange,
     },
+    /// Scales an idle service to zero, or restores its desired count.
+    SetSleeping {
+        service: ServiceId,
+        sleeping: bool,
+        at: Timestamp,
+    },
     EndScalingActivity {
         service: ServiceId,
         at: Timestamp,

@@ -23,6 +23,7 @@ pub mod logs;
 pub mod managed_policy;
 pub mod monitoring;
 pub mod notification;
+pub mod project;
 pub mod repository;
 pub mod role_failure;
 pub mod scalable_target;

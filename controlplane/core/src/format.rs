@@ -109,6 +109,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 "container memory above the task's",
             ),
             (definition.gpus() > 0, "GPUs"),
+            (definition.has_extensions(), "Roadstead's extensions"),
             (definition.log_router().is_some(), "FireLens"),
         ])
     } else if let Command::RegisterContainerInstance { instance, .. } = command {
@@ -164,6 +165,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             command,
             Command::ReportInstanceCondition { .. }
                 | Command::UseVolumeCopy { .. }
+                | Command::SetSleeping { .. }
                 | Command::AvoidArchitecture { .. }
                 | Command::ChangeSetting(_)
                 | Command::ProtectSecret { .. }

@@ -20,6 +20,7 @@ pub mod format;
 pub mod health;
 pub mod host_scaling;
 pub mod id;
+pub mod max_runtime;
 pub mod network;
 pub mod no_effect;
 pub mod notify;

@@ -5,6 +5,7 @@
 //!
 //! Only the last evaluations are in memory. A new leader makes them again, and finds all else in the state.
 
+pub mod idle;
 mod policy;
 mod scheduled;
 mod target;

@@ -41,6 +41,8 @@ pub struct GroupTargets {
     pub targets: Vec<Target>,
     /// Its requests wait until then, whatever targets there are.
     pub paused_until: Option<Timestamp>,
+    /// Its service scales to zero, so requests must wait for a task to start.
+    pub wakes_service: bool,
 }
 
 /// Returns every target group with its targets, by name.
@@ -58,6 +60,7 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
                     deployment: None,
                     targets: Vec::new(),
                     paused_until: None,
+                    wakes_service: false,
                 },
             )
         })
@@ -72,6 +75,7 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
                 continue;
             };
             entry.deployment = Some(service.primary().id);
+            entry.wakes_service |= state.idle_timeout(service).is_some();
             entry.paused_until = entry.paused_until.max(service.paused_until);
             entry.targets.extend(targets_of(state, service, group));
         }

@@ -99,6 +99,14 @@ impl Api {
         }
     }
 
+    /// Returns an API whose writes change only a copy of the state. Call only handlers that have no other effects.
+    async fn dry_run(&self) -> Result<Self, Refusal> {
+        Ok(Self {
+            store: self.store.for_dry_run().await?,
+            ..self.clone()
+        })
+    }
+
     /// Returns the API for a client that has signed its request for `region`.
     pub(crate) fn in_region(&self, region: Option<&str>) -> Self {
         let mut api = self.clone();

@@ -9,6 +9,7 @@ pub(crate) mod dns;
 pub(crate) mod listener;
 pub(crate) mod listener_attribute;
 pub(crate) mod login;
+pub(crate) mod mirror;
 pub(crate) mod name;
 pub(crate) mod number;
 pub(crate) mod parameter;

@@ -93,7 +93,13 @@ impl From<Refusal> for Status {
             Refusal::Fault(fault) if fault.status == StatusCode::SERVICE_UNAVAILABLE => {
                 Self::unavailable(fault.message)
             }
-            Refusal::Fault(fault) => Self::failed_precondition(fault.message),
+            Refusal::Fault(fault) => {
+                let mut status = Self::failed_precondition(fault.message);
+                if let Ok(code) = fault.code.parse() {
+                    status.metadata_mut().insert(EXCEPTION_METADATA, code);
+                }
+                status
+            }
         }
     }
 }

@@ -3,6 +3,7 @@
 //! `view` makes each agent's part from a snapshot, with `names`, `security_groups` and `translations`. `table` does the same for a
 //! load balancer. `report` reads what agents say, and `sessions` is the leader's memory of both directions.
 
+pub(crate) mod named;
 pub(crate) mod names;
 mod private_zones;
 pub(crate) mod report;

@@ -4,6 +4,7 @@
 mod alarm_calls;
 pub(crate) mod capacity;
 mod hooks;
+mod idle;
 mod leadership;
 mod liveness;
 mod network;
@@ -110,6 +111,17 @@ fn spawn<L: Log>(
         "provisioning",
         Wakes::Seldom,
         Box::new(move |state, reign| service::provisioning(state, reign, &policies)),
+    );
+    let mut timers = roadstead_core::scaling::idle::IdleTimers::default();
+    start(
+        "idle",
+        Wakes::WithChanges,
+        Box::new(move |state, reign| idle::decide(state, reign, &mut timers)),
+    );
+    start(
+        "max-runtime",
+        Wakes::Seldom,
+        Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
     );
     let mut links = Judge::default();
     start(

@@ -5,6 +5,7 @@ pub(crate) mod document;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use roadstead_core::format;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
 use crate::error::Refusal;
@@ -21,6 +22,8 @@ pub(crate) struct Store {
     seen: Arc<Mutex<Option<Arc<ClusterState>>>>,
     /// The region that the client signed its request for.
     pub(crate) region: Option<Arc<str>>,
+    /// In a dry run, reads and writes use this copy instead of the log.
+    scratch: Option<Arc<Mutex<Arc<ClusterState>>>>,
 }
 
 impl Store {
@@ -30,7 +33,52 @@ impl Store {
             node: Arc::clone(node),
             seen: Arc::new(Mutex::new(seen)),
             region: None,
+            scratch: None,
         }
+    }
+
+    /// Returns a store whose writes change only a copy of the current state.
+    pub(crate) async fn for_dry_run(&self) -> Result<Self, Refusal> {
+        Ok(Self {
+            scratch: Some(Arc::new(Mutex::new(self.read().await?))),
+            ..Self::new(&self.node, None)
+        })
+    }
+
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.scratch.is_some()
+    }
+
+    async fn propose(&self, commands: Vec<Command>) -> Result<Vec<Result<(), Rejection>>, Refusal> {
+        match &self.scratch {
+            Some(scratch) => Ok(commands
+                .into_iter()
+                .map(|command| self.simulate(scratch, command))
+                .collect()),
+            None => Ok(self.node.propose(commands).await?),
+        }
+    }
+
+    async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, Refusal> {
+        match &self.scratch {
+            Some(scratch) => Ok(self.simulate(scratch, command)),
+            None => Ok(self.node.write(command).await?),
+        }
+    }
+
+    fn simulate(
+        &self,
+        scratch: &Mutex<Arc<ClusterState>>,
+        command: Command,
+    ) -> Result<(), Rejection> {
+        if self.node.has_member_before_format(format::FORMAT)
+            && let Some(feature) = format::unknown_to(format::FORMAT - 1, &command)
+        {
+            return Err(Rejection::client(format!(
+                "{feature} needs a newer version on every server; run `ctl upgrade`."
+            )));
+        }
+        Arc::make_mut(&mut scratch.lock()).apply(command).map(drop)
     }
 
     /// Returns a state as the client sees it. Every state that a store returns has passed through here.
@@ -43,11 +91,18 @@ impl Store {
 
     /// Returns the newest state that this server has; it may be behind.
     pub(crate) fn newest(&self) -> Arc<ClusterState> {
-        self.view(self.node.newest())
+        self.view(
+            self.scratch
+                .as_ref()
+                .map_or_else(|| self.node.newest(), |scratch| Arc::clone(&scratch.lock())),
+        )
     }
 
     /// Returns a state that holds every acknowledged write.
     pub(crate) async fn read(&self) -> Result<Arc<ClusterState>, Refusal> {
+        if self.is_dry_run() {
+            return Ok(self.newest());
+        }
         if let Some(seen) = self.take_seen() {
             return Ok(self.view(seen));
         }
@@ -67,7 +122,7 @@ impl Store {
     /// Writes a command and returns a state that holds it.
     pub(crate) async fn write(&self, command: Command) -> Result<Arc<ClusterState>, Refusal> {
         self.take_seen();
-        self.node.write(command).await??;
+        self.propose_one(command).await??;
         Ok(self.newest())
     }
 
@@ -77,7 +132,7 @@ impl Store {
         commands: Vec<Command>,
     ) -> Result<Arc<ClusterState>, Refusal> {
         self.take_seen();
-        for outcome in self.node.propose(commands).await? {
+        for outcome in self.propose(commands).await? {
             outcome?;
         }
         Ok(self.newest())
@@ -89,7 +144,7 @@ impl Store {
         commands: Vec<Command>,
     ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), Refusal> {
         self.take_seen();
-        let outcomes = self.node.propose(commands).await?;
+        let outcomes = self.propose(commands).await?;
         Ok((outcomes, self.newest()))
     }
 
@@ -120,7 +175,7 @@ impl Store {
     ) -> Result<Arc<ClusterState>, Refusal> {
         for _ in 0..MOST_DECISIONS {
             let command = decide(&*self.read().await?)?;
-            match self.node.write(command).await? {
+            match self.propose_one(command).await? {
                 Err(rejection) if rejection.exception == Exception::Stale => {}
                 Err(rejection) => return Err(rejection.into()),
                 Ok(_) => return Ok(self.newest()),

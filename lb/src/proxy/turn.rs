@@ -86,6 +86,9 @@ impl Turn {
                 let entered = group.room.enter(waiting.most);
                 let (waiter, before) = entered.ok_or(Refusal::Overload)?;
                 self.waiter = Some(waiter);
+                if before == 0 && group.targets.iter().all(|target| target.is_draining()) {
+                    group.room.report_now();
+                }
                 if before > 0 && !self.is_paused(group) {
                     // Others came before. Each of them calls the next when it leaves.
                     let calls = group.room.calls();

@@ -142,6 +142,7 @@ pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
         pid_mode: None,
         ephemeral_storage_gib: None,
         empty_fields: None,
+        extensions: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

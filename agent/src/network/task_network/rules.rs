@@ -39,6 +39,7 @@ pub(super) fn table(
         bridge,
         bridge_subnet,
     );
+    super::virtual_addresses::add(&mut table, &view.virtual_addresses);
     security_groups::add(&mut table, view, topology.own, bridge_subnet);
     if let Some(access) = &view.host_ports {
         host_ports::add(&mut table, access, [&tasks, bridge], dynamic_ports);
@@ -83,6 +84,7 @@ fn filter(table: &mut Table, topology: &Topology, tasks: &str, bridge: &str) {
         ip daddr {resolver} iifname != "{tasks}" iifname != "{bridge}" drop
         ip saddr @subnets ip daddr {routes_probe}-{tunnel_probe} udp dport {probe_port} accept
         ip saddr {routes_probe}-{tunnel_probe} accept
+        ct state new jump without_tasks
         iifname "{tasks}" goto security_groups
         ip daddr {subnet} goto security_groups"#
     );
@@ -150,6 +152,7 @@ fn translate(
     let of_containers = format!(
         r#"iifname != "{tasks}" iifname != "{bridge}" accept
         ip daddr {endpoint} tcp dport 80 dnat to {agent}:{port}
+        jump to_services
         {translations}"#
     );
     table.chain(

@@ -35,6 +35,7 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
         ct direction reply meta l4proto icmp accept
         {SERVER} {resolver} accept
         {CLIENT} {subnet} {CLIENT} != {gateway} jump check_egress
+        ct status dnat jump published_ports
         {SERVER} {subnet} {SERVER} != {gateway} jump check_ingress"
     );
     table.chain("security_groups", "", &checks);
@@ -53,6 +54,7 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
         table.set(&members_of(id), "type ipv4_addr;", members.chain(loopback));
     }
     add_vpcs(table, view);
+    add_published_ports(table, view);
     let combinations: BTreeSet<_> = view
         .tasks
         .iter()
@@ -103,6 +105,45 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
             );
         }
     }
+}
+
+/// Admits every client to the host ports that tasks publish. A port with an address is closed on the host's other addresses.
+fn add_published_ports(table: &mut Table, view: &NetworkView) {
+    let (mut admissions, mut refusals) = (Vec::new(), Vec::new());
+    for task in &view.tasks {
+        for published in task
+            .published_ports
+            .iter()
+            .filter(|published| !published.container_ports.is_empty())
+        {
+            let ports =
+                Vec::from_iter(published.container_ports.iter().map(u32::to_string)).join(", ");
+            let protocol = if published.udp { UDP } else { TCP };
+            let connection = format!(
+                "{SERVER} {} meta l4proto {protocol} ct reply proto-src {{ {ports} }}",
+                Ipv4Addr::from_bits(task.address)
+            );
+            let verdict = if published.guarded {
+                "return"
+            } else {
+                "accept"
+            };
+            match published.host_address.map(Ipv4Addr::from_bits) {
+                None => admissions.push(format!("{connection} {verdict}")),
+                Some(address) => {
+                    admissions.push(format!(
+                        "{connection} ct original ip daddr {address} {verdict}"
+                    ));
+                    refusals.push(format!("{connection} {CLIENT} != @subnets goto refuse"));
+                }
+            }
+        }
+    }
+    table.chain(
+        "published_ports",
+        "",
+        &[admissions, refusals].concat().join("\n"),
+    );
 }
 
 /// Adds a set of the tasks in each VPC, and one of all of them.

@@ -51,7 +51,9 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
         None => (read("/etc/hosts"), read("/etc/resolv.conf")),
     };
     for entry in names.hosts {
-        let address = entry.ip_address.as_deref().unwrap_or_default();
+        let address = entry
+            .ip_address()
+            .replace("host-gateway", &names.gateway.to_string());
         let names = entry.hostname.as_deref().unwrap_or_default();
         hosts.push_str(&format!("{address}\t{names}\n"));
     }

@@ -151,6 +151,7 @@ pub(super) struct Ready {
     /// The snapshot that containers are based on; empty for an image without layers.
     pub(super) chain_id: String,
     pub(super) config: ImageConfiguration,
+    pub(super) health_check: Option<crate::health::ImageCheck>,
     /// Why the pull failed, if this is a cached image that may be out of date.
     pub(super) pull_error: Option<String>,
 }

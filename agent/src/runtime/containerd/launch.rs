@@ -110,6 +110,9 @@ impl Containerd {
             (Sharing::Task, Some(pid)) => Shared::With(pid),
             (Sharing::Own, _) | (Sharing::Task, None) => Shared::Own,
         };
+        crate::archives::unpack_all(&self.secrets, launch)
+            .await
+            .map_err(|error| at(Step::Create)(error.into()))?;
         let underlays = self.underlays(launch).await.map_err(at(Step::Create))?;
         let wanted_user = wanted_user(launch, &ready);
         let ingredients = |user: &User| {
@@ -163,7 +166,13 @@ impl Containerd {
             volume::prepare(launch, &mounts)
                 .await
                 .map_err(|error| at(Step::Create)(error.into()))?;
-            let user = user::resolve(&wanted_user, &layers(&mounts));
+            let groups = definition
+                .roadstead
+                .as_ref()
+                .map_or(&[][..], |extensions| &extensions.groups);
+            let layers = layers(&mounts);
+            let user = user::resolve(&wanted_user, &layers)
+                .and_then(|user| user::add_groups(user, groups, &layers));
             let user = user.map_err(|error| at(Step::Create)(error.into()))?;
             if user != User::default() {
                 self.respecify(attempt, specified(&user)?).await?;

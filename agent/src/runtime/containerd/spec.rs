@@ -164,8 +164,15 @@ fn linux(of: &Ingredients) -> Result<Linux, SpecError> {
     } else {
         linux = linux
             .masked_paths(MASKED_PATHS.map(str::to_owned).to_vec())
-            .readonly_paths(READONLY_PATHS.map(str::to_owned).to_vec())
-            .seccomp(seccomp::filter(&process::allowed(of))?);
+            .readonly_paths(READONLY_PATHS.map(str::to_owned).to_vec());
+        if of
+            .definition
+            .roadstead
+            .as_ref()
+            .is_none_or(|extensions| !extensions.seccomp_unconfined())
+        {
+            linux = linux.seccomp(seccomp::filter(&process::allowed(of))?);
+        }
     }
     Ok(linux.build()?)
 }

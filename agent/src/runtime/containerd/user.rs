@@ -47,6 +47,19 @@ pub(super) fn resolve(user: &str, layers: &[PathBuf]) -> Result<User, UserError>
     look_up(user, &passwd, &group)
 }
 
+/// Adds supplementary groups, by name or ID.
+pub(super) fn add_groups(
+    mut user: User,
+    groups: &[String],
+    layers: &[PathBuf],
+) -> Result<User, UserError> {
+    for group in groups {
+        user.additional_gids
+            .push(resolve(&format!("0:{group}"), layers)?.gid);
+    }
+    Ok(user)
+}
+
 fn look_up(user: &str, passwd: &str, group: &str) -> Result<User, UserError> {
     let (user, wanted_group) = match user.split_once(':') {
         Some((user, group)) => (user, Some(group)),

@@ -13,6 +13,7 @@ fn image() -> Result<Image, String> {
     Ok(Image {
         digest: "sha256:x".into(),
         pull_error: None,
+        health_check: None,
         stop_signal: 15,
         volumes: Vec::new(),
     })

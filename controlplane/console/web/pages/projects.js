@@ -39,7 +39,7 @@ export function Projects({ overview }) {
   const groups = [...Map.groupBy(services, group)];
   return html`
     <${Page} title="Projects">
-      ${!groups.length && html`<p class="note idle">No services. Deploy a project with <code>ctl apply</code>.</p>`}
+      ${!groups.length && html`<p class="note idle">No services. Deploy a project with <code>ctl up</code>.</p>`}
       ${groups.map(([key, rows]) => html`<${Project} key=${key} services=${rows} withCluster=${overview.clusters.length > 1} />`)}
       ${overview.hidden > 0 && remark(`Your policies hide ${plural(overview.hidden, "resource")}.`)}
     <//>

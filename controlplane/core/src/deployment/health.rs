@@ -114,13 +114,20 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     let checked = definition.is_some_and(|definition| {
         let mut containers = definition.content.containers.iter();
         // Agents judge a task by these alone, as ECS does.
-        containers.any(|one| one.essential && one.health_check.is_some())
+        containers.any(|one| one.essential && one.reports_health())
     });
     if checked && task.health == HealthStatus::Unhealthy {
         return CheckResult::Unhealthy("Task failed container health checks".to_owned());
     }
     let mut pending = checked && task.health != HealthStatus::Healthy;
-    for group in service.spec.target_groups_of(task) {
+    let extensions = definition.and_then(|definition| definition.content.extensions.as_ref());
+    let optional_ports = extensions.map_or(&[][..], |extensions| &extensions.optional_ports);
+    let required = service
+        .spec
+        .load_balancers
+        .iter()
+        .filter(|balancer| !optional_ports.contains(&balancer.container_port));
+    for group in required.map(|balancer| balancer.group(task.is_alternate())) {
         match task.target_health.get(group) {
             Some(TargetHealth::Healthy) => {}
             Some(TargetHealth::Initial { .. }) | None => pending = true,

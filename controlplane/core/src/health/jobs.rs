@@ -202,7 +202,11 @@ pub(crate) fn has_failed_job(state: &ClusterState, task: &Task) -> bool {
     let essential = essential_containers(state, task);
     task.stopped()
         && task.stop_code != Some(StopCode::UserInitiated)
-        && !have_succeeded(&essential, task.stop_code)
+        && (!have_succeeded(&essential, task.stop_code)
+            || task
+                .stopped_reason
+                .as_ref()
+                .is_some_and(|reason| reason.starts_with(crate::max_runtime::EXCEEDED)))
 }
 
 /// Returns the containers whose exit ends a task.

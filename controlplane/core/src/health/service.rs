@@ -102,6 +102,7 @@ pub(super) fn row(
             "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()
         }),
         errors.map(|percent| format!("{percent:.0} % of its requests failed in the last minute.")),
+(service.dormancy.failed > 0).then(|| "A task failed, and its restart policy does not replace it. `ctl up` starts it again.".to_owned()),
         trouble_of_deployments(service, now),
         of_task,
     ];
@@ -112,9 +113,10 @@ pub(super) fn row(
         .is_some_and(|at| now.since(at) < RECENT);
     let deploys = service.deployment_under_way().is_some();
     let facts = Facts {
-        desired: spec.desired_count as usize,
+        desired: (spec.desired_count + service.dormancy.failed) as usize,
         serving,
-        is_new: deploys && service.completed.is_empty(),
+        // A service that is waking up holds its requests.
+        is_new: (deploys && service.completed.is_empty()) || state.idle_timeout(service).is_some(),
         is_changing: deploys || service.status == ServiceStatus::Draining,
         has_trouble: !sentences.is_empty()
             || has_failed_task
@@ -143,10 +145,17 @@ pub(super) fn row(
     let only_host = hosts
         .first()
         .filter(|_| hosts.len() == 1 && !spec.settings.is_daemon());
-    let detail = format!(
-        "{serving} of {} tasks, {}",
-        spec.desired_count, spec.task_definition
-    );
+    let detail = match service
+        .dormancy
+        .reason()
+        .filter(|_| spec.desired_count == 0)
+    {
+        Some(reason) => format!("{reason}, {}", spec.task_definition),
+        None => format!(
+            "{serving} of {} tasks, {}",
+            spec.desired_count, spec.task_definition
+        ),
+    };
     Some(Row {
         health,
         reason,

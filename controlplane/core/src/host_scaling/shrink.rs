@@ -150,6 +150,9 @@ pub(super) fn stored_data(state: &ClusterState, host: &ContainerInstanceId) -> O
     {
         return Some(format!("it has volume {}", id.name));
     }
+    if let Some(project) = crate::document::project::with_data_on(state, host) {
+        return Some(format!("it has files of project {project}"));
+    }
     let mut services = state.services.values();
     let pinned = services.find(|service| {
         service.status == ServiceStatus::Active && service.pinned_to.as_ref() == Some(host)

@@ -186,6 +186,10 @@ impl ContainerInstance {
     /// Returns the value of a custom or built-in attribute.
     #[must_use]
     pub fn attribute(&self, name: &str) -> Option<&str> {
+        // Host names need not be unique.
+        if name == "roadstead.instance-id" {
+            return Some(self.id.as_str());
+        }
         let given = self.given_attributes.get(name);
         given
             .or_else(|| self.attributes.get(name))

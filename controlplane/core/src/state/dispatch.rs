@@ -173,6 +173,11 @@ impl ClusterState {
             } => self.finish_alarm_call(name, &call, outcome, at),
             Command::ForgetAlarm { name } => Ok(self.forget_alarm(name)),
             Command::ScaleService { service, change } => self.scale_service(service, change),
+            Command::SetSleeping {
+                service,
+                sleeping,
+                at,
+            } => self.set_sleeping(service, sleeping, at),
             Command::EndScalingActivity { service, at } => self.end_scaling_activity(service, at),
             Command::PutSchedule {
                 id,

@@ -78,6 +78,7 @@ pub enum DocumentKind {
     ScheduleGroup,
     QueryDefinition,
     LogPolicy,
+    Project,
 }
 
 /// A document, by its kind and its name.

@@ -5,6 +5,7 @@ mod balancer;
 mod change;
 mod daemon;
 mod discovery;
+mod dormancy;
 mod events;
 mod failure;
 mod history;
@@ -39,6 +40,7 @@ pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
 pub use discovery::{ClientAlias, Connectivity, ServiceConnect, ServiceRegistry, is_dns_name};
+pub use dormancy::Dormancy;
 pub(crate) use events::SEE_TROUBLESHOOTING;
 pub use events::ServiceEvent;
 pub use failure::Failure;
@@ -309,6 +311,8 @@ pub struct Service {
     /// With the `sameInstance` constraint, the instance that runs its tasks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned_to: Option<ContainerInstanceId>,
+    #[serde(default, skip_serializing_if = "Dormancy::is_empty")]
+    pub dormancy: Dormancy,
 }
 
 impl Service {

@@ -3,6 +3,7 @@
 
 mod advanced;
 mod deletion;
+pub mod extensions;
 mod fargate;
 mod firelens;
 mod linux_parameters;
@@ -163,6 +164,8 @@ pub struct NewTaskDefinition {
     /// The empty fields that an AWS client sent in `containerDefinitions`, as JSON. They are only returned to AWS clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub empty_fields: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extensions: Option<Box<extensions::TaskExtensions>>,
 }
 
 impl NewTaskDefinition {
@@ -219,6 +222,12 @@ impl TaskDefinition {
                     mapping.host_port != 0 && content.network_mode != NetworkMode::Awsvpc
                 })
                 .map(|mapping| (mapping.protocol, mapping.host_port))
+                .chain(
+                    content
+                        .host_ports()
+                        .filter(|port| port.host_port != 0)
+                        .map(|port| (port.protocol(), port.host_port)),
+                )
                 .collect(),
         }
     }
@@ -247,7 +256,7 @@ impl TaskDefinition {
         self.content
             .containers
             .iter()
-            .any(|one| one.essential && one.health_check.is_some())
+            .any(|one| one.essential && one.reports_health())
     }
 
     /// Returns whether new tasks may use it.

@@ -128,6 +128,7 @@ fn released_documents_keep_every_field() {
         ScheduleGroup: document::event_rule::ScheduleGroup,
         QueryDefinition: document::logs::QueryDefinition,
         LogPolicy: document::logs::LogPolicy,
+        Project: document::project::Project,
     }
 }
 

@@ -4,6 +4,7 @@ mod architectures;
 mod cloud;
 mod constraints;
 mod daemons;
+mod dormancy;
 mod fleet;
 mod gpus;
 mod host_pool;

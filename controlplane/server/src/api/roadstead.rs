@@ -22,6 +22,7 @@ mod notifications;
 pub(super) mod operator;
 pub(super) mod placement;
 pub(crate) mod problems;
+pub(crate) mod project;
 pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
@@ -50,6 +51,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     operator::OPERATIONS,
     placement::OPERATIONS,
     problems::OPERATIONS,
+    project::OPERATIONS,
     registry::OPERATIONS,
     scaling::OPERATIONS,
     schedule::OPERATIONS,

@@ -12,6 +12,7 @@ mod metric_data;
 mod notifications;
 mod permission_limits;
 mod permissions;
+mod projects;
 mod provisioning;
 mod regions;
 mod route53;

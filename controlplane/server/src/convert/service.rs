@@ -6,7 +6,7 @@ pub(crate) mod discovery;
 pub(crate) mod history;
 mod request;
 pub(crate) mod settings;
-mod url;
+pub(crate) mod url;
 mod view;
 
 use roadstead_core::ClusterState;
@@ -37,6 +37,10 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
     let deployments = service.deployments.iter().enumerate();
     let (running, pending) = counts(state, service, None);
     let described = ecs::Service {
+        dormant_tasks: service.dormancy.reason().map(|reason| ecs::DormantTasks {
+            count: Some(count(service.dormancy.tasks())),
+            reason: Some(reason.to_owned()),
+        }),
         service_arn: Some(arns.service(&service.id)),
         service_name: Some(service.id.service.to_string()),
         cluster_arn: Some(arns.cluster(&service.id.cluster)),

@@ -42,6 +42,7 @@ pub(crate) fn from_request(
         pid_mode,
         ipc_mode,
         ephemeral_storage,
+        roadstead,
     } = request;
     let known = ["EC2", "FARGATE"];
     if let Some(other) = requires_compatibilities
@@ -89,6 +90,7 @@ pub(crate) fn from_request(
         ipc_mode: ipc_mode_from_proto(given(ipc_mode).as_deref())?,
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
+        extensions: super::mirror::to_stored(&roadstead, "roadstead")?,
         // A missing or negative size becomes 0, which validation rejects.
         empty_fields: None,
         ephemeral_storage_gib: ephemeral_storage
@@ -191,6 +193,7 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
         registered_at: Some(seconds(definition.registered_at)),
         deregistered_at: definition.deregistered_at.map(seconds),
         delete_requested_at: definition.deleted_at.map(seconds),
+        roadstead: super::mirror::to_proto(&content.extensions),
         task_role_arn: content.task_role_arn.clone(),
         execution_role_arn: content.execution_role_arn.clone(),
         runtime_platform: content.runtime_platform.map(platform_to_proto),

@@ -67,7 +67,7 @@ pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) ->
     names
 }
 
-fn zone(cluster: &ClusterName) -> String {
+pub(super) fn zone(cluster: &ClusterName) -> String {
     format!("{cluster}.internal").to_ascii_lowercase()
 }
 

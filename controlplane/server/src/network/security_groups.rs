@@ -6,6 +6,7 @@
 mod host_ports;
 mod in_force;
 mod listeners;
+mod networks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -63,11 +64,11 @@ impl SecurityGroups {
             groups.join(default_vpc, &[], host.subnet.bridge());
             for task in state.live_tasks_on(&host.instance.id) {
                 if let Some(address) = task.assigned_address {
-                    groups.join(
-                        subnets.vpc(&task.settings.subnets),
-                        &task.settings.security_groups,
-                        address,
-                    );
+                    let whole = (subnets.vpc(&task.settings.subnets) == default_vpc)
+                        .then(|| WHOLE_VPC.to_owned());
+                    for id in groups.add_networks(state, task).into_iter().chain(whole) {
+                        groups.add_member(id, address);
+                    }
                     if let Some(subnet) = subnets.of_task(task, host.instance) {
                         groups.add_member(subnet.id.clone(), address);
                     }
@@ -118,18 +119,21 @@ impl SecurityGroups {
         let tasks = state.live_tasks_on(&host.instance.id).filter_map(|task| {
             let address = task.assigned_address?.into();
             let vpc = self.subnets.vpc(&task.settings.subnets);
-            let mut groups = self.effective(vpc, &task.settings.security_groups);
+            let mut groups = self.groups_of(state, task);
+            let mut published_ports = networks::published_ports(state, task);
             if self
                 .subnets
                 .of_task(task, host.instance)
                 .is_some_and(|subnet| self.subnets.is_closed(subnet))
             {
                 groups.clear();
+                published_ports.clear();
             }
             Some(GuardedTask {
                 address,
                 security_groups: Vec::from_iter(groups),
                 vpc: vpc.to_owned(),
+                published_ports,
             })
         });
         let tasks: Vec<GuardedTask> = tasks.collect();
@@ -235,7 +239,7 @@ impl SecurityGroups {
     fn effective(&self, vpc: &str, named: &[String]) -> BTreeSet<String> {
         let default = || derived_id("sg", vpc);
         let known = named.iter().map(|id| {
-            if self.rules.contains_key(id) {
+            if self.rules.contains_key(id) && !id.starts_with("network:") {
                 id.clone()
             } else {
                 default()

@@ -18,6 +18,7 @@ pub(crate) struct Views<'a> {
     state: &'a ClusterState,
     groups: SecurityGroups,
     names: Names,
+    networks: super::named::NamedNetworks<'a>,
     translations: Translations<'a>,
 }
 
@@ -27,6 +28,7 @@ impl<'a> Views<'a> {
             state,
             groups: SecurityGroups::of(state),
             names: names::of(state),
+            networks: super::named::NamedNetworks::from_state(state),
             translations: Translations::of(state, silent),
         }
     }
@@ -39,6 +41,9 @@ impl<'a> Views<'a> {
             .members()
             .filter(|other| other.subnet != host.subnet && other.shares_host_with(host));
         let (tasks, security_groups) = self.groups.for_host(state, host);
+        let mut names = names::for_host(self.names.clone(), state, host);
+        let (scopes, virtual_addresses) = self.networks.for_host(state, host);
+        names.aliases.extend(scopes);
         NetworkView {
             control_plane_id: state.identity.control_plane_id.clone(),
             issued_at: 0,
@@ -58,7 +63,8 @@ impl<'a> Views<'a> {
             security_groups,
             vpcs: self.groups.vpcs(),
             host_ports: self.groups.host_ports(state, host),
-            names: Some(names::for_host(self.names.clone(), state, host)),
+            names: Some(names),
+            virtual_addresses,
         }
     }
 }

@@ -28,16 +28,19 @@ impl Reaper {
         retention: Duration,
     ) -> Vec<Command> {
         let now = clock::now();
-        let mut tasks = Vec::new();
+        let (mut tasks, mut uploads) = (Vec::new(), Vec::new());
         if self
             .looked_at_tasks
             .is_none_or(|at| at.elapsed() >= retention / LOOKS_AT_TASKS)
         {
             self.looked_at_tasks = Some(Instant::now());
             tasks = long_stopped(state, now, retention);
+            uploads = roadstead_core::document::project::unused_uploads(state, now);
         }
         let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
-        forget(state, tasks, now, retention, silent)
+        let mut commands = forget(state, tasks, now, retention, silent);
+        commands.extend(uploads);
+        commands
     }
 }
 

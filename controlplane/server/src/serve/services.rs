@@ -60,7 +60,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 10] {
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 11] {
     let Services {
         config,
         sealing,
@@ -95,6 +95,9 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 10] {
         Box::pin(orders.run(stop.clone())),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
         until_stop(Box::pin(resume)),
+        until_stop(Box::pin(
+            crate::api::roadstead::project::removal::expire_previews(api.clone()),
+        )),
         until_stop(Box::pin(api.notifier().run(observe))),
         until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),
         until_stop(Box::pin(renewal::keep(

@@ -142,6 +142,13 @@ fn desired_task(
         let image = state.image_for(task, own);
         let mut container = convert::task_definition::container_to_proto(own);
         container.image = Some(image);
+        if let Some(extensions) = container
+            .roadstead
+            .as_mut()
+            .filter(|_| task.last_status == LastStatus::Pending)
+        {
+            extensions.network_names = crate::network::named::names_for(state, task);
+        }
         let changes = task
             .overrides
             .iter()

@@ -10,6 +10,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
 use roadstead_core::state::environment_file::object;
 use roadstead_core::state::secret::Source;
+use roadstead_core::state::task_definition::extensions::expand_templates;
 use roadstead_proto::agent::{ContainerSecrets, DesiredTask, DesiredTasks, RegistryCredentials};
 use roadstead_proto::ecs::ContainerDefinition;
 use roadstead_wire::json;
@@ -134,6 +135,10 @@ async fn of_task(
             } else {
                 secrets.variables.insert(name, variable(value_from, value)?);
             }
+        }
+        if let Some(extensions) = &container.roadstead {
+            expand_templates(&extensions.secret_templates, &mut secrets.variables)
+                .map_err(Failure::Missing)?;
         }
         all.push(secrets);
     }

@@ -24,6 +24,9 @@ use tonic::Status;
 use super::load_balancer_rule;
 use crate::store::document;
 
+/// How long a request waits for a sleeping service, unless its target group sets a time.
+const WAKE_TIMEOUT_SECONDS: u32 = 60;
+
 /// Builds the complete routing table; it goes with the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
@@ -222,7 +225,10 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         stickiness: stickiness(&spec.stickiness),
         requests_per_target: spec.capacity.requests_per_target,
         waiting: spec.capacity.waiting,
-        waiting_seconds: spec.capacity.waiting_seconds,
+        waiting_seconds: match spec.capacity.waiting_seconds {
+            0 if found.wakes_service => WAKE_TIMEOUT_SECONDS,
+            seconds => seconds,
+        },
         // Nodes learn of UDP from the listener.
         protocol: if spec.protocol.is_http() {
             spec.protocol.name()
@@ -371,6 +377,7 @@ mod tests {
                 tags: Vec::new(),
             };
             let found = GroupTargets {
+                wakes_service: false,
                 group: Arc::new(group),
                 deployment: None,
                 targets: Vec::new(),

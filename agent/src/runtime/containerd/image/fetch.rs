@@ -309,6 +309,7 @@ async fn document(
 }
 
 fn ready(digest: &str, manifest: &ImageManifest, config: &[u8]) -> Result<Ready, ImageError> {
+    let health_check = crate::health::ImageCheck::from_config(config);
     let config: ImageConfiguration =
         serde_json::from_slice(config).map_err(|cause| ImageError::Document {
             document: manifest.config().digest().to_string(),
@@ -326,6 +327,7 @@ fn ready(digest: &str, manifest: &ImageManifest, config: &[u8]) -> Result<Ready,
         chain_id: chain_ids(diff_ids).pop().unwrap_or_default(),
         config,
         pull_error: None,
+        health_check,
     })
 }
 

@@ -47,7 +47,7 @@ pub(super) async fn ask(
 ) -> Result<(), String> {
     let port = match probe {
         Probe::Http { port, .. } | Probe::Tcp { port } | Probe::Grpc { port, .. } => *port,
-        Probe::Command(_) => return Err("a command asks no port".to_owned()),
+        Probe::Command(_) | Probe::Running => return Err("a command asks no port".to_owned()),
     };
     let failed = |error: io::Error| format!("port {port}: {error}");
     let stream = connect(port, namespace, timeout).await.map_err(failed)?;
@@ -66,7 +66,7 @@ pub(super) async fn ask(
                 _ => Err(format!("port {port}: service {service:?} is not SERVING")),
             }
         }
-        Probe::Tcp { .. } | Probe::Command(_) => Ok(()),
+        Probe::Tcp { .. } | Probe::Command(_) | Probe::Running => Ok(()),
     }
 }
 

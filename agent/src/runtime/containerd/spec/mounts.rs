@@ -106,7 +106,13 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
         // Those of the definition come last, and win.
         let mut options = owned(&["nosuid", "nodev", "noexec"]);
         options.extend(tmpfs.mount_options.iter().cloned());
-        options.push(format!("size={}m", tmpfs.size.unwrap_or(0)));
+        // Without a size, the kernel allows half of the host's memory.
+        options.extend(
+            tmpfs
+                .size
+                .filter(|mib| *mib > 0)
+                .map(|mib| format!("size={mib}m")),
+        );
         mounts.push(mount(destination, "tmpfs", Path::new("tmpfs"), options)?);
     }
     // A mount comes after those that contain it. The sort is stable, so the last mount at a path still wins.

@@ -10,10 +10,23 @@ use crate::config::MAX_PROCESS_LIMIT;
 
 /// The least that the kernel takes (ECS sends it for 0 and 1).
 const LEAST_SHARES: u64 = 2;
+/// In microseconds.
+const CPU_PERIOD: u32 = 100_000;
+const MIN_CPU_QUOTA: i64 = 1000;
 
 pub(super) fn resources(of: &Ingredients) -> Result<LinuxResources, SpecError> {
     let shares = of.definition.cpu.and_then(|cpu| u64::try_from(cpu).ok());
-    let cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(LEAST_SHARES));
+    let mut cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(LEAST_SHARES));
+    if let Some(units) = of
+        .definition
+        .roadstead
+        .as_ref()
+        .and_then(|extensions| extensions.cpu_limit)
+    {
+        cpu = cpu
+            .period(CPU_PERIOD)
+            .quota((i64::from(units) * i64::from(CPU_PERIOD) / 1024).max(MIN_CPU_QUOTA));
+    }
     let mut resources = LinuxResourcesBuilder::default()
         .devices(devices(of)?)
         .cpu(cpu.build()?)
@@ -27,6 +40,14 @@ pub(super) fn resources(of: &Ingredients) -> Result<LinuxResources, SpecError> {
 
 /// Returns the agent's limit, or the hard `nproc` ulimit if that is higher. A negative ulimit means unlimited.
 fn process_limit(of: &Ingredients) -> Option<u32> {
+    if let Some(limit) = of
+        .definition
+        .roadstead
+        .as_ref()
+        .and_then(|extensions| extensions.process_limit)
+    {
+        return Some(limit.min(MAX_PROCESS_LIMIT));
+    }
     let default = of.process_limit?;
     let mut ulimits = of.definition.ulimits.iter();
     let nproc = ulimits.find(|limit| limit.name.as_deref() == Some("nproc"));

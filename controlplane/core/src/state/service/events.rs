@@ -122,6 +122,9 @@ impl ClusterState {
     /// A task has ended; a start that failed makes the next one wait.
     pub(in crate::state) fn note_ended(&mut self, task: &Task, before: LastStatus, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
+        if self.apply_exit_policy(&id, task, at) {
+            return;
+        }
         let asked = matches!(
             task.stop_code,
             Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated)

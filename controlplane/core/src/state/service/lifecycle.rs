@@ -105,6 +105,7 @@ impl ClusterState {
             completed: Vec::new(),
             paused_until: None,
             older_starts: Attempts::default(),
+            dormancy: super::Dormancy::default(),
             pinned_to,
         };
         self.services.insert(id.clone(), Arc::new(service));
@@ -170,7 +171,7 @@ impl ClusterState {
             Some(none) if none.is_empty() => (default_strategy(), false),
             Some(named) => (named, true),
         };
-        let spec = ServiceSpec {
+        let mut spec = ServiceSpec {
             task_definition: update
                 .task_definition
                 .unwrap_or_else(|| before.task_definition.clone()),
@@ -211,7 +212,12 @@ impl ClusterState {
             || spec.load_balancers != before.load_balancers
             || Connectivity::of(&spec.settings) != connectivity
             || spec.settings.platform_version != before.settings.platform_version;
-        if spec == *before && !rolls {
+        let ends_dormancy =
+            !service.dormancy.is_empty() && (rolls || update.desired_count.is_some());
+        if ends_dormancy && update.desired_count.is_none() {
+            spec.desired_count += service.dormancy.tasks();
+        }
+        if spec == *before && !rolls && !ends_dormancy {
             return Ok(Vec::new());
         }
         // A service may go on with a revision that was deregistered, but not begin a rollout of it.
@@ -246,6 +252,9 @@ impl ClusterState {
             .map(Arc::make_mut)
             .expect("the service was found above");
         let before = std::mem::replace(&mut service.spec, spec);
+        if ends_dormancy {
+            service.dormancy = super::Dormancy::default();
+        }
         // Logs from before the task network must replay as they ran.
         if Connectivity::of(&service.spec.settings) != connectivity
             && !self.network.hosts.is_empty()

@@ -62,7 +62,9 @@ impl Service {
     /// Returns whether scaling may set its desired count.
     #[must_use]
     pub fn is_scalable(&self) -> bool {
-        self.status == ServiceStatus::Active && !self.spec.settings.is_daemon()
+        self.status == ServiceStatus::Active
+            && !self.spec.settings.is_daemon()
+            && self.dormancy.sleeping == 0
     }
 }
 

@@ -8,10 +8,13 @@ use crate::Rejection;
 use crate::id::ServiceId;
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::task_definition::extensions::NetworkAccess;
 
 /// 5000 tasks per service is ECS's quota.
 pub const MOST_TASKS: u32 = 5000;
 const MOST_TARGET_GROUPS: usize = 5;
+/// For a task definition with Roadstead's extensions.
+const MAX_EXTENDED_TARGET_GROUPS: usize = 50;
 /// The longest grace period that the ECS API takes, in seconds.
 const LONGEST_GRACE: u32 = i32::MAX.unsigned_abs();
 
@@ -22,11 +25,32 @@ impl ClusterState {
         spec: &ServiceSpec,
     ) -> Result<(), Rejection> {
         check_numbers(spec)?;
+        let is_extended = self.extensions_of(spec).is_some();
+        let max_groups = if is_extended {
+            MAX_EXTENDED_TARGET_GROUPS
+        } else {
+            MOST_TARGET_GROUPS
+        };
+        if spec.load_balancers.len() > max_groups {
+            return Err(Rejection::invalid(format!(
+                "loadBalancers may have at most {max_groups} entries."
+            )));
+        }
         spec.settings.check()?;
         self.check_strategy(spec)?;
         let id = &spec.task_definition;
         let definition = self.usable_task_definition(&id.family, Some(id.revision))?;
         spec.settings.check_discovery(definition)?;
+        self.check_dormancy(spec)?;
+        let has_closed_network = definition
+            .content
+            .networks()
+            .iter()
+            .any(|network| network.access != NetworkAccess::Open);
+        require(
+            !has_closed_network || spec.settings.security_groups().is_empty(),
+            "A service in an isolated or internal network cannot have security groups, because they would replace the network's rules.",
+        )?;
         let groups: BTreeSet<_> = spec.target_groups().collect();
         if groups.len() < spec.target_groups().count() {
             return Err(Rejection::invalid(
@@ -69,9 +93,11 @@ impl ClusterState {
                 )));
             }
             self.check_pair(service, balancer)?;
-            if !balancer
-                .target_groups()
-                .any(|one| self.target_group_in_use(one))
+            // A project starts its database before its release step, and opens its listeners afterwards.
+            if !is_extended
+                && !balancer
+                    .target_groups()
+                    .any(|one| self.target_group_in_use(one))
             {
                 return Err(Rejection::invalid(format!(
                     "The target group with targetGroupArn {} does not have an associated load balancer.",
@@ -86,11 +112,6 @@ impl ClusterState {
 pub(super) fn check_numbers(spec: &ServiceSpec) -> Result<(), Rejection> {
     if spec.desired_count > MOST_TASKS {
         return Err(Rejection::invalid("desiredCount may be at most 5000."));
-    }
-    if spec.load_balancers.len() > MOST_TARGET_GROUPS {
-        return Err(Rejection::invalid(
-            "loadBalancers may have at most 5 entries.",
-        ));
     }
     if spec.health_check_grace_period_seconds > LONGEST_GRACE {
         return Err(Rejection::invalid(

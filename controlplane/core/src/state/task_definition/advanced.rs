@@ -130,6 +130,9 @@ pub struct AdvancedParameters {
     /// Makes the container its task's log router.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firelens: Option<super::Firelens>,
+    /// A container that has them is also exempt from ECS's limits on health checks, tmpfs sizes and host names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub extensions: Option<Box<super::extensions::ContainerExtensions>>,
 }
 
 impl AdvancedParameters {
@@ -170,6 +173,7 @@ impl AdvancedParameters {
             );
         }
         if task.network_mode == NetworkMode::Awsvpc
+            && self.extensions.is_none()
             && (self.hostname.is_some() || !self.extra_hosts.is_empty())
         {
             return invalid(
@@ -215,7 +219,11 @@ impl AdvancedParameters {
             return invalid(&format!("'hostname' '{name}' is no name of a host."));
         }
         for entry in &self.extra_hosts {
-            if !is_hostname(&entry.hostname) || entry.ip_address.parse::<IpAddr>().is_err() {
+            let is_gateway =
+                self.extensions.is_some() && entry.ip_address == super::extensions::HOST_GATEWAY;
+            if !is_hostname(&entry.hostname)
+                || (!is_gateway && entry.ip_address.parse::<IpAddr>().is_err())
+            {
                 return invalid("Each of 'extraHosts' needs a 'hostname' and an 'ipAddress'.");
             }
         }
@@ -263,6 +271,11 @@ impl AdvancedParameters {
         }
         if let Some(linux) = &self.linux_parameters {
             linux.check().or_else(|what| invalid(&what))?;
+            if self.extensions.is_none() && linux.tmpfs.iter().any(|tmpfs| tmpfs.size_mib == 0) {
+                return invalid(
+                    "'linuxParameters.tmpfs' needs an absolute 'containerPath' and a 'size' in MiB.",
+                );
+            }
         }
         Ok(())
     }
@@ -293,7 +306,7 @@ fn check_system_control(name: &str, task: &NewTaskDefinition) -> Result<(), Stri
     ))
 }
 
-fn is_hostname(text: &str) -> bool {
+pub(super) fn is_hostname(text: &str) -> bool {
     let allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     (1..=LONGEST_HOSTNAME).contains(&text.len()) && text.chars().all(allowed)
 }

@@ -148,7 +148,7 @@ impl LinuxParameters {
             }
         }
         for tmpfs in &self.tmpfs {
-            if !tmpfs.container_path.starts_with('/') || tmpfs.size_mib == 0 {
+            if !tmpfs.container_path.starts_with('/') {
                 return Err(
                     "'linuxParameters.tmpfs' needs an absolute 'containerPath' and a 'size' in MiB."
                         .to_owned(),

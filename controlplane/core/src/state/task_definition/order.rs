@@ -50,7 +50,7 @@ impl NewTaskDefinition {
                         "'dependsOn' waits for {word} of '{name}', which is essential: the task would end with it."
                     ));
                 }
-                ContainerCondition::Healthy if other.health_check.is_none() => {
+                ContainerCondition::Healthy if !other.reports_health() => {
                     return invalid(format!(
                         "'dependsOn' waits for {word} of '{name}', which has no 'healthCheck'."
                     ));

@@ -19,6 +19,7 @@ const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 
 /// The agent enforces `ephemeralStorage`.
 const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
+const EXTENSIONS: &str = "roadstead.capability.extensions";
 
 /// An attribute that an instance must have: with this value, or with any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,6 +98,8 @@ impl TaskDefinition {
                 let asks_port = asks_port.is_some_and(|kind| !kind.starts_with("CMD"));
                 asks_port || !one.advanced.is_empty()
             });
+        let extended =
+            !content.networks().is_empty() || content.container_extensions().next().is_some();
         let platform = content.runtime_platform.unwrap_or_default();
         let architecture = platform.cpu_architecture.map(Requirement::from);
         let system = platform.operating_system_family.map(|one| Requirement {
@@ -115,6 +118,7 @@ impl TaskDefinition {
                     .map(|_| capability(EPHEMERAL_STORAGE)),
             )
             .chain(drivers.map(|driver| capability(driver.capability())))
+            .chain(extended.then(|| capability(EXTENSIONS)))
             .chain(architecture)
             .chain(system)
             .collect();

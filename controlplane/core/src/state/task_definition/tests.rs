@@ -51,6 +51,7 @@ fn shop() -> NewTaskDefinition {
         pid_mode: None,
         ephemeral_storage_gib: None,
         empty_fields: None,
+        extensions: None,
         ipc_mode: None,
         placement_constraints: Vec::new(),
         for_daemons: false,

@@ -43,6 +43,7 @@ impl NewTaskDefinition {
         }
         self.check_uniqueness()?;
         self.check_firelens()?;
+        self.check_extensions()?;
         if self
             .ephemeral_storage_gib
             .is_some_and(|gib| !(1..=MAX_STORAGE_GIB).contains(&gib))
@@ -114,7 +115,7 @@ impl NewTaskDefinition {
             return invalid("'environment' has a name that is empty or contains '='.");
         }
         if let Some(check) = &container.health_check {
-            check_health_check(name, check)?;
+            check_health_check(container, check)?;
         }
         if let Some(log) = &container.log_configuration {
             log.check(name)?;
@@ -240,7 +241,11 @@ fn reserved_memory(container: &ContainerDefinition) -> u32 {
         .unwrap_or(0)
 }
 
-fn check_health_check(name: &str, check: &ContainerHealthCheck) -> Result<(), Rejection> {
+fn check_health_check(
+    container: &ContainerDefinition,
+    check: &ContainerHealthCheck,
+) -> Result<(), Rejection> {
+    let name = &container.name;
     let invalid = |what: &str| {
         refuse(format!(
             "Invalid setting for container '{name}'. healthCheck.{what}"
@@ -260,6 +265,11 @@ fn check_health_check(name: &str, check: &ContainerHealthCheck) -> Result<(), Re
         return invalid(
             "command must be [\"CMD\", WORD, ...], [\"CMD-SHELL\", LINE], [\"HTTP\", \":PORT/PATH\"], [\"TCP\", \":PORT\"] or [\"GRPC\", \":PORT\"].",
         );
+    }
+    if container.advanced.extensions.is_some()
+        && check.interval.min(check.timeout).min(check.retries) > 0
+    {
+        return Ok(());
     }
     if !(5..=300).contains(&check.interval) {
         return invalid("interval must be 5 to 300 seconds.");

@@ -107,7 +107,7 @@ impl NewTaskDefinition {
         self.writable_host_paths().find(|path| may_hold_data(path))
     }
 
-    fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
         let containers = self.containers.iter();
         let points = containers.flat_map(|one| &one.advanced.mount_points);
         let writable = points.filter(|point| point.read_only != Some(true));
@@ -221,6 +221,6 @@ impl DockerVolume {
     }
 }
 
-fn is_path(path: &str) -> bool {
+pub(super) fn is_path(path: &str) -> bool {
     path.starts_with('/') && !path.contains('\0') && path.split('/').all(|part| part != "..")
 }

@@ -71,8 +71,71 @@ impl World {
             at: self.now,
         });
         self.keep_settings_and_a_borrower();
+        self.keep_a_sleeping_service();
         self.keep_a_registered_target();
         self.keep_a_waiting_and_a_relocated_task();
+    }
+
+    fn keep_a_sleeping_service(&mut self) {
+        let mut spec = self.service(0).spec.clone();
+        let mut definition = self.state.task_definitions[&spec.task_definition]
+            .content
+            .clone();
+        definition.family = roadstead_core::id::Family::new("extended");
+        definition.network_mode = roadstead_core::state::task_definition::NetworkMode::Awsvpc;
+        let task = serde_json::json!({
+            "maxRuntimeSeconds": 60, "idleTimeoutSeconds": 30, "exitPolicy": {"maxRestarts": 1},
+            "networks": [{"name": "back", "access": "internal", "aliases": ["web"], "virtualAddress": "198.18.0.1"}],
+        });
+        let container = serde_json::json!({
+            "cpuLimit": 512, "imageHealthCheck": {"retries": 20}, "hostPorts": [{"containerPort": 53, "udp": true}],
+            "archives": [{"containerPath": "/etc/app"}],
+        });
+        definition.extensions = serde_json::from_value(task).expect("they are valid");
+        definition.containers[0].advanced.extensions =
+            serde_json::from_value(container).expect("they are valid");
+        (spec.task_definition.family, spec.task_definition.revision) =
+            (definition.family.clone(), std::num::NonZeroU32::MIN);
+        (spec.desired_count, spec.rollout) = (1, Default::default());
+        let service = roadstead_core::id::ServiceId {
+            cluster: super::cluster(),
+            service: roadstead_core::id::ServiceName::new("sleeper"),
+        };
+        let (deployment, at) = (roadstead_core::id::DeploymentId(u64::MAX), self.now);
+        let target_group = roadstead_core::id::TargetGroupName::new("sleeper");
+        let group = self.state.target_groups[&spec.load_balancers[0].target_group]
+            .spec
+            .clone();
+        (
+            spec.load_balancers[0].target_group,
+            spec.load_balancers[0].advanced,
+        ) = (target_group.clone(), None);
+        for command in [
+            Command::RegisterTaskDefinition { definition, at },
+            Command::CreateTargetGroup {
+                name: target_group,
+                spec: group,
+            },
+            Command::CreateService {
+                id: service.clone(),
+                spec,
+                deployment,
+                at,
+            },
+            Command::CompleteDeployment {
+                service: service.clone(),
+                deployment,
+                counts: Default::default(),
+                at,
+            },
+            Command::SetSleeping {
+                service,
+                sleeping: true,
+                at,
+            },
+        ] {
+            self.must(&command);
+        }
     }
 
     fn keep_a_waiting_and_a_relocated_task(&mut self) {

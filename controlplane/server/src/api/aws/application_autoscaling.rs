@@ -181,10 +181,10 @@ async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Resu
     else {
         return Ok(());
     };
-    match api.node.write(command).await? {
+    match api.command(command).await {
         // Somebody has set the count since the bounds were stored, and the later word stands.
-        Err(rejection) if rejection.exception == Exception::Stale => Ok(()),
-        written => Ok(written?),
+        Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => Ok(()),
+        written => written,
     }
 }
 
@@ -199,7 +199,7 @@ fn check_service(state: &ClusterState, resource: &str) -> Result<(), Refusal> {
         .get(&id)
         .filter(|one| one.status == ServiceStatus::Active)
     {
-        Some(service) if service.is_scalable() => Ok(()),
+        Some(service) if !service.spec.settings.is_daemon() => Ok(()),
         Some(_) => Err(invalid(format!(
             "{resource} cannot scale: a DAEMON service has one task on each of its hosts"
         ))),

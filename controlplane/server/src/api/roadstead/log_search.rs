@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use roadstead_core::document::project::{self, Project, ResourceKind};
 use roadstead_core::id::{ClusterName, TaskId};
 use roadstead_core::{ClusterState, Exception, Rejection, arn};
 use roadstead_logs::insights::Query;
@@ -27,7 +28,6 @@ use crate::convert::{name, within};
 use crate::error::Refusal;
 
 /// `ctl apply` sets it on services.
-const PROJECT_TAG: &str = "roadstead:project";
 const MAX_NAMES: usize = 100;
 const MAX_CONTEXT: u32 = 50;
 const MAX_INTERVALS: u32 = 1000;
@@ -40,7 +40,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 type Responses = mpsc::Sender<Result<SearchLogsResponse, Status>>;
 
-/// Returns the given names, and those of a project's services.
+/// Returns the given names, and those of a project's services and jobs.
 pub(super) fn names(
     state: &ClusterState,
     cluster: &ClusterName,
@@ -50,11 +50,21 @@ pub(super) fn names(
     within(given.len(), MAX_NAMES, "names")?;
     let mut names = Vec::from_iter(given.iter().map(|name| arn::short_name(name).to_owned()));
     if let Some(project) = project {
-        let tag = (PROJECT_TAG.to_owned(), project.to_owned());
+        let tag = (project::TAG.to_owned(), project.to_owned());
         let services = state.services.values().filter(|service| {
             service.id.cluster == *cluster && service.spec.settings.tags.contains(&tag)
         });
         names.extend(services.map(|service| service.id.service.to_string()));
+        let record: Option<Project> =
+            roadstead_core::document::find(state, &project::key(cluster, project))?;
+        for family in record
+            .iter()
+            .flat_map(|record| record.names(ResourceKind::TaskDefinition))
+        {
+            if !names.iter().any(|name| name == family) {
+                names.push(family.to_owned());
+            }
+        }
         if names.len() == given.len() {
             return Err(Rejection::invalid(format!(
                 "No service in cluster {cluster} belongs to the project {project:.100}."

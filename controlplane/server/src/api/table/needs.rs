@@ -294,6 +294,11 @@ fn uses_host(content: &NewTaskDefinition) -> bool {
     let is_strong = |container: &ContainerDefinition| {
         let linux = container.advanced.linux_parameters.as_ref();
         container.advanced.privileged == Some(true)
+            || container
+                .advanced
+                .extensions
+                .as_ref()
+                .is_some_and(|extensions| extensions.seccomp_unconfined == Some(true))
             || linux.is_some_and(|linux| !linux.add.is_empty() || !linux.devices.is_empty())
     };
     content.pid_mode == Some(PidMode::Host)

@@ -1,6 +1,7 @@
 //! The URLs at which load balancers serve a service.
 
 use roadstead_core::ClusterState;
+use roadstead_core::document::project;
 use roadstead_core::state::load_balancer::{Action, Condition};
 use roadstead_core::state::service::{Service, ServiceLoadBalancer};
 
@@ -21,8 +22,21 @@ pub(crate) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
         let rules = listener.rules.iter();
         let rules = rules.map(|(_, rule)| (&rule.action, rule.conditions.as_slice()));
         let routes = [(&listener.default, &[][..])].into_iter().chain(rules);
-        for (_, conditions) in routes.filter(|(action, _)| forwards_to_service(action)) {
-            let scheme = listener.protocol.name().to_lowercase();
+        for (action, conditions) in routes.filter(|(action, _)| forwards_to_service(action)) {
+            let is_web_port = |balancer: &ServiceLoadBalancer| {
+                project::WEB_PORTS.contains(&balancer.container_port)
+                    && action
+                        .forwards()
+                        .iter()
+                        .any(|to| to.target_group == balancer.target_group)
+            };
+            let scheme = match listener.protocol.name() {
+                // A Compose file rarely says that a port serves HTTP.
+                "TCP" if project::owner(service).is_some() && balancers.iter().any(is_web_port) => {
+                    "http".to_owned()
+                }
+                name => name.to_lowercase(),
+            };
             let address = state.listener_host(listener);
             let url = url(&scheme, address, listener.port, conditions);
             urls.extend(url.filter(|url| !urls.contains(url)));

@@ -90,6 +90,7 @@ pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejecti
         }
     };
     Ok(AdvancedParameters {
+        extensions: None,
         mount_points: each(members.mount_points, |one| MountPoint {
             source_volume: one.source_volume.unwrap_or_default(),
             container_path: one.container_path.unwrap_or_default(),

@@ -61,8 +61,9 @@ pub(super) fn from_proto(
         disable_networking,
         resource_requirements,
         firelens_configuration,
+        roadstead,
     } = container;
-    let advanced = advanced::from_proto(Members {
+    let mut advanced = advanced::from_proto(Members {
         mount_points,
         volumes_from,
         system_controls,
@@ -88,6 +89,13 @@ pub(super) fn from_proto(
         resource_requirements,
         firelens_configuration,
     })?;
+    if roadstead
+        .as_ref()
+        .is_some_and(|extensions| !extensions.network_names.is_empty())
+    {
+        return Err(Rejection::client("roadstead.networkNames cannot be set."));
+    }
+    advanced.extensions = crate::convert::mirror::to_stored(&roadstead, "roadstead")?;
     let mappings: Result<Vec<_>, Rejection> = port_mappings
         .into_iter()
         .map(|mapping| port_mapping_from_proto(mapping, network_mode))
@@ -288,6 +296,7 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         firelens_configuration,
     } = advanced::to_proto(&container.advanced);
     ecs::ContainerDefinition {
+        roadstead: crate::convert::mirror::to_proto(&container.advanced.extensions),
         name: Some(container.name.clone()),
         image: Some(container.image.clone()),
         cpu: Some(count(container.cpu_units)),

@@ -54,7 +54,20 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
     let definition = state.task_definitions.get(&task.task_definition);
     let Some(definition) = definition.filter(|one| one.content.network_mode == NetworkMode::Bridge)
     else {
-        return Vec::new();
+        let published = BTreeSet::from_iter(
+            definition
+                .iter()
+                .flat_map(|definition| definition.content.host_ports())
+                .map(|port| (port.protocol(), port.container_port)),
+        );
+        let bindings = task
+            .containers
+            .iter()
+            .flat_map(|container| &container.port_bindings);
+        return bindings
+            .filter(|binding| published.contains(&(binding.protocol, binding.container_port)))
+            .map(|binding| (binding.protocol, binding.host_port))
+            .collect();
     };
     let mappings = definition
         .content

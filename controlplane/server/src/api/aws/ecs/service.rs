@@ -62,7 +62,7 @@ pub(super) async fn create(
     };
     let state = api.write(command).await?;
     Ok(CreateServiceResponse {
-        service: found(&state, &id),
+        service: found(api, &state, &id),
     })
 }
 
@@ -114,7 +114,7 @@ pub(in crate::api) async fn update(
     };
     let state = api.write(command).await?;
     Ok(UpdateServiceResponse {
-        service: found(&state, &id),
+        service: found(api, &state, &id),
     })
 }
 
@@ -174,7 +174,7 @@ pub(super) async fn delete(
         })
         .await?;
     Ok(DeleteServiceResponse {
-        service: found(&state, &id),
+        service: found(api, &state, &id),
     })
 }
 
@@ -191,7 +191,7 @@ pub(super) async fn describe(
     let mut response = DescribeServicesResponse::default();
     for service in &request.services {
         let id = reference(request.cluster.as_deref(), Some(service))?;
-        match found(&state, &id) {
+        match found(api, &state, &id) {
             Some(service) if !response.services.contains(&service) => {
                 response.services.push(service);
             }
@@ -285,9 +285,10 @@ pub(in crate::api) fn reference(
     })
 }
 
-fn found(state: &ClusterState, id: &ServiceId) -> Option<ecs::Service> {
-    state
-        .services
-        .get(id)
-        .map(|service| convert::to_proto(state, service))
+fn found(api: &Api, state: &ClusterState, id: &ServiceId) -> Option<ecs::Service> {
+    let mut service = convert::to_proto(state, state.services.get(id)?);
+    service
+        .dormant_tasks
+        .take_if(|_| api.context.dialect.is_aws());
+    Some(service)
 }

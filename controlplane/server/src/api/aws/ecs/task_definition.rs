@@ -29,7 +29,17 @@ pub(super) async fn register(
     api: &Api,
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Refusal> {
-    let mut definition = checked(request)?;
+    let mut definition = parsed(request)?;
+    // AWS clients and version 0.2.0 of `ctl` register a copy of what they can see. That must not remove a task from its networks.
+    if let Ok(newest) = api
+        .read()
+        .await?
+        .usable_task_definition(&definition.family, None)
+        && (api.context.dialect.is_aws() || is_from_compose(&definition))
+    {
+        definition.inherit_extensions(&newest.content);
+    }
+    definition.check()?;
     // An older server would drop them.
     definition.empty_fields = api
         .context
@@ -43,7 +53,33 @@ pub(super) async fn register(
             at: clock::now(),
         })
         .await?;
-    Ok(registered(&state, &content))
+    let mut response = registered(&state, &content);
+    response.task_definition = response
+        .task_definition
+        .map(|definition| in_dialect(api, definition));
+    Ok(response)
+}
+
+fn is_from_compose(definition: &NewTaskDefinition) -> bool {
+    definition.containers.iter().any(|container| {
+        container
+            .docker_labels
+            .contains_key("com.docker.compose.project")
+    })
+}
+
+/// Removes Roadstead's extensions from a response to an AWS client.
+fn in_dialect(
+    api: &Api,
+    mut definition: roadstead_proto::ecs::TaskDefinition,
+) -> roadstead_proto::ecs::TaskDefinition {
+    if api.context.dialect.is_aws() {
+        definition.roadstead = None;
+        for container in &mut definition.container_definitions {
+            container.roadstead = None;
+        }
+    }
+    definition
 }
 
 /// Answers as `register` would, on a copy of the state.
@@ -64,14 +100,18 @@ pub(crate) fn preview(
 pub(in crate::api) fn checked(
     request: RegisterTaskDefinitionRequest,
 ) -> Result<NewTaskDefinition, Rejection> {
+    let definition = parsed(request)?;
+    definition.check()?;
+    Ok(definition)
+}
+
+fn parsed(request: RegisterTaskDefinitionRequest) -> Result<NewTaskDefinition, Rejection> {
     if request.encoded_len() > LARGEST_DEFINITION {
         return Err(Rejection::client(
             "A task definition may have at most 64 KiB.",
         ));
     }
-    let definition = convert::from_request(request)?;
-    definition.check()?;
-    Ok(definition)
+    convert::from_request(request)
 }
 
 /// Describes the newest revision with that content: another client may have registered since.
@@ -106,7 +146,7 @@ pub(super) async fn describe(
         ))
     })?;
     Ok(DescribeTaskDefinitionResponse {
-        task_definition: Some(convert::to_proto(&state.arns(), found)),
+        task_definition: Some(in_dialect(api, convert::to_proto(&state.arns(), found))),
         tags: if request.include.is_empty() {
             Vec::new()
         } else {
@@ -133,7 +173,7 @@ pub(super) async fn deregister(
         .get(&id)
         .map(|one| convert::to_proto(&state.arns(), one));
     Ok(DeregisterTaskDefinitionResponse {
-        task_definition: described,
+        task_definition: described.map(|definition| in_dialect(api, definition)),
     })
 }
 

@@ -57,7 +57,9 @@ pub(super) async fn create(
     commands.extend(tags(Tagged::Listener(id.clone()), request.tags));
     let state = api.write_whole(commands).await?;
     let leader = (&*api.node, &api.services.reigns);
-    if let Some(why) = report::refusal(leader, port, state.routing_version, &before).await {
+    if !api.is_dry_run()
+        && let Some(why) = report::refusal(leader, port, state.routing_version, &before).await
+    {
         let force = false;
         api.write(Command::DeleteListener { id, force }).await?;
         return Err(cannot_open(port, &why).into());
@@ -186,7 +188,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         })
     };
     let earlier = api.read().await?.listener(&id)?.port;
-    let moves = port.filter(|port| *port != earlier);
+    let moves = port.filter(|port| *port != earlier && !api.is_dry_run());
     let before = match moves {
         Some(_) => report::newest(&api.node, &api.services.reigns).await,
         None => Vec::new(),

@@ -1,0 +1,213 @@
+//! The record of a project: what `ctl up` created, and what its next run must remember.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Document;
+use crate::id::{ClusterName, ContainerInstanceId};
+use crate::state::document::DocumentKind;
+use crate::state::service::{Service, ServiceStatus};
+use crate::{ClusterState, Command, Timestamp};
+
+/// The tag that marks a project's services.
+pub const TAG: &str = "roadstead:project";
+/// Container ports that usually serve HTTP. They decide only which port `--host` picks, and how a URL is printed.
+pub const WEB_PORTS: [u16; 6] = [80, 3000, 4000, 5000, 8000, 8080];
+const REVISIONS_WITH_UPLOADS: usize = 10;
+
+/// Stored as `CLUSTER:NAME`. The field names equal those of the API's JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Project {
+    pub name: String,
+    pub preview_of: Option<String>,
+    pub expires_at_ms: Option<i64>,
+    pub site: Option<Site>,
+    /// Services are found by their tag, and uploaded files by their prefix.
+    pub resources: BTreeSet<Resource>,
+    pub completed_jobs: BTreeMap<String, String>,
+    pub hosts: BTreeMap<String, String>,
+    pub salt: Option<String>,
+    pub host_folder: Option<String>,
+}
+
+impl Document for Project {
+    const KIND: DocumentKind = DocumentKind::Project;
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Site {
+    pub host: Option<String>,
+    pub service: Option<String>,
+    pub container_port: Option<u16>,
+    pub http_port: Option<u16>,
+    pub https_port: Option<u16>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Resource {
+    pub kind: ResourceKind,
+    pub name: String,
+}
+
+/// In the order of deletion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ResourceKind {
+    Schedule,
+    #[serde(rename = "scaling alarm")]
+    ScalingAlarm,
+    #[serde(rename = "scalable target")]
+    ScalableTarget,
+    Service,
+    Task,
+    /// `LOAD-BALANCER:PORT:PRIORITY`
+    Rule,
+    /// `LOAD-BALANCER:PORT`
+    Listener,
+    #[serde(rename = "load balancer")]
+    LoadBalancer,
+    #[serde(rename = "target group")]
+    TargetGroup,
+    /// By its domain.
+    Certificate,
+    /// A whole family.
+    #[serde(rename = "task definition")]
+    TaskDefinition,
+    Repository,
+    /// A secret with uploaded files.
+    Files,
+    Secret,
+    Volume,
+}
+
+#[must_use]
+pub fn key(cluster: &ClusterName, project: &str) -> String {
+    format!("{cluster}:{project}")
+}
+
+/// The prefix of the secrets that hold a project's uploaded files.
+#[must_use]
+pub fn files_prefix(project: &str) -> String {
+    format!("{}/files/", slug(project))
+}
+
+/// Returns the slug of the project that uploaded this secret, if it is an upload.
+#[must_use]
+pub fn uploader(secret: &str) -> Option<&str> {
+    let (slug, hash) = secret.split_once("/files/")?;
+    (hash.len() == 24 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(slug)
+}
+
+/// Deletes the uploads that are a day old, and that neither a recent revision nor a service or its rollback needs.
+#[must_use]
+pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
+    let slugs = BTreeSet::from_iter(
+        state
+            .documents_of(DocumentKind::Project)
+            .filter_map(|(key, _)| Some(slug(key.split_once(':')?.1))),
+    );
+    if slugs.is_empty() {
+        return Vec::new();
+    }
+    let recent = state
+        .families
+        .keys()
+        .flat_map(|family| state.revisions(family).rev().take(REVISIONS_WITH_UPLOADS));
+    let deployed = state.services.values().flat_map(|service| {
+        service
+            .deployments
+            .iter()
+            .map(|deployment| &deployment.task_definition)
+            .chain(&service.completed)
+    });
+    let containers = recent
+        .chain(deployed.filter_map(|id| state.task_definitions.get(id)))
+        .flat_map(|definition| &definition.content.containers);
+    let used = BTreeSet::from_iter(
+        containers
+            .flat_map(|container| &container.advanced.secrets)
+            .map(|secret| secret.value_from.as_str()),
+    );
+    let old = state
+        .secrets
+        .values()
+        .filter(|secret| now.since(secret.created_at) > Duration::from_hours(24))
+        .map(|secret| &secret.name);
+    old.filter(|name| {
+        uploader(name.as_str()).is_some_and(|slug| slugs.contains(slug))
+            && !used.contains(name.as_str())
+    })
+    .map(|name| Command::DeleteSecret {
+        name: name.clone(),
+        due: None,
+    })
+    .collect()
+}
+
+/// Returns a project whose bind mounts or volumes are on this host.
+pub(crate) fn with_data_on(state: &ClusterState, host: &ContainerInstanceId) -> Option<String> {
+    let mut mentioning = state
+        .documents_of(DocumentKind::Project)
+        .filter(|(_, text)| text.contains(host.as_str()));
+    mentioning
+        .find_map(|(_, text)| {
+            serde_json::from_str(text)
+                .ok()
+                .filter(|project: &Project| project.hosts.values().any(|id| id == host.as_str()))
+        })
+        .map(|project| project.name)
+}
+
+/// The prefix of the secrets that a project uses as variables.
+#[must_use]
+pub fn variables_prefix(project: &str) -> String {
+    format!("{}/env/", slug(project))
+}
+
+/// Converts a name to the characters that every kind of resource allows.
+#[must_use]
+pub fn slug(name: &str) -> String {
+    name.to_ascii_lowercase()
+        .replace(|character: char| !character.is_ascii_alphanumeric(), "-")
+        .trim_matches('-')
+        .to_owned()
+}
+
+/// Returns the project in a service's tag.
+#[must_use]
+pub fn owner(service: &Service) -> Option<&str> {
+    service
+        .spec
+        .settings
+        .tags
+        .iter()
+        .find(|(key, _)| key == TAG)
+        .map(|(_, project)| project.as_str())
+}
+
+/// Returns a project's services, including those that are being deleted.
+pub fn services<'a>(
+    state: &'a ClusterState,
+    cluster: &'a ClusterName,
+    project: &'a str,
+) -> impl Iterator<Item = &'a Service> {
+    let services = state.services.values().map(AsRef::as_ref);
+    services.filter(move |service: &&Service| {
+        service.id.cluster == *cluster
+            && service.status != ServiceStatus::Inactive
+            && owner(service) == Some(project)
+    })
+}
+
+impl Project {
+    pub fn names(&self, kind: ResourceKind) -> impl Iterator<Item = &str> {
+        self.resources
+            .iter()
+            .filter(move |resource| resource.kind == kind)
+            .map(|resource| resource.name.as_str())
+    }
+}

@@ -1,0 +1,49 @@
+//! Stops tasks that have run longer than their task definition allows.
+
+use std::collections::BTreeMap;
+
+use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::{ClusterState, Command, Timestamp};
+
+/// The start of such a task's stopped reason.
+pub const EXCEEDED: &str = "Task exceeded its maximum run time";
+
+#[must_use]
+pub fn stop_overdue(state: &ClusterState, now: Timestamp) -> Vec<Command> {
+    let definitions = state.task_definitions.iter();
+    let limits = BTreeMap::from_iter(definitions.filter_map(|(id, definition)| {
+        Some((
+            id,
+            definition
+                .content
+                .extensions
+                .as_ref()?
+                .max_runtime_seconds?,
+        ))
+    }));
+    if limits.is_empty() {
+        return Vec::new();
+    }
+    let stop = |task: &Task| {
+        let seconds = *limits.get(&task.task_definition)?;
+        let is_overdue = task.desired_status == DesiredStatus::Running
+            && now.since(task.running_since?).as_secs() >= seconds.into();
+        is_overdue.then(|| Command::StopTasks {
+            tasks: vec![task.id.clone()],
+            // A service recycles its task. For a standalone task, it is a failure.
+            code: if task.service.is_some() {
+                StopCode::UserInitiated
+            } else {
+                StopCode::EssentialContainerExited
+            },
+            reason: format!("{EXCEEDED} of {seconds} s"),
+            at: now,
+        })
+    };
+    state
+        .container_instances
+        .keys()
+        .flat_map(|host| state.live_tasks_on(host))
+        .filter_map(|task| stop(task))
+        .collect()
+}

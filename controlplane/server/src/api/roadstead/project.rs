@@ -1,0 +1,231 @@
+//! Projects, for `ctl up`, `ctl ps` and `ctl down`.
+
+mod call;
+mod dry_run;
+mod inventory;
+mod protocol;
+pub(crate) mod removal;
+mod status;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::document::project::{self, Project, Resource, ResourceKind};
+use roadstead_core::id::{ClusterName, VolumeId};
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::console as wire;
+use serde_json::json;
+
+use crate::api::Api;
+use crate::api::table::operations;
+use crate::convert::{given, mirror, name};
+use crate::error::Refusal;
+use crate::store::document;
+
+operations! {
+    [grpc(console::projects_rpc)] {
+        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
+        GetProject: get, read(InCluster(Viewer)).on(&[on::clusters]);
+        ListProjects: list, read(InCluster(Viewer)).on(&[on::clusters]);
+        DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
+        CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
+        SwitchProtocol: protocol::switch, write(Global(Operator));
+    }
+}
+
+const MAX_NAME_BYTES: usize = 256;
+
+async fn put(
+    api: &Api,
+    request: wire::PutProjectRequest,
+) -> Result<wire::PutProjectResponse, Refusal> {
+    let cluster = name::cluster(request.cluster.as_deref());
+    let update: Project = mirror::to_stored(&request.project, "project")?;
+    let released: BTreeSet<Resource> = mirror::to_stored(&request.released, "released")?;
+    if !(1..=MAX_NAME_BYTES).contains(&update.name.len()) {
+        return Err(Rejection::invalid("A project's name must have 1 to 256 bytes.").into());
+    }
+    document::change(
+        api,
+        &project::key(&cluster, &update.name),
+        |state, stored: Option<Project>| {
+            state.active_cluster(&cluster)?;
+            check_preview(state, &cluster, stored.as_ref(), &update)?;
+            check_name_is_free(state, &cluster, &update.name)?;
+            // An admin may run `ctl down` later, so the caller cannot add what it could not delete itself.
+            let inventory = inventory::Inventory {
+                state,
+                cluster: &cluster,
+                project: &update,
+            };
+            let mut project = update.clone();
+            project.resources.retain(|resource| {
+                inventory
+                    .deletions(resource)
+                    .iter()
+                    .all(|call| call.authorize(api).is_ok())
+            });
+            // The data is there, so the folder never changes.
+            project.host_folder = stored
+                .as_ref()
+                .and_then(|stored| stored.host_folder.clone())
+                .or(project.host_folder);
+            project
+                .resources
+                .extend(stored.into_iter().flat_map(|stored| stored.resources));
+            project
+                .resources
+                .retain(|resource| !released.contains(resource));
+            if project.expires_at_ms.is_some() {
+                removal::authorize_expiry(api, &cluster, &project)?;
+            }
+            Ok(Some(project))
+        },
+    )
+    .await?;
+    Ok(wire::PutProjectResponse {})
+}
+
+/// Task definitions, secrets and repositories belong to no cluster, so two projects with one name would share them.
+fn check_name_is_free(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    name: &str,
+) -> Result<(), Rejection> {
+    let (own, slug) = (project::key(cluster, name), project::slug(name));
+    let is_namesake = |key: &&str| {
+        *key != own
+            && key
+                .split_once(':')
+                .is_some_and(|(_, other)| project::slug(other) == slug)
+    };
+    match state
+        .documents_of(DocumentKind::Project)
+        .map(|(key, _)| key)
+        .find(is_namesake)
+    {
+        Some(other) => Err(Rejection::invalid(format!(
+            "The project {other} already uses this name. Choose another with --project."
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A preview's volumes are deleted without an admin, so a preview must not take over anything that exists.
+fn check_preview(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    stored: Option<&Project>,
+    update: &Project,
+) -> Result<(), Rejection> {
+    let name = &update.name;
+    let exists = stored.is_some() || project::services(state, cluster, name).next().is_some();
+    if exists && stored.and_then(|stored| stored.preview_of.as_ref()) != update.preview_of.as_ref()
+    {
+        return Err(Rejection::invalid(format!(
+            "A project and a preview cannot both be named {name}. Choose another name."
+        )));
+    }
+    if update.preview_of.is_none() {
+        return update.expires_at_ms.map_or(Ok(()), |_| {
+            Err(Rejection::invalid("Only a preview can expire."))
+        });
+    }
+    let is_new = |resource: &&Resource| {
+        resource.kind == ResourceKind::Volume
+            && stored.is_none_or(|stored| !stored.resources.contains(resource))
+    };
+    for Resource { name: volume, .. } in update.resources.iter().filter(is_new) {
+        if !volume.starts_with(&format!("{name}_"))
+            || state.volumes.contains_key(&VolumeId {
+                cluster: cluster.clone(),
+                name: volume.clone(),
+            })
+        {
+            return Err(Rejection::invalid(format!(
+                "Volume {volume} does not belong to the preview {name}. Choose another name."
+            )));
+        }
+    }
+    Ok(())
+}
+
+async fn get(
+    api: &Api,
+    request: wire::GetProjectRequest,
+) -> Result<wire::GetProjectResponse, Refusal> {
+    let (cluster, name) = (
+        name::cluster(request.cluster.as_deref()),
+        given(request.name.as_deref(), "name")?,
+    );
+    let state = api.read().await?;
+    let mut stored: Option<Project> = document::find(&state, &project::key(&cluster, name))?;
+    if let Some(project) = &mut stored
+        && api
+            .require(
+                "roadstead:PutProject",
+                &json!({"cluster": cluster.as_str()}),
+            )
+            .is_err()
+    {
+        project.salt = None;
+    }
+    let prefixes = [project::variables_prefix(name), project::files_prefix(name)];
+    let secrets = state.secrets.keys().filter(|secret| {
+        prefixes
+            .iter()
+            .any(|prefix| secret.as_str().starts_with(prefix))
+    });
+    Ok(wire::GetProjectResponse {
+        secrets: secrets.map(ToString::to_string).collect(),
+        workloads: status::workloads(&state, &cluster, name, stored.as_ref()),
+        project: mirror::to_proto(&stored),
+    })
+}
+
+async fn list(
+    api: &Api,
+    request: wire::ListProjectsRequest,
+) -> Result<wire::ListProjectsResponse, Refusal> {
+    let cluster = name::cluster(request.cluster.as_deref());
+    let state = api.read().await?;
+    state.active_cluster(&cluster)?;
+    // Version 0.2.0 only tagged the services.
+    let services = state
+        .services
+        .values()
+        .filter(|service| service.id.cluster == cluster && service.status == ServiceStatus::Active);
+    let tagged = services
+        .filter_map(|service| project::owner(service))
+        .map(|name| Project {
+            name: name.to_owned(),
+            ..Project::default()
+        });
+    let recorded = state
+        .documents_in(DocumentKind::Project, cluster.as_str())
+        .filter_map(|(_, text)| serde_json::from_str(text).ok());
+    let summaries = tagged.chain(recorded).map(
+        |Project {
+             name,
+             preview_of,
+             expires_at_ms,
+             site,
+             ..
+         }| {
+            (
+                name.clone(),
+                mirror::to_proto(&Project {
+                    name,
+                    preview_of,
+                    expires_at_ms,
+                    site,
+                    ..Project::default()
+                }),
+            )
+        },
+    );
+    Ok(wire::ListProjectsResponse {
+        projects: BTreeMap::from_iter(summaries).into_values().collect(),
+    })
+}

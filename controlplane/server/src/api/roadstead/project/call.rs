@@ -1,0 +1,75 @@
+//! Calls one operation of the API on behalf of the current caller.
+
+use roadstead_core::id::VolumeId;
+use roadstead_core::state::schedule::ScheduleId;
+use roadstead_core::{Command, Rejection};
+use roadstead_wire::json;
+use serde_json::Value;
+
+use crate::api::roadstead::schedule;
+use crate::api::{Api, table};
+use crate::clock;
+use crate::convert::{mirror, name};
+use crate::error::{Refusal, fault};
+
+#[derive(Debug)]
+pub(super) struct Call {
+    pub(super) action: &'static str,
+    pub(super) input: Value,
+}
+
+impl Call {
+    pub(super) fn authorize(&self, api: &Api) -> Result<(), Refusal> {
+        match self.action {
+            "roadstead:PutSchedule" => api.require("ecs:RunTask", &self.input["runTask"]),
+            action => api.require(action, &self.input),
+        }
+    }
+
+    /// Runs the handler without checking permissions.
+    pub(super) async fn run(&self, api: &Api) -> Result<(), Refusal> {
+        let cluster = name::cluster(self.input["cluster"].as_str());
+        let name = self.input["name"].as_str().unwrap_or_default().to_owned();
+        match self.action {
+            "roadstead:PutSchedule" => {
+                Box::pin(schedule::put(api, mirror::to_stored(&self.input, "input")?))
+                    .await
+                    .map(drop)
+            }
+            "roadstead:SwitchProtocol" => Box::pin(super::protocol::switch(
+                api,
+                mirror::to_stored(&self.input, "input")?,
+            ))
+            .await
+            .map(drop),
+            "roadstead:PutProject" => {
+                Box::pin(super::put(api, mirror::to_stored(&self.input, "input")?))
+                    .await
+                    .map(drop)
+            }
+            "roadstead:DeleteSchedule" => {
+                api.command(Command::DeleteSchedule {
+                    id: ScheduleId { cluster, name },
+                })
+                .await
+            }
+            "roadstead:RemoveVolume" => {
+                api.command(Command::RemoveVolume {
+                    id: VolumeId { cluster, name },
+                    at: clock::now(),
+                })
+                .await
+            }
+            action => {
+                let handler = table::find(action)
+                    .and_then(|operation| operation.json)
+                    .expect("every other action is an AWS operation");
+                let input = json::parse(&self.input.to_string()).map_err(Rejection::invalid)?;
+                (handler.call)(api, &input)
+                    .await
+                    .map(drop)
+                    .map_err(|error| fault(&error.code, error.message))
+            }
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! Finds a project's resources in a snapshot, and the calls that delete them.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::acme::Order;
+use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
+use roadstead_core::document::readable;
+use roadstead_core::id::{ClusterName, Family, LoadBalancerName, TargetGroupName, VolumeId};
+use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::load_balancer::Listener;
+use roadstead_core::state::schedule::ScheduleId;
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task::{DesiredStatus, Task};
+use serde_json::json;
+
+use super::call::Call;
+
+pub(super) struct Inventory<'a> {
+    pub(super) state: &'a ClusterState,
+    pub(super) cluster: &'a ClusterName,
+    pub(super) project: &'a Project,
+}
+
+impl Inventory<'_> {
+    /// Returns the resources that exist, in the order of deletion.
+    pub(super) fn resources(&self) -> BTreeSet<Resource> {
+        let resource = |kind, name: &str| Resource {
+            kind,
+            name: name.to_owned(),
+        };
+        let mut resources = self.project.resources.clone();
+        resources
+            .retain(|resource| ![Kind::Service, Kind::Task, Kind::Files].contains(&resource.kind));
+        for service in project::services(self.state, self.cluster, &self.project.name)
+            .filter(|service| service.status == ServiceStatus::Active)
+        {
+            resources.extend(
+                [Kind::Service, Kind::ScalableTarget]
+                    .map(|kind| resource(kind, service.id.service.as_str())),
+            );
+        }
+        let standalone = self
+            .tasks()
+            .filter(|task| task.service.is_none() && task.desired_status == DesiredStatus::Running);
+        resources.extend(standalone.map(|task| resource(Kind::Task, task.id.as_str())));
+        let slug = project::slug(&self.project.name);
+        resources.extend(
+            self.state
+                .secrets
+                .keys()
+                .filter(|name| project::uploader(name.as_str()) == Some(&slug))
+                .map(|name| resource(Kind::Files, name.as_str())),
+        );
+        resources.retain(|resource| !self.deletions(resource).is_empty());
+        resources
+    }
+
+    /// Returns whether tasks are still stopping. A host that is not connected is not waited for.
+    pub(super) fn is_stopping(&self) -> bool {
+        let is_connected = |task: &Task| {
+            self.state
+                .container_instances
+                .get(&task.container_instance)
+                .is_some_and(|host| host.agent_connected)
+        };
+        project::services(self.state, self.cluster, &self.project.name)
+            .next()
+            .is_some()
+            || self.tasks().any(is_connected)
+    }
+
+    fn tasks(&self) -> impl Iterator<Item = &Task> {
+        let families = BTreeSet::from_iter(self.project.names(Kind::TaskDefinition));
+        let live = self
+            .state
+            .container_instances
+            .keys()
+            .flat_map(|host| self.state.live_tasks_on(host))
+            .map(AsRef::as_ref);
+        live.filter(move |task: &&Task| {
+            task.cluster == *self.cluster
+                && match task
+                    .service_id()
+                    .and_then(|id| self.state.services.get(&id))
+                {
+                    Some(service) => project::owner(service) == Some(&self.project.name),
+                    None => families.contains(task.task_definition.family.as_str()),
+                }
+        })
+    }
+
+    /// Names something else that depends on a resource, where its deletion would not be rejected for that reason.
+    pub(super) fn other_user(&self, Resource { kind, name }: &Resource) -> Option<String> {
+        let state = self.state;
+        let mut services = state
+            .services
+            .values()
+            .filter(|service| service.status == ServiceStatus::Active);
+        match kind {
+            Kind::LoadBalancer => state
+                .listeners_of(&LoadBalancerName::new(name))
+                .next()
+                .map(|listener| format!("listener {name}:{}", listener.port)),
+            Kind::Listener => listener(state, name)?
+                .rules
+                .first()
+                .map(|(_, rule)| format!("rule {name}:{}", rule.priority)),
+            Kind::TaskDefinition => services
+                .find(|service| service.spec.task_definition.family.as_str() == name)
+                .map(|service| format!("service {}", service.id)),
+            Kind::Files | Kind::Secret => {
+                let mut active = state
+                    .task_definitions
+                    .values()
+                    .filter(|definition| definition.active());
+                let user = active.find(|definition| {
+                    definition
+                        .content
+                        .containers
+                        .iter()
+                        .flat_map(|container| &container.advanced.secrets)
+                        .any(|secret| secret.value_from == *name)
+                });
+                user.map(|definition| format!("task definition {}", definition.id))
+            }
+            Kind::Volume => {
+                let mounts = |id| {
+                    state.task_definitions.get(id).is_some_and(|definition| {
+                        definition
+                            .content
+                            .shared_volumes()
+                            .any(|volume| volume == name)
+                    })
+                };
+                services
+                    .find(|service| {
+                        service.id.cluster == *self.cluster && mounts(&service.spec.task_definition)
+                    })
+                    .map(|service| format!("service {}", service.id))
+            }
+            Kind::Schedule
+            | Kind::ScalingAlarm
+            | Kind::ScalableTarget
+            | Kind::Service
+            | Kind::Task
+            | Kind::Rule
+            | Kind::TargetGroup
+            | Kind::Certificate
+            | Kind::Repository => None,
+        }
+    }
+
+    /// Returns the calls that delete a resource, or none if it does not exist.
+    pub(super) fn deletions(&self, Resource { kind, name }: &Resource) -> Vec<Call> {
+        let (state, arns, cluster) = (self.state, self.state.arns(), self.cluster.as_str());
+        let has_document = |kind, name: &str| {
+            state.documents.contains_key(&DocumentId {
+                kind,
+                name: name.to_owned(),
+            })
+        };
+        let call = |input| Call {
+            action: delete_action(*kind),
+            input,
+        };
+        let input = match kind {
+            Kind::Schedule => state
+                .schedules
+                .get(&ScheduleId {
+                    cluster: self.cluster.clone(),
+                    name: name.clone(),
+                })
+                .map(|_| json!({"cluster": cluster, "name": name})),
+            Kind::ScalingAlarm => {
+                has_document(DocumentKind::MetricAlarm, name).then(|| json!({"AlarmNames": [name]}))
+            }
+            Kind::ScalableTarget => {
+                let id = format!("service/{cluster}/{name}");
+                has_document(DocumentKind::ScalableTarget, &id).then(|| json!({"ServiceNamespace": "ecs", "ScalableDimension": "ecs:service:DesiredCount", "ResourceId": id}))
+            }
+            Kind::Service => Some(json!({"cluster": cluster, "service": name, "force": true})),
+            Kind::Task => {
+                Some(json!({"cluster": cluster, "task": name, "reason": "Its project was deleted"}))
+            }
+            Kind::Rule => rule_arn(state, name).map(|arn| json!({"RuleArn": arn})),
+            Kind::Listener => listener(state, name)
+                .map(|listener| json!({"ListenerArn": arns.listener(&listener.id)})),
+            Kind::LoadBalancer => state
+                .load_balancers
+                .get(&LoadBalancerName::new(name))
+                .map(|balancer| json!({"LoadBalancerArn": arns.load_balancer(&balancer.name)})),
+            Kind::TargetGroup => state
+                .target_groups
+                .get(&TargetGroupName::new(name))
+                .map(|group| json!({"TargetGroupArn": arns.target_group(&group.name)})),
+            Kind::Certificate => {
+                ordered_certificate(state, name).map(|arn| json!({"CertificateArn": arn}))
+            }
+            Kind::TaskDefinition => {
+                let family = Family::new(name);
+                return state
+                    .revisions(&family)
+                    .filter(|revision| revision.active())
+                    .map(|revision| call(json!({"taskDefinition": revision.id.to_string()})))
+                    .collect();
+            }
+            Kind::Repository => has_document(DocumentKind::Repository, name)
+                .then(|| json!({"repositoryName": name, "force": true})),
+            Kind::Files | Kind::Secret => state
+                .secrets
+                .get(&roadstead_core::id::SecretName::new(name))
+                .map(|_| json!({"SecretId": name, "ForceDeleteWithoutRecovery": true})),
+            Kind::Volume => state
+                .volumes
+                .get(&VolumeId {
+                    cluster: self.cluster.clone(),
+                    name: name.clone(),
+                })
+                .map(|_| json!({"cluster": cluster, "name": name})),
+        };
+        Vec::from_iter(input.map(call))
+    }
+}
+
+pub(super) fn delete_action(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Schedule => "roadstead:DeleteSchedule",
+        Kind::ScalingAlarm => "cloudwatch:DeleteAlarms",
+        Kind::ScalableTarget => "application-autoscaling:DeregisterScalableTarget",
+        Kind::Service => "ecs:DeleteService",
+        Kind::Task => "ecs:StopTask",
+        Kind::Rule => "elasticloadbalancing:DeleteRule",
+        Kind::Listener => "elasticloadbalancing:DeleteListener",
+        Kind::LoadBalancer => "elasticloadbalancing:DeleteLoadBalancer",
+        Kind::TargetGroup => "elasticloadbalancing:DeleteTargetGroup",
+        Kind::Certificate => "acm:DeleteCertificate",
+        Kind::TaskDefinition => "ecs:DeregisterTaskDefinition",
+        Kind::Repository => "ecr:DeleteRepository",
+        Kind::Files | Kind::Secret => "secretsmanager:DeleteSecret",
+        Kind::Volume => "roadstead:RemoveVolume",
+    }
+}
+
+/// Finds `LOAD-BALANCER:PORT`.
+pub(super) fn listener<'a>(state: &'a ClusterState, name: &str) -> Option<&'a Listener> {
+    let (balancer, port) = name.split_once(':')?;
+    state
+        .listeners
+        .values()
+        .find(|listener| {
+            listener.id.load_balancer.as_str() == balancer && port.parse() == Ok(listener.port)
+        })
+        .map(AsRef::as_ref)
+}
+
+fn rule_arn(state: &ClusterState, name: &str) -> Option<String> {
+    let (name, priority) = name.rsplit_once(':')?;
+    let listener = listener(state, name)?;
+    let (id, _) = listener
+        .rules
+        .iter()
+        .find(|(_, rule)| rule.priority.to_string() == priority)?;
+    Some(state.arns().rule(&listener.id, id))
+}
+
+/// Returns the ARN of the certificate that was requested for exactly this domain. An imported one does not count.
+pub(super) fn ordered_certificate(state: &ClusterState, domain: &str) -> Option<String> {
+    let order = readable::<Order>(state).into_iter().find(|order| {
+        order.domains == [domain] && state.certificates.contains_key(&order.certificate)
+    })?;
+    Some(state.arns().certificate(&order.certificate))
+}

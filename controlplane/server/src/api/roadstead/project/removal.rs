@@ -1,0 +1,215 @@
+//! Deletes a project, on request or when a preview expires. Each pass deletes what it can, and the next one continues.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::DocumentKind;
+use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, ProjectResource};
+use roadstead_wire::Fault;
+use serde_json::json;
+use tracing::{info, warn};
+
+use super::inventory::{Inventory, delete_action};
+use crate::api::Api;
+use crate::convert::{given, mirror, name};
+use crate::error::{Refusal, fault};
+use crate::store::document;
+use crate::{actions, clock};
+
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause after an expired preview could not be deleted completely.
+const RETRY_INTERVAL: Duration = Duration::from_mins(10);
+/// Keeps one pass well within a client's timeout.
+const MAX_CALLS_PER_PASS: usize = 200;
+
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteProjectRequest,
+) -> Result<DeleteProjectResponse, Refusal> {
+    let (cluster, name) = (
+        &name::cluster(request.cluster.as_deref()),
+        given(request.name.as_deref(), "name")?,
+    );
+    let key = project::key(cluster, name);
+    let state = api.read().await?;
+    let project = &document::find(&state, &key)?.unwrap_or_else(|| Project {
+        name: name.to_owned(),
+        ..Project::default()
+    });
+    let inventory = Inventory {
+        state: &state,
+        cluster,
+        project,
+    };
+    let keeps_data = !request.volumes() && project.preview_of.is_none();
+    let (mut kept, doomed): (BTreeSet<_>, _) = inventory
+        .resources()
+        .into_iter()
+        .partition(|resource| keeps_data && resource.kind >= Kind::Secret);
+    authorize(api, &inventory, &doomed)?;
+
+    let mut response = DeleteProjectResponse {
+        kept: kept
+            .iter()
+            .map(|resource| describe(resource, "`--volumes` deletes it"))
+            .collect(),
+        ..Default::default()
+    };
+    if request.dry_run() {
+        response.deleted = mirror::to_proto(&doomed);
+        return Ok(response);
+    }
+    let (is_stopping, mut budget) = (inventory.is_stopping(), MAX_CALLS_PER_PASS);
+    'resources: for resource in doomed
+        .into_iter()
+        .filter(|resource| resource.kind <= Kind::Task || !is_stopping)
+    {
+        let state = api.newest();
+        let inventory = Inventory {
+            state: &state,
+            cluster,
+            project,
+        };
+        if let Some(user) = inventory.other_user(&resource) {
+            response
+                .kept
+                .push(describe(&resource, &format!("{user} uses it")));
+            kept.insert(resource);
+            continue;
+        }
+        for call in inventory.deletions(&resource) {
+            let Some(left) = budget.checked_sub(1) else {
+                return Ok(response);
+            };
+            match Box::pin(call.run(api)).await.map_err(Fault::from) {
+                Ok(()) => budget = left,
+                Err(error) if error.code == "ServiceUnavailable" || resource.kind <= Kind::Task => {
+                    return Err(fault(&error.code, describe(&resource, &error.message)));
+                }
+                Err(error) => {
+                    response.kept.push(describe(&resource, &error.message));
+                    kept.insert(resource);
+                    continue 'resources;
+                }
+            }
+        }
+        response.deleted.push(mirror::to_proto(&resource));
+    }
+    if !is_stopping {
+        // Bind-mounted data stays on its hosts, so the next `ctl up` must choose the same hosts and folder.
+        let remains = !kept.is_empty()
+            || (keeps_data && (!project.hosts.is_empty() || project.host_folder.is_some()));
+        let remainder = Project {
+            resources: kept,
+            completed_jobs: BTreeMap::new(),
+            site: None,
+            ..project.clone()
+        };
+        document::change(api, &key, |_, _| Ok(remains.then(|| remainder.clone()))).await?;
+        response.done = Some(true);
+    }
+    Ok(response)
+}
+
+fn describe(resource: &Resource, reason: &str) -> String {
+    let resource: ProjectResource = mirror::to_proto(resource);
+    format!("{} {}: {reason}", resource.kind(), resource.name())
+}
+
+/// Checks every deletion before the first one runs. A preview's volumes are its own, and need no admin.
+fn authorize(
+    api: &Api,
+    inventory: &Inventory<'_>,
+    resources: &BTreeSet<Resource>,
+) -> Result<(), Refusal> {
+    let guarded = resources
+        .iter()
+        .filter(|resource| resource.kind != Kind::Volume || inventory.project.preview_of.is_none());
+    guarded
+        .flat_map(|resource| inventory.deletions(resource))
+        .try_for_each(|call| call.authorize(api))
+}
+
+/// The server deletes an expired preview with full rights, so the caller must be allowed to delete its resources.
+pub(super) fn authorize_expiry(
+    api: &Api,
+    cluster: &ClusterName,
+    project: &Project,
+) -> Result<(), Refusal> {
+    let inventory = Inventory {
+        state: &api.newest(),
+        cluster,
+        project,
+    };
+    authorize(api, &inventory, &inventory.resources())?;
+    // The other resources do not exist yet.
+    let kinds = BTreeSet::from_iter(
+        project
+            .resources
+            .iter()
+            .map(|resource| resource.kind)
+            .chain([Kind::Service, Kind::Files]),
+    );
+    kinds
+        .into_iter()
+        .filter(|kind| *kind != Kind::Volume)
+        .try_for_each(|kind| {
+            api.require(delete_action(kind), &json!({"cluster": cluster.as_str()}))
+        })
+}
+
+/// Deletes expired previews while this server leads.
+pub(crate) async fn expire_previews(api: Api) {
+    let mut paused_until = BTreeMap::new();
+    loop {
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
+        if api.services.reigns.current().is_err() {
+            continue;
+        }
+        let (state, now) = (api.newest(), clock::now());
+        paused_until.retain(|_, until| now < *until);
+        let mut expired = Vec::new();
+        for (key, text) in state.documents_of(DocumentKind::Project) {
+            if !paused_until.contains_key(key)
+                && serde_json::from_str(text).is_ok_and(|project: Project| {
+                    project.expires_at_ms.is_some_and(|at| at <= now.0)
+                })
+            {
+                expired.push(key);
+            }
+        }
+        for key in expired {
+            if let Err(problem) = Box::pin(expire(&api, key)).await {
+                warn!(
+                    preview = key,
+                    problem, "cannot delete an expired preview completely"
+                );
+                paused_until.insert(key.to_owned(), now.after(RETRY_INTERVAL));
+            }
+        }
+    }
+}
+
+async fn expire(api: &Api, key: &str) -> Result<(), String> {
+    let (cluster, name) = key.split_once(':').ok_or("its key names no cluster")?;
+    let request = DeleteProjectRequest {
+        cluster: Some(cluster.to_owned()),
+        name: Some(name.to_owned()),
+        ..Default::default()
+    };
+    let response = actions::by(
+        format!("the expiry of preview {name}"),
+        delete(api, request),
+    )
+    .await
+    .map_err(|error| Fault::from(error).message)?;
+    if !response.kept.is_empty() {
+        return Err(response.kept.join("; "));
+    }
+    if response.done() {
+        info!(cluster, preview = name, "deleted an expired preview");
+    }
+    Ok(())
+}

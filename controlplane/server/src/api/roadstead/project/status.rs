@@ -1,0 +1,147 @@
+//! The rows of `ctl ps`.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::ClusterState;
+use roadstead_core::deployment::passes_checks;
+use roadstead_core::document::project::{self, Project, ResourceKind};
+use roadstead_core::health::running_tasks;
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::schedule::Schedule;
+use roadstead_core::state::schedule::ScheduleId;
+use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
+use roadstead_core::state::task::Task;
+use roadstead_proto::console::ProjectWorkload;
+
+use crate::convert::count;
+use crate::convert::service::url::urls;
+
+const MAX_HOST_PORT_URLS: usize = 5;
+
+pub(super) fn workloads(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    name: &str,
+    record: Option<&Project>,
+) -> Vec<ProjectWorkload> {
+    let mut rows = Vec::from_iter(
+        project::services(state, cluster, name).map(|service| service_row(state, service)),
+    );
+    for (family, revision) in record.iter().flat_map(|record| &record.completed_jobs) {
+        rows.push(ProjectWorkload {
+            task_definition: Some(revision.clone()),
+            ..row("job", family, "completed")
+        });
+    }
+    for name in record
+        .iter()
+        .flat_map(|record| record.names(ResourceKind::Schedule))
+    {
+        let schedule = state.schedules.get(&ScheduleId {
+            cluster: cluster.clone(),
+            name: name.to_owned(),
+        });
+        rows.extend(
+            schedule.map(|schedule| row("schedule", name, &schedule_status(state, schedule))),
+        );
+    }
+    rows
+}
+
+fn row(kind: &str, name: &str, status: &str) -> ProjectWorkload {
+    ProjectWorkload {
+        name: Some(name.to_owned()),
+        kind: Some(kind.to_owned()),
+        status: Some(status.to_owned()),
+        ..Default::default()
+    }
+}
+
+fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
+    let tasks = || state.live_tasks_of(&service.id);
+    let (running, _) = running_tasks(state, service);
+    let healthy = tasks()
+        .filter(|task| passes_checks(state, service, task))
+        .count()
+        .min(running);
+    let desired = service.spec.desired_count as usize;
+    let status = match service.primary().rollout_state {
+        _ if service.status == ServiceStatus::Draining => "stopping",
+        _ if desired == 0 || service.dormancy.failed > 0 => {
+            service.dormancy.reason().unwrap_or("stopped")
+        }
+        RolloutState::Failed => "deployment failed",
+        RolloutState::InProgress if service.primary().failed_tasks > 0 => {
+            "deploying, with failures"
+        }
+        RolloutState::InProgress => "deploying",
+        RolloutState::Completed if healthy < desired => "not ready",
+        RolloutState::Completed if service.primary().rolls_back => "running, rolled back",
+        RolloutState::Completed => "running",
+    };
+    let hosts = tasks()
+        .filter_map(|task| state.container_instances.get(&task.container_instance))
+        .map(|host| host.host_name.clone());
+    let mut urls = urls(state, service);
+    urls.extend(
+        tasks()
+            .flat_map(|task| host_port_urls(state, task))
+            .take(MAX_HOST_PORT_URLS),
+    );
+    ProjectWorkload {
+        running_count: Some(count(running)),
+        desired_count: Some(count(desired)),
+        task_definition: Some(service.spec.task_definition.to_string()),
+        hosts: Vec::from_iter(BTreeSet::from_iter(hosts)),
+        container_instances: Vec::from_iter(BTreeSet::from_iter(
+            tasks().map(|task| task.container_instance.to_string()),
+        )),
+        urls,
+        ..row("service", service.id.service.as_str(), status)
+    }
+}
+
+fn host_port_urls(state: &ClusterState, task: &Task) -> impl Iterator<Item = String> {
+    let ports = state
+        .task_definitions
+        .get(&task.task_definition)
+        .into_iter()
+        .flat_map(|definition| definition.content.host_ports());
+    ports.filter_map(|port| {
+        let mut bindings = task
+            .containers
+            .iter()
+            .flat_map(|container| &container.port_bindings);
+        let binding = bindings.find(|binding| {
+            (binding.protocol, binding.container_port) == (port.protocol(), port.container_port)
+                && [0, binding.host_port].contains(&port.host_port)
+        })?;
+        let host = &state
+            .container_instances
+            .get(&task.container_instance)?
+            .address;
+        let address = port
+            .address
+            .map_or_else(|| host.clone(), |address| address.to_string());
+        Some(format!(
+            "{}://{address}:{}",
+            binding.protocol.name(),
+            binding.host_port
+        ))
+    })
+}
+
+fn schedule_status(state: &ClusterState, schedule: &Schedule) -> String {
+    let last = schedule.runs.front().map(|run| match &run.tasks {
+        Ok(tasks) => tasks
+            .iter()
+            .find_map(|task| run.end_of(state, task))
+            .unwrap_or_else(|| "started".to_owned()),
+        Err(reason) => format!("not started: {reason}"),
+    });
+    match last {
+        _ if schedule.paused => "paused".to_owned(),
+        Some(outcome) => format!("last run: {outcome}"),
+        None => schedule.expression.clone(),
+    }
+}

@@ -1,0 +1,152 @@
+//! The names and virtual addresses in named networks, such as those of a Compose file.
+//!
+//! A name resolves to an address that outlives deployments, because programs such as nginx resolve a name only once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::ClusterState;
+use roadstead_core::id::{ClusterName, TaskDefinitionId};
+use roadstead_core::network::Member;
+use roadstead_core::network::names::named_tasks;
+use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_core::state::task::{DesiredStatus, Task};
+use roadstead_core::state::task_definition::extensions::NetworkMembership;
+use roadstead_proto::agent::{AliasScope, VirtualAddress};
+
+/// A service in a network.
+struct Endpoint<'a> {
+    membership: &'a NetworkMembership,
+    targets: Vec<u32>,
+}
+
+pub(super) struct NamedNetworks<'a>(BTreeMap<(&'a ClusterName, &'a str), Vec<Endpoint<'a>>>);
+
+impl<'a> NamedNetworks<'a> {
+    pub(super) fn from_state(state: &'a ClusterState) -> Self {
+        let mut networks = BTreeMap::<_, Vec<_>>::new();
+        for service in state
+            .services
+            .values()
+            .filter(|service| service.status != ServiceStatus::Inactive)
+        {
+            for membership in memberships(state, &service.spec.task_definition) {
+                let targets = targets(state, service, &membership.name);
+                networks
+                    .entry((&service.id.cluster, membership.name.as_str()))
+                    .or_default()
+                    .push(Endpoint {
+                        membership,
+                        targets,
+                    });
+            }
+        }
+        Self(networks)
+    }
+
+    /// Returns what the tasks on a host can resolve, and where their connections go.
+    pub(super) fn for_host(
+        &self,
+        state: &ClusterState,
+        host: &Member,
+    ) -> (Vec<AliasScope>, Vec<VirtualAddress>) {
+        let mut clients = BTreeMap::<_, Vec<u32>>::new();
+        for task in state
+            .live_tasks_on(&host.instance.id)
+            .filter(|_| !self.0.is_empty())
+        {
+            for membership in memberships(state, &task.task_definition) {
+                clients
+                    .entry((&task.cluster, membership.name.as_str()))
+                    .or_default()
+                    .extend(task.assigned_address.map(u32::from));
+            }
+        }
+        let (mut scopes, mut addresses) = (Vec::new(), Vec::new());
+        for (network, clients) in clients
+            .into_iter()
+            .filter(|(_, clients)| !clients.is_empty())
+        {
+            let mut scope = AliasScope {
+                clients,
+                search_domain: super::names::zone(network.0),
+                ..AliasScope::default()
+            };
+            for Endpoint {
+                membership,
+                targets,
+            } in self.0.get(&network).into_iter().flatten()
+            {
+                let address = membership.virtual_address.map(u32::from);
+                for alias in &membership.aliases {
+                    let records = scope.records.entry(alias.to_ascii_lowercase()).or_default();
+                    records.addresses.extend(if address.is_some() {
+                        address.as_slice()
+                    } else {
+                        targets
+                    });
+                }
+                addresses.extend(address.map(|address| VirtualAddress {
+                    address,
+                    clients: scope.clients.clone(),
+                    targets: targets.clone(),
+                }));
+            }
+            scopes.push(scope);
+        }
+        (scopes, addresses)
+    }
+}
+
+pub(super) fn memberships<'a>(
+    state: &'a ClusterState,
+    definition: &TaskDefinitionId,
+) -> &'a [NetworkMembership] {
+    state
+        .task_definitions
+        .get(definition)
+        .map_or(&[], |definition| definition.content.networks())
+}
+
+/// Returns the healthy tasks, or all if none is healthy: members of a cluster may need each other to become healthy.
+fn targets(state: &ClusterState, service: &Service, network: &str) -> Vec<u32> {
+    let address = |task: &Task| {
+        let is_member = memberships(state, &task.task_definition)
+            .iter()
+            .any(|membership| membership.name == network);
+        task.assigned_address
+            .filter(|_| is_member && task.desired_status == DesiredStatus::Running)
+            .map(u32::from)
+    };
+    let healthy = Vec::from_iter(named_tasks(state, service).filter_map(address));
+    if healthy.is_empty() {
+        state
+            .live_tasks_of(&service.id)
+            .filter_map(|task| address(task))
+            .collect()
+    } else {
+        healthy
+    }
+}
+
+/// Returns the names in a task's networks that are also the names of services in its cluster.
+pub(crate) fn names_for(state: &ClusterState, task: &Task) -> Vec<String> {
+    let own = memberships(state, &task.task_definition);
+    let services = || {
+        state.services.values().filter(|service| {
+            service.id.cluster == task.cluster && service.status != ServiceStatus::Inactive
+        })
+    };
+    let shared = services()
+        .flat_map(|service| memberships(state, &service.spec.task_definition))
+        .filter(|other| own.iter().any(|own| own.name == other.name));
+    let aliases = BTreeSet::from_iter(
+        shared
+            .flat_map(|membership| &membership.aliases)
+            .map(String::as_str),
+    );
+    services()
+        .map(|service| service.id.service.as_str())
+        .filter(|name| aliases.contains(name))
+        .map(str::to_owned)
+        .collect()
+}
