@@ -97,6 +97,26 @@ Examples:
   ctl apply shop.yaml --prune --yes
   ctl apply shop.yaml --regions eu-west-1,us-east-1 --bake 5m")]
     Apply(apply::Apply),
+    /// Build and deploy the project in this folder, and print its URL.
+    ///
+    /// The folder needs a Compose file, a project file named roadstead.yaml, or a Dockerfile.
+    #[command(after_help = "\
+Examples:
+  ctl up
+  ctl up --host shop.example --secret DB_PASSWORD
+  ctl up --preview pr-7 --expires 3d")]
+    Up(apply::up::Up),
+    /// Show a project's services, jobs and URLs.
+    #[command(after_help = "Examples:\n  ctl ps\n  ctl ps --all")]
+    Ps(apply::inspect::Ps),
+    /// Delete a project, and keep its volumes.
+    #[command(
+        after_help = "Examples:\n  ctl down\n  ctl down --preview pr-7\n  ctl down --project shop --volumes --yes"
+    )]
+    Down(apply::down::Down),
+    /// Inspect Compose files.
+    #[command(subcommand)]
+    Compose(apply::inspect::Compose),
     /// Preview a service update, a drain or the loss of a host.
     ///
     /// Runs the scheduler on a copy of the cluster's state, and changes nothing.
@@ -325,6 +345,7 @@ pub(crate) fn run(
         return runtime::block_on(Box::pin(host::bootstrap::run(args, globals, environment)));
     }
     let alone = match &command {
+        Command::Compose(command) => Some(apply::inspect::compose(command)),
         Command::Backup(backup) => backup::run_alone(backup, globals.output),
         Command::Restore(restore) => backup::restore::run_alone(restore),
         Command::Server(server::Command::Recover(args)) => Some(crate::daemon::recover::run(args)),
@@ -355,6 +376,10 @@ pub(crate) fn run(
 async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
+        Command::Up(up) => Box::pin(apply::up::run(connection, up)).await,
+        Command::Ps(ps) => Box::pin(apply::inspect::ps(connection, ps)).await,
+        Command::Down(down) => Box::pin(apply::down::run(connection, down)).await,
+        Command::Compose(command) => apply::inspect::compose(&command),
         Command::Console(console) => Box::pin(console::run(connection, console)).await,
         Command::Setting(command) => Box::pin(setting::run(command, connection)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,

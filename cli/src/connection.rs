@@ -18,6 +18,7 @@ use roadstead_client::proto::console::environment_files_client::EnvironmentFiles
 use roadstead_client::proto::console::logs_client::LogsClient;
 use roadstead_client::proto::console::membership_client::MembershipClient;
 use roadstead_client::proto::console::metrics_client::MetricsClient;
+use roadstead_client::proto::console::projects_client::ProjectsClient;
 use roadstead_client::proto::ecs::ecs_client::EcsClient;
 use roadstead_client::proto::ecs::service_deployments_client::ServiceDeploymentsClient;
 use roadstead_client::proto::elb::elb_client::ElbClient;
@@ -143,6 +144,14 @@ impl Connection {
         operation: impl AsyncFn(MembershipClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.call(async |channel| operation(MembershipClient::new(channel)).await)
+            .await
+    }
+
+    pub(crate) async fn projects<T>(
+        &self,
+        operation: impl AsyncFn(ProjectsClient) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        self.call(async |channel| operation(ProjectsClient::new(channel)).await)
             .await
     }
 

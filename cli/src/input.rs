@@ -79,10 +79,14 @@ pub(crate) fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Resul
 /// # Errors
 /// Fails when the file cannot be read, or is neither.
 pub(crate) fn read_document(file: &str) -> Result<Value, InputError> {
-    let text = read_text(file)?;
-    parse(&text).map_err(|what| {
+    parse_document(file, &read_text(file)?)
+}
+
+/// Parses the text of a file that has been read already.
+pub(crate) fn parse_document(file: &str, text: &str) -> Result<Value, InputError> {
+    parse(text).map_err(|what| {
         let file = file.to_owned();
-        if json::begins(&text) {
+        if json::begins(text) {
             InputError::Json { file, what }
         } else {
             InputError::Yaml { file, what }

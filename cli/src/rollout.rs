@@ -89,6 +89,11 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
+    pub(crate) const DEFAULT: Self = Self {
+        progress_timeout: Duration::from_mins(10),
+        verbose: false,
+    };
+
     fn new(progress_timeout: &str, verbose: bool) -> Result<Self, ConfigError> {
         let progress_timeout = config::duration("progress-timeout", progress_timeout)?;
         Ok(Self {

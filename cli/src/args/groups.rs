@@ -7,7 +7,11 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     (
         "Deploy",
         &[
+            "up",
+            "ps",
+            "down",
             "apply",
+            "compose",
             "service",
             "task",
             "task-definition",

@@ -29,10 +29,10 @@ const FOREIGN_COMMANDS: [(&[&str], &str); 12] = [
         &["rollout"],
         "run `ctl service deployments NAME` or `ctl service rollback NAME`",
     ),
-    (&["up", "compose"], "run `ctl apply FILE`"),
+    (&["up", "build"], "run `ctl up`"),
     (
         &["deploy"],
-        "run `ctl apply FILE` or `ctl service update NAME --image IMAGE`",
+        "run `ctl up` or `ctl service update NAME --image IMAGE`",
     ),
     (&["down"], "run `ctl service delete NAME --force`"),
     (

@@ -1,20 +1,32 @@
-//! `ctl apply`: has everything be as a file says.
+//! `ctl apply`, and the commands that act on a whole project: `up`, `ps`, `down` and `compose`.
 //!
-//! file → `source` → `document` or `compose` → `project`, which with what is `found` gives a `plan` → `carry_out` → the
-//! rollouts
+//! ```text
+//! source → prepare (document or compose, site, colocation) → build → found + plan → dry_run → execute → rollouts
+//! ```
 
+mod build;
 mod carry_out;
+mod colocation;
 mod compose;
 mod difference;
+mod dockerfile;
 mod document;
+pub(super) mod down;
+mod dry_run;
+mod execute;
 mod found;
+pub(super) mod inspect;
 mod plan;
+mod prepare;
 mod project;
+mod record;
 pub(super) mod regions;
 mod rollouts;
 pub(super) mod scaling;
 mod short;
+mod site;
 mod source;
+pub(super) mod up;
 mod view;
 
 use std::collections::BTreeSet;
@@ -27,40 +39,42 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::{self, Format};
 use crate::rollout::Follow;
-use carry_out::carry_out;
+
 use found::Found;
 use plan::{Action, Change};
 use project::{Project, Secret};
 use rollouts::{Followed, Rollouts};
+use source::{Files, Source};
 use view::View;
 
+/// The flags that `ctl apply` and `ctl up` share.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Apply {
-    /// Project or Compose file (YAML or JSON), or `-` for standard input.
-    #[arg(required_unless_present = "named")]
-    file: Option<String>,
-    /// File to apply, as an alternative to the FILE argument.
-    #[arg(
-        short = 'f',
-        long = "file",
-        value_name = "FILE",
-        conflicts_with = "file"
-    )]
-    named: Option<String>,
-    /// Show the changes without applying them.
+struct Flags {
+    /// Check the changes and show the resulting definitions, without applying them.
     #[arg(long)]
     dry_run: bool,
-    /// Also delete the services, listeners and rules that the file omits.
+    /// Also delete the services, schedules, listeners and rules that the file omits.
     ///
     /// Requires a project `name` in the file. Task definitions, target groups, load balancers and services created in other ways are never
     /// deleted.
-    #[arg(long)]
+    #[arg(long, alias = "remove-orphans")]
     prune: bool,
     /// Do not ask for confirmation before deleting.
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
     follow: Follow,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Apply {
+    /// Project or Compose file (YAML or JSON), or `-` for standard input.
+    #[arg(conflicts_with = "files")]
+    file: Option<String>,
+    #[command(flatten)]
+    files: Files,
+    #[command(flatten)]
+    flags: Flags,
     /// Apply the file to these comma-separated regions, one at a time.
     ///
     /// Stops at the first region in which a deployment fails, the new revision performs worse, or an alarm fires.
@@ -80,6 +94,12 @@ impl Apply {
     pub(super) fn has_regions(&self) -> bool {
         !self.regions.is_empty()
     }
+
+    fn source(&self) -> Result<Source, Error> {
+        let mut files = self.files.clone();
+        files.files.extend(self.file.clone());
+        files.require()
+    }
 }
 
 /// What `-o json` prints.
@@ -90,47 +110,55 @@ struct Report<'a> {
     changes: Vec<View<'a>>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     rollouts: &'a [Followed],
+    /// Only in a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    definitions: Option<serde_json::Value>,
+    /// Only from `ctl up`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    urls: Vec<String>,
+}
+
+struct Plan {
+    found: Found,
+    changes: Vec<Change>,
+    prunes: bool,
+    /// The record that `ctl up` must be able to write.
+    record: Option<roadstead_client::proto::console::Project>,
+}
+
+impl Plan {
+    async fn verify(&self, connection: &Connection, flags: &Flags) -> Result<(), Error> {
+        check(&self.changes)?;
+        Box::pin(dry_run::check(connection, self, flags.dry_run)).await
+    }
 }
 
 pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Error> {
-    apply_in(connection, None, &apply, read(&apply)?)
+    let (connection, project) = Box::pin(prepare::project(
+        connection,
+        &apply.source()?,
+        &Default::default(),
+    ))
+    .await?;
+    Box::pin(apply_in(&connection, None, &apply.flags, project))
         .await
         .map(drop)
 }
 
-fn read(apply: &Apply) -> Result<Project, Error> {
-    let file = apply
-        .file
-        .as_deref()
-        .or(apply.named.as_deref())
-        .unwrap_or_default();
-    let (project, left_out) = source::read(file)?;
-    for problem in &left_out {
-        eprintln!("left out: {problem}");
-    }
-    if apply.prune && !project.is_named {
-        let name = project.name.as_deref().unwrap_or("PROJECT");
-        return Err(Error::Unfit(format!(
-            "--prune requires a project name, and {file} has none; add `name: {name}` at the top of the file"
-        )));
-    }
-    Ok(project)
-}
-
-/// Returns the way to the project's cluster, and what is there; it changes nothing.
+/// Compares the project with the cluster. It changes nothing.
 async fn survey(
     connection: &Connection,
     project: &mut Project,
-    prune: bool,
-) -> Result<(Connection, Found), Error> {
-    // The file says which cluster only where neither flag, environment nor context does.
-    if connection.cluster.is_some() && connection.cluster != project.cluster {
-        project.cluster = None;
+    flags: &Flags,
+) -> Result<Plan, Error> {
+    if flags.prune && !project.is_named {
+        let name = project.name.as_deref().unwrap_or("PROJECT");
+        return Err(Error::Unfit(format!(
+            "--prune requires a project name; add `name: {name}` at the top of the file, or pass `--project {name}`"
+        )));
     }
-    let cluster = connection.cluster.clone().or(project.cluster.clone());
-    let connection = connection.to_cluster(cluster);
-    resolve_certificates(&connection, project).await?;
-    let found = found::find(&connection, project, prune).await?;
+    resolve_certificates(connection, project).await?;
+    let found = Box::pin(found::find(connection, project, flags.prune)).await?;
     if !found.has_cluster && project.cluster.is_none() {
         return Err(Error::Refused {
             message: format!(
@@ -140,80 +168,125 @@ async fn survey(
             exception: "ClusterNotFoundException".to_owned(),
         });
     }
-    expect_secrets(&connection, project).await?;
-    Ok((connection, found))
+    expect_secrets(connection, project).await?;
+    let mut changes = plan::plan(project, &found, flags.prune);
+    changes.extend(Box::pin(scaling::plan(connection, &project.scaling)).await?);
+    let mut record = project.record.clone();
+    record.add_planned(project, &changes);
+    let record = (project.is_up && found.has_cluster).then_some(record.project);
+    Ok(Plan {
+        found,
+        changes,
+        prunes: flags.prune,
+        record,
+    })
 }
 
 /// Applies the project to one control plane, and returns the rollouts that it has followed.
 async fn apply_in(
     connection: &Connection,
     region: Option<&str>,
-    apply: &Apply,
+    flags: &Flags,
     mut project: Project,
 ) -> Result<Vec<Followed>, Error> {
-    let watch = apply.follow.watch()?;
-    let (connection, found) = survey(connection, &mut project, apply.prune).await?;
-    let connection = &connection;
-    let mut changes = plan::plan(&project, &found, apply.prune);
-    changes.extend(Box::pin(scaling::plan(connection, &project.scaling)).await?);
-    let json = connection.format == Format::Json;
-    if !json {
-        output::write_line(&view::text(&changes))?;
+    let watch = flags.follow.watch()?;
+    let plan = Box::pin(survey(connection, &mut project, flags)).await?;
+    let definitions = flags.dry_run.then(|| view::definitions(&project));
+    if connection.format == Format::Table {
+        definitions
+            .iter()
+            .try_for_each(|definitions| output::write_line(&output::json(definitions)?))?;
+        output::write_line(&view::text(&plan.changes))?;
     }
-    check(&changes)?;
-    if !apply.prune {
-        for (name, _) in plan::prune::listeners(&project, &found) {
-            eprintln!(
-                "listener {name} is not in the file and was kept; use `--prune` to delete it"
-            );
+    plan.verify(connection, flags).await?;
+    print_remarks(&project, &plan);
+
+    let (mut rollouts, mut outcome, mut urls) = (Vec::new(), Ok(()), Vec::new());
+    if !flags.dry_run {
+        confirm(&plan.changes, flags.yes || !flags.prune)?;
+        let mut begun = Rollouts::new(connection, watch, &plan.changes, &plan.found);
+        let executed = Box::pin(execute::run(connection, &project, &plan, &mut begun)).await;
+        (rollouts, outcome) = Box::pin(begun.finish(executed)).await;
+        if outcome.is_ok() && project.is_compose && watch.is_some() {
+            outcome = execute::check_no_failed_service(connection, &project).await;
+        }
+        if outcome.is_ok() && project.is_up {
+            outcome = Box::pin(up::conclude(connection, &project, watch.is_some()))
+                .await
+                .map(|found| urls = found);
         }
     }
-    let views: Vec<_> = changes.iter().map(View::from).collect();
-    let mut rollouts = Vec::new();
-    let mut outcome = Ok(());
-    if !apply.dry_run {
-        confirm(&changes, apply.yes)?;
-        let mut begun = Rollouts::new(connection, watch, &changes, &found);
-        let mut needed = Ok(());
-        for change in &changes {
-            if let Some(awaited) = awaited(change, &project) {
-                needed = begun.follow(awaited).await;
-                if needed.is_err() {
-                    let awaited: Vec<&str> = awaited.iter().map(String::as_str).collect();
-                    eprintln!(
-                        "service {} depends on {}, so it and the remaining changes were not applied",
-                        change.name,
-                        awaited.join(", ")
-                    );
-                    break;
-                }
-            }
-            let before = found.services.get(&change.name).cloned();
-            let carried_out = Box::pin(carry_out(connection, change.clone(), before)).await;
-            begun.add(carried_out.map_err(|error| about(change, error))?);
-        }
-        (rollouts, outcome) = begun.finish(needed).await;
-    }
-    if json {
+    if connection.format == Format::Json {
         let report = Report {
             region,
-            changes: views,
+            changes: plan.changes.iter().map(View::from).collect(),
             rollouts: &rollouts,
+            definitions,
+            urls,
         };
         output::write_line(&output::json(&report)?)?;
     }
     outcome.map(|()| rollouts)
 }
 
+/// Reports what a plan leaves alone, and which new ports hide their clients' addresses.
+fn print_remarks(project: &Project, Plan { found, changes, .. }: &Plan) {
+    let schedules = project
+        .record
+        .names("schedule")
+        .filter(|name| found.schedules.contains_key(*name))
+        .map(|name| ("schedule", name.to_owned()));
+    let services =
+        plan::prune::unnamed_services(project, found).map(|(name, _)| ("service", name.clone()));
+    for (kind, name) in services
+        .chain(schedules)
+        .chain(plan::prune::listeners(project, found).map(|(name, _)| ("listener", name)))
+    {
+        if !changes
+            .iter()
+            .any(|change| change.kind == kind && change.name == name)
+        {
+            eprintln!("{kind} {name} is not in the file and was kept; use `--prune` to delete it");
+        }
+    }
+    let moves_port = |change: &&Change| {
+        change.kind == "service"
+            && change
+                .differences
+                .iter()
+                .any(|field| field.path.ends_with("containerPort"))
+    };
+    for change in changes.iter().filter(moves_port) {
+        eprintln!(
+            "warning: a container port of {} changes, so requests to it can fail until a new task is ready",
+            change.name
+        );
+    }
+    for name in &found.scaled {
+        eprintln!("note: auto scaling manages the desired count of {name}");
+    }
+    let is_tcp = |change: &&Change| matches!(&change.action, Action::CreateListener(request) if request.protocol() == "TCP" && request.attributes.is_empty());
+    let listeners = Vec::from_iter(
+        changes
+            .iter()
+            .filter(is_tcp)
+            .map(|change| change.name.as_str()),
+    );
+    if project.is_compose && !listeners.is_empty() {
+        eprintln!(
+            "note: {}: the application sees the load balancer's address; for the client's, use --host, `app_protocol: http` or `mode: host`",
+            listeners.join(", ")
+        );
+    }
+}
+
 /// Refuses a project whose secrets are not there: its tasks could not start.
 async fn expect_secrets(connection: &Connection, project: &Project) -> Result<(), Error> {
     let mut missing = Vec::new();
-    for Secret { name, file } in &project.secrets {
+    for Secret { name } in &project.secrets {
         if !secret::exists(connection, name).await? {
-            let file = file.as_ref().map(|file| format!(" --file {file}"));
-            let command = format!("ctl secret set {name}{}", file.unwrap_or_default());
             missing.push(format!(
-                "secret {name} not found; create it with `{command}`"
+                "secret {name} not found; create it with `ctl secret set {name}`"
             ));
         }
     }
@@ -225,10 +298,17 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
 
 /// Certificates are imported before; their names become ARNs here.
 async fn resolve_certificates(connection: &Connection, project: &mut Project) -> Result<(), Error> {
+    let requested = project
+        .new_certificate
+        .as_ref()
+        .and_then(|request| request.domain_name.as_ref());
     let listeners = project.load_balancers.iter_mut();
     for listener in listeners.flat_map(|one| &mut one.listeners) {
         for certificate in &mut listener.request.certificates {
-            if let Some(named) = certificate.certificate_arn.take() {
+            if let Some(named) = certificate
+                .certificate_arn
+                .take_if(|name| Some(&*name) != requested)
+            {
                 certificate.certificate_arn = Some(name::certificate(connection, &named).await?);
             }
         }
@@ -262,7 +342,10 @@ fn confirm(changes: &[Change], yes: bool) -> Result<(), Error> {
     let deletes = |change: &&Change| {
         matches!(
             change.action,
-            Action::DeleteService | Action::DeleteListener(_) | Action::DeleteRule(_)
+            Action::DeleteService
+                | Action::DeleteSchedule
+                | Action::DeleteListener(_)
+                | Action::DeleteRule(_)
         )
     };
     let deleted: Vec<_> = changes.iter().filter(deletes).collect();
@@ -287,15 +370,6 @@ fn confirm(changes: &[Change], yes: bool) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::Unfit("nothing was changed".to_owned()))
-}
-
-/// Returns the services that have to be healthy before a change of another one.
-fn awaited<'a>(change: &Change, project: &'a Project) -> Option<&'a BTreeSet<String>> {
-    let deploys = matches!(
-        change.action,
-        Action::CreateService(_) | Action::UpdateService(_)
-    );
-    project.waits_for.get(&change.name).filter(|_| deploys)
 }
 
 /// Says which resource a refusal is about; the others before it are changed.

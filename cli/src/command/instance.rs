@@ -192,7 +192,7 @@ pub(super) async fn arns(
     chosen(connection, status, None).await
 }
 
-async fn chosen(
+pub(super) async fn chosen(
     connection: &Connection,
     status: Option<String>,
     filter: Option<String>,

@@ -96,7 +96,32 @@ type Asked<'a> = Pin<Box<dyn Future<Output = Answer> + 'a>>;
 ///
 /// # Errors
 /// Fails when nothing has the name, or a log cannot be read.
-pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
+pub(super) async fn run(connection: &Connection, mut logs: Logs) -> Result<(), Error> {
+    let folder = || super::apply::inspect::Selection::default().resolve(connection);
+    if logs.names.is_empty() && logs.project.is_none() {
+        let failure = Some(
+            "name a service, pass --project, or run this command in a project's folder".to_owned(),
+        );
+        let (connection, project) = folder()?.ok_or(Error::Ended { code: 2, failure })?;
+        logs.project = Some(project);
+        return Box::pin(print(&connection, logs)).await;
+    }
+    let outcome = Box::pin(print(connection, logs.clone())).await;
+    if let Err(Error::UnknownName { .. }) = outcome
+        && let Ok(Some((connection, project))) = folder()
+    {
+        use roadstead_core::document::project::slug;
+        logs.names = logs
+            .names
+            .iter()
+            .map(|name| format!("{}-{}", slug(&project), slug(name)))
+            .collect();
+        return Box::pin(print(&connection, logs)).await;
+    }
+    outcome
+}
+
+async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     let matcher = logs.matcher()?;
     if !logs.follow && logs.tail.is_none() {
         match search::run(connection, &logs).await {

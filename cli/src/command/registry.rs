@@ -1,7 +1,7 @@
 //! `ctl registry`
 
 mod advisories;
-mod login;
+pub(super) mod login;
 
 use std::path::PathBuf;
 

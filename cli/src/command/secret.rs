@@ -1,5 +1,7 @@
 //! `ctl secret`
 
+mod redeploy;
+
 use clap::Subcommand;
 use roadstead_client::proto::secretsmanager::{
     CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
@@ -37,6 +39,9 @@ Examples:
         /// Description of the secret; ignored if the secret already exists.
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
+        /// Redeploy the cluster's services that use the secret, and wait for them.
+        #[arg(long)]
+        redeploy: bool,
     },
     /// Print a secret's value.
     ///
@@ -87,6 +92,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             name,
             file,
             description,
+            redeploy,
         } => {
             let value = input::read_value(&name, file.as_deref())?;
             let response = set(connection, name, value, description).await?;
@@ -94,7 +100,11 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 let name = response.name.as_deref().unwrap_or_default();
                 let version = response.version_id.as_deref().unwrap_or_default();
                 format!("secret {name} has a new value, version {version}")
-            })
+            })?;
+            if redeploy {
+                Box::pin(redeploy::run(connection, response.name(), response.arn())).await?;
+            }
+            Ok(())
         }
         Command::Get { secret, stage } => {
             let request = GetSecretValueRequest {
@@ -198,23 +208,38 @@ async fn set(
     value: Vec<u8>,
     description: Option<String>,
 ) -> Result<PutSecretValueResponse, Error> {
-    let (text, binary) = match String::from_utf8(value) {
-        Ok(text) => (Some(text), None),
-        Err(error) => (None, Some(error.into_bytes())),
-    };
+    let (text, binary) = text_or_binary(value.clone());
     let put = PutSecretValueRequest {
         secret_id: Some(name.clone()),
-        secret_string: text.clone(),
-        secret_binary: binary.clone(),
+        secret_string: text,
+        secret_binary: binary,
         ..PutSecretValueRequest::default()
     };
     let known = connection
         .secrets_manager(async |mut secrets| secrets.put_secret_value(put.clone()).await)
         .await;
     match known {
-        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {}
-        known => return known,
+        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+            create(connection, name, value, description).await
+        }
+        known => known,
     }
+}
+
+fn text_or_binary(value: Vec<u8>) -> (Option<String>, Option<Vec<u8>>) {
+    match String::from_utf8(value) {
+        Ok(text) => (Some(text), None),
+        Err(error) => (None, Some(error.into_bytes())),
+    }
+}
+
+pub(super) async fn create(
+    connection: &Connection,
+    name: String,
+    value: Vec<u8>,
+    description: Option<String>,
+) -> Result<PutSecretValueResponse, Error> {
+    let (text, binary) = text_or_binary(value);
     let create = CreateSecretRequest {
         kms_key_id: None,
         name: Some(name),

@@ -269,7 +269,7 @@ fn a_rollout_without_load_balancer_says_what_it_waits_for() {
         lines,
         [
             "    0.0s  deploying web:2 to web (4 tasks)",
-            "    0.0s  waiting for health checks; a task without one must run for 40 s"
+            "    0.0s  waiting for health checks; a task without one can take up to 40 s"
         ]
     );
     let frame = live::frame(&rollout(), &running, Duration::ZERO, false);

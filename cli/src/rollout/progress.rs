@@ -154,8 +154,13 @@ pub(crate) fn waits_for_health(
     let going = deployment.rollout_state.as_deref() == Some("IN_PROGRESS");
     let stops = task_states(view).contains_key("STOPPING");
     let bakes = reported(view, deployment.id()).is_some_and(|(_, report)| report.waits());
-    (runs && going && !stops && !bakes && target_health(view).is_empty())
-        .then_some("waiting for health checks; a task without one must run for 40 s")
+    let is_checking = view.tasks.is_empty()
+        || view
+            .tasks
+            .iter()
+            .any(|task| task.deployment == deployment.id && !task.healthy());
+    (runs && going && is_checking && !stops && !bakes && target_health(view).is_empty())
+        .then_some("waiting for health checks; a task without one can take up to 40 s")
 }
 
 /// Returns a line about a failure, with what helps where that is known.

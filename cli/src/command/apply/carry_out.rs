@@ -1,5 +1,6 @@
 //! Carries out one change after the other.
 
+use roadstead_client::proto::console::DeleteScheduleRequest;
 use roadstead_client::proto::ecs::{CreateClusterRequest, DeleteServiceRequest, Service};
 use roadstead_client::proto::elb::{
     self, CreateLoadBalancerRequest, DeleteListenerRequest, DeleteRuleRequest,
@@ -7,7 +8,7 @@ use roadstead_client::proto::elb::{
 
 use super::plan::{Action, Change};
 use crate::command::service::safety;
-use crate::command::{name, task_definition};
+use crate::command::{name, secret, task_definition};
 use crate::connection::Connection;
 use crate::error::Error;
 
@@ -22,7 +23,39 @@ pub(super) async fn carry_out(
 ) -> Result<Option<Begun>, Error> {
     let cluster = connection.cluster.clone();
     match change.action {
-        Action::Keep | Action::Impossible(_) => {}
+        // `execute` runs jobs.
+        Action::Keep | Action::Impossible(_) | Action::RunJob(_) => {}
+        Action::SwitchProtocol(switch, modify) => {
+            connection
+                .projects(async |mut projects| projects.switch_protocol((*switch).clone()).await)
+                .await?;
+            connection
+                .elb(async |mut elb| elb.modify_target_group((*modify).clone()).await)
+                .await?;
+        }
+        Action::CreateSecret(value) => {
+            secret::create(connection, change.name, value.0, None).await?;
+        }
+        Action::RequestCertificate(request) => {
+            connection
+                .acm(async |mut acm| acm.request_certificate((*request).clone()).await)
+                .await?;
+        }
+        Action::CreateSchedule(mut request) | Action::ModifySchedule(mut request) => {
+            request.run_task.get_or_insert_default().cluster = cluster;
+            connection
+                .schedules(async |mut client| client.put_schedule((*request).clone()).await)
+                .await?;
+        }
+        Action::DeleteSchedule => {
+            let request = DeleteScheduleRequest {
+                cluster,
+                name: Some(change.name),
+            };
+            connection
+                .schedules(async |mut client| client.delete_schedule(request.clone()).await)
+                .await?;
+        }
         Action::CreateCluster => {
             let request = CreateClusterRequest {
                 cluster_name: Some(change.name),
@@ -55,6 +88,7 @@ pub(super) async fn carry_out(
                 .await?;
         }
         Action::CreateListener(mut request) => {
+            resolve_new_certificate(connection, &mut request.certificates).await?;
             let balancer = request.load_balancer_arn.take().unwrap_or_default();
             request.load_balancer_arn = Some(name::load_balancer(connection, &balancer).await?);
             to_arns(connection, &mut request.default_actions).await?;
@@ -63,6 +97,7 @@ pub(super) async fn carry_out(
                 .await?;
         }
         Action::ModifyListener(mut request) => {
+            resolve_new_certificate(connection, &mut request.certificates).await?;
             to_arns(connection, &mut request.default_actions).await?;
             connection
                 .elb(async |mut elb| elb.modify_listener((*request).clone()).await)
@@ -112,6 +147,13 @@ pub(super) async fn carry_out(
             return Ok(response.service.map(|service| (service, None)));
         }
         Action::UpdateService(mut request) => {
+            for group in request
+                .load_balancers
+                .iter_mut()
+                .flat_map(|balancer| &mut balancer.target_group_arn)
+            {
+                *group = name::target_group(connection, group).await?;
+            }
             request.cluster = cluster;
             let response = connection
                 .ecs(async |mut ecs| ecs.update_service((*request).clone()).await)
@@ -134,6 +176,20 @@ pub(super) async fn carry_out(
         }
     }
     Ok(None)
+}
+
+async fn resolve_new_certificate(
+    connection: &Connection,
+    certificates: &mut [elb::Certificate],
+) -> Result<(), Error> {
+    for certificate in certificates
+        .iter_mut()
+        .filter(|certificate| !certificate.certificate_arn().starts_with("arn:"))
+    {
+        certificate.certificate_arn =
+            super::site::find_certificate(connection, certificate.certificate_arn()).await?;
+    }
+    Ok(())
 }
 
 /// Puts ARNs in the place of the names of target groups.

@@ -1,196 +1,185 @@
-//! Reads a Compose file: each service becomes a task definition and a service, each published port a listener.
+//! Converts a Compose project to task definitions, services and listeners.
 //!
-//! What has no counterpart is told by its path, never dropped in silence.
+//! `load` reads the files as Compose does. The other modules each convert one group of keys, which they take out of a
+//! [`fields::Fields`]. A key that no module takes is reported, so nothing is dropped silently.
 
 mod amount;
-mod environment;
-mod linux;
+mod archive;
+mod build;
+mod container;
+mod deploy;
+mod fields;
+mod files;
+mod gpu;
+mod health;
+pub(in crate::command) mod load;
+mod network;
 mod order;
-mod ports;
-mod service;
+pub(super) mod ports;
+pub(super) mod secret_variables;
 mod storage;
-mod variables;
+mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 
-use super::project::{Project, Secret};
-use crate::input::{Problem, Value};
+use roadstead_core::document::project::slug;
+use serde_json::Value;
 
-pub(super) use environment::parse as parse_environment;
+use self::fields::Fields;
+pub(super) use self::fields::Notes;
+use self::workload::Workload;
+use super::project::Project;
+use crate::input::Problem;
 
-/// What a Compose file refers to.
-pub(super) struct Surroundings<'a> {
-    /// The name of the folder is that of the project, unless it has one of its own.
-    pub(super) folder: String,
-    /// Where relative paths begin.
-    pub(super) path: String,
-    /// Of the process, and of `.env` below it.
-    pub(super) environment: BTreeMap<String, String>,
-    /// Reads a file beside the Compose file.
-    pub(super) read: &'a dyn Fn(&str) -> Result<String, String>,
+const MAX_SERVICES: usize = 200;
+
+/// What the conversion needs besides the file.
+#[derive(Debug, Default)]
+pub(super) struct Context {
+    /// Starts the name of every resource.
+    pub(super) prefix: String,
+    pub(super) folder: PathBuf,
+    /// Where the hosts keep the writable bind mounts of `folder`.
+    pub(super) host_folder: PathBuf,
+    /// The cluster's only host is this machine, so bind mounts need no upload.
+    pub(super) is_local: bool,
+    pub(super) is_preview: bool,
+    pub(super) builds_images: bool,
+    /// The names of the stored secrets that the project can use.
+    pub(super) secrets: BTreeSet<String>,
+    pub(super) salt: String,
+    pub(super) environment: std::collections::BTreeMap<String, String>,
 }
 
-/// Notes what is wrong, which refuses the file, and what is left out.
-#[derive(Default)]
-struct Notes {
-    problems: Vec<Problem>,
-    left_out: Vec<Problem>,
+/// The state that all services of a file share.
+struct Scope<'a> {
+    context: &'a Context,
+    document: &'a Value,
+    notes: &'a std::cell::RefCell<Notes>,
 }
 
-impl Notes {
-    fn refuse(&mut self, path: &str, what: impl Into<String>) {
-        self.problems.push(Problem::new(path, what));
+pub(super) fn convert(
+    document: &Value,
+    context: &Context,
+) -> Result<(Project, Notes), Vec<Problem>> {
+    let notes = Default::default();
+    let scope = Scope {
+        context,
+        document,
+        notes: &notes,
+    };
+    if scope.services().count() > MAX_SERVICES {
+        return Err(vec![Problem::new(
+            "services",
+            format!("a project can have at most {MAX_SERVICES} services"),
+        )]);
     }
-
-    fn leave_out(&mut self, path: &str, what: impl Into<String>) {
-        self.left_out.push(Problem::new(path, what));
-    }
-}
-
-/// Returns whether a file is of Compose: its services stand under their names, and not in a list.
-pub(super) fn is_compose(value: &Value) -> bool {
-    matches!(value.member("services"), Some(Value::Members(_)))
-}
-
-/// Converts a file, and returns what it left out.
-///
-/// # Errors
-/// Returns everything that does not fit.
-pub(super) fn read(
-    value: &Value,
-    surroundings: &Surroundings<'_>,
-) -> Result<(Project, Vec<Problem>), Vec<Problem>> {
-    let mut notes = Notes::default();
-    let value = variables::filled_in(value, &surroundings.environment, &mut notes);
-    let own_name = value.member("name").and_then(text);
-    let given = surroundings.environment.get("COMPOSE_PROJECT_NAME");
-    let name = own_name.or_else(|| given.cloned());
-    let prefix = fitting(name.as_ref().unwrap_or(&surroundings.folder));
     let mut project = Project {
-        is_named: name.is_some(),
-        name: name.or_else(|| Some(prefix.clone())),
+        is_compose: true,
         ..Project::default()
     };
-    let names = Names {
-        prefix,
-        volumes: value.member("volumes").cloned().unwrap_or(Value::Null),
-        secrets: value.member("secrets").cloned().unwrap_or(Value::Null),
-    };
-    for (name, value) in members(&value) {
-        match name.as_str() {
-            "services" => {
-                for (name, value) in members(value) {
-                    service::convert(
-                        (&names, name),
-                        value,
-                        surroundings,
-                        &mut project,
-                        &mut notes,
-                    );
-                }
-                order::arrange(value, &names, &mut project, &mut notes);
-            }
-            "name" => {}
-            // Their entries are told where a service uses them.
-            "version" | "networks" | "volumes" | "secrets" | "configs" => {}
-            extension if extension.starts_with("x-") => {}
-            "include" => notes.refuse(
-                name,
-                "merge the files into one with `docker compose config`",
-            ),
-            _ => notes.leave_out(name, "not supported"),
-        }
+    let mut top = Fields::new("", document.clone(), &notes);
+    // Their entries are converted where a service uses them.
+    top.skip(&["services", "volumes", "networks", "secrets", "configs"]);
+    let mut extension = top.child("x-roadstead");
+    let networks = network::Networks::new(&scope, extension.flag("isolated") == Some(true));
+    extension.reject_rest(&["isolated"]);
+    drop(top);
+
+    let mut workloads = Vec::new();
+    for name in order::sorted(&scope) {
+        let mut fields = scope.entry("services", name);
+        let mut workload = Workload::new(&scope, name, &mut fields, &mut project);
+        secret_variables::convert(&scope, &mut fields, &mut workload);
+        build::convert(&scope, &mut fields, &mut workload, &mut project);
+        container::convert(&mut fields, &mut workload);
+        health::convert(fields.child("healthcheck"), &mut workload);
+        deploy::convert(&mut fields, &mut workload);
+        networks.convert(&scope, &mut fields, &mut workload);
+        ports::convert(&scope, &mut fields, &mut workload, &mut project);
+        storage::convert(&scope, &mut fields, &mut workload, &mut project);
+        files::convert(&scope, &mut fields, &mut workload, &mut project);
+        order::convert(&scope, &mut fields, &mut workload);
+        workloads.push(workload);
     }
-    if notes.problems.is_empty() {
-        Ok((project, notes.left_out))
+    for workload in workload::merge_sidecars(&scope, workloads) {
+        workload.finish(&scope, &mut project);
+    }
+    secret_variables::report_unused(&scope, &project);
+    let notes = notes.into_inner();
+    if notes.errors.is_empty() {
+        Ok((project, notes))
     } else {
-        Err(notes.problems)
+        Err(notes.errors)
     }
 }
 
-/// How resources are called.
-struct Names {
-    /// Begins the name of everything.
-    prefix: String,
-    /// What the file says of its named volumes.
-    volumes: Value,
-    secrets: Value,
-}
-
-impl Names {
-    fn service(&self, name: &str) -> String {
-        format!("{}-{}", self.prefix, fitting(name))
-    }
-
-    fn volume(&self, name: &str) -> String {
-        self.of(&self.volumes, name)
-    }
-
-    /// Returns the options of the driver `local`, by which a volume is on NFS, for instance.
-    fn volume_options(&self, name: &str) -> BTreeMap<String, String> {
-        let found = self.volumes.member(name);
-        let options = found.and_then(|volume| volume.member("driver_opts"));
-        let options = options.map(members).unwrap_or_default().iter();
-        options
-            .filter_map(|(name, value)| Some((name.clone(), text(value)?)))
-            .collect()
-    }
-
-    fn secret(&self, name: &str) -> Secret {
-        let file = self.secrets.member(name);
-        let file = file.and_then(|secret| secret.member("file"));
-        Secret {
-            name: self.of(&self.secrets, name),
-            file: file.and_then(text),
-        }
-    }
-
-    /// Those of the project begin with its name, unless they have one of their own.
-    fn of(&self, all: &Value, name: &str) -> String {
-        let found = all.member(name);
-        let own = found.and_then(|one| one.member("name")).and_then(text);
-        let external = found.and_then(|one| one.member("external"));
-        match own {
-            Some(own) => own,
-            None if external == Some(&Value::Bool(true)) => name.to_owned(),
-            None => format!("{}_{name}", self.prefix),
-        }
-    }
-}
-
-/// Returns a text with what the names of all resources may have.
-fn fitting(text: &str) -> String {
-    let letter = |one: char| match one {
-        one if one.is_ascii_alphanumeric() => one.to_ascii_lowercase(),
-        _ => '-',
+/// Returns the stored secrets that the file's `secrets` refer to.
+pub(super) fn secret_names(document: &Value, context: &Context) -> Vec<String> {
+    let scope = Scope {
+        context,
+        document,
+        notes: &Default::default(),
     };
-    let name: String = text.chars().map(letter).collect();
-    name.trim_matches('-').to_owned()
+    entries(&document["secrets"])
+        .map(|(name, _)| scope.resource_name("secrets", name))
+        .collect()
 }
 
-fn members(value: &Value) -> &[(String, Value)] {
-    match value {
-        Value::Members(members) => members,
-        _ => &[],
+impl<'a> Scope<'a> {
+    fn services(&self) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
+        entries(&self.document["services"])
+    }
+
+    fn entry(&self, section: &str, name: &str) -> Fields<'a> {
+        Fields::new(
+            &format!("{section}.{name}"),
+            self.document[section][name].clone(),
+            self.notes,
+        )
+    }
+
+    fn service_name(&self, name: &str) -> String {
+        format!("{}-{}", self.context.prefix, slug(name))
+    }
+
+    /// Returns the name of a volume, network, secret or config. A preview shares none of them with other projects.
+    fn resource_name(&self, section: &str, name: &str) -> String {
+        let entry = &self.document[section][name];
+        let global = entry["name"]
+            .as_str()
+            .or((entry["external"] == true).then_some(name));
+        global
+            .filter(|_| !self.context.is_preview)
+            .map_or_else(|| format!("{}_{name}", self.context.prefix), str::to_owned)
+    }
+
+    /// Finds the service that `service:NAME`, `container:NAME` or `NAME` refers to.
+    fn referenced_service(&self, reference: &str) -> Option<&'a str> {
+        let matches =
+            |(name, service): &(&String, &Value)| match reference.strip_prefix("container:") {
+                Some(container) => service["container_name"] == container,
+                None => *name == reference.strip_prefix("service:").unwrap_or(reference),
+            };
+        self.services().find(matches).map(|(name, _)| name.as_str())
     }
 }
 
-/// Returns what stands for a text, a number or a flag.
-fn text(value: &Value) -> Option<String> {
-    match value {
-        Value::Text(text) | Value::Number(text) => Some(text.clone()),
-        Value::Bool(flag) => Some(flag.to_string()),
-        Value::Null | Value::List(_) | Value::Members(_) => None,
-    }
+fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
 }
 
-/// Returns the texts of a list; one alone is a list of one.
-fn texts(value: &Value) -> Vec<String> {
-    match value {
-        Value::List(values) => values.iter().filter_map(text).collect(),
-        one => text(one).into_iter().collect(),
-    }
+fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// FNV-1a. Stored names and addresses depend on it, so it must not change.
+fn stable_hash(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |sum, byte| {
+        (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    })
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

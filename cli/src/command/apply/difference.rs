@@ -62,7 +62,7 @@ impl Comparison {
         }
         // Variables often are passwords, and what is shown ends in the logs of pipelines.
         let hidden = |value: &Json| (!is_empty(value)).then(|| HIDDEN.to_owned());
-        let show = if path.contains("environment.") {
+        let show = if path.contains("environment.") || path.contains("secretTemplates") {
             hidden
         } else {
             shown

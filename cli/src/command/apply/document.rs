@@ -1,16 +1,32 @@
 //! Reads a project file: lists of resources, each in the words of the AWS CLI's input.
 
-use roadstead_client::proto::ecs::CreateServiceRequest;
+use roadstead_client::proto::ecs::{CreateServiceRequest, RunTaskRequest};
 use roadstead_client::proto::elb::{CreateListenerRequest, CreateRuleRequest};
 use serde::de::DeserializeOwned;
 
-use super::project::{Listener, LoadBalancer, Project, Secret};
+use super::project::{Build, Job, Listener, LoadBalancer, Project, Secret};
 use super::scaling::Scaling;
 use super::short;
 use crate::input::{self, Problem, Value};
 
-const MEMBERS: &str =
-    "name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets";
+const MEMBERS: &str = "name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets, builds, release";
+
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct BuildEntry {
+    image: String,
+    context: String,
+    dockerfile: Option<String>,
+    target: Option<String>,
+    args: std::collections::BTreeMap<String, String>,
+}
+
+#[derive(Default, serde::Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Release {
+    task_definition: String,
+    depends_on: Vec<String>,
+}
 
 /// Reads a project.
 ///
@@ -23,6 +39,7 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
     };
     let mut reader = Reader::default();
     let mut project = Project::default();
+    let mut release = None;
     for (name, value) in members {
         match name.as_str() {
             "name" => {
@@ -44,17 +61,22 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
                 });
                 project.services = services;
             }
+            "builds" => project.builds = reader.list(name, value, Reader::build),
+            "release" => release = reader.part::<Option<Release>>(name, value).flatten(),
             "scaling" => project.scaling = reader.list(name, value, Reader::scaling),
             "secrets" => {
                 project.secrets = reader.list(name, value, |reader, path, value| {
                     let name = reader.text(path, value)?;
-                    Some(Secret { name, file: None })
+                    Some(Secret { name })
                 });
             }
             // Anchors stand there, as in Compose files.
             extension if extension.starts_with("x-") => {}
             _ => reader.note(name, &format!("unknown field; expected one of: {MEMBERS}")),
         }
+    }
+    if let Some(release) = release {
+        reader.release(release, &mut project);
     }
     if reader.problems.is_empty() {
         Ok(project)
@@ -112,6 +134,77 @@ impl Reader {
                 None
             }
         }
+    }
+
+    fn build(&mut self, path: &str, value: &Value) -> Option<Build> {
+        let BuildEntry {
+            image,
+            context,
+            dockerfile,
+            target,
+            args,
+        } = self.part(path, value)?;
+        if image.is_empty() {
+            self.note(
+                path,
+                "image is missing: expected the name that the containers use",
+            );
+        }
+        let flags = args
+            .iter()
+            .map(|(name, value)| format!("--build-arg={name}={value}"))
+            .chain(target.map(|target| format!("--target={target}")));
+        Some(Build {
+            image,
+            context,
+            dockerfile,
+            flags: flags.collect(),
+            ..Build::default()
+        })
+    }
+
+    fn release(
+        &mut self,
+        Release {
+            task_definition: family,
+            depends_on,
+        }: Release,
+        project: &mut Project,
+    ) {
+        let is_service = |name: &String| {
+            project
+                .services
+                .iter()
+                .any(|service| service.service_name() == name)
+        };
+        if is_service(&family)
+            || !project
+                .task_definitions
+                .iter()
+                .any(|definition| definition.family() == family)
+        {
+            self.note(
+                "release.taskDefinition",
+                "expected a family in taskDefinitions that is not named like a service",
+            );
+        }
+        if !depends_on.iter().all(is_service) {
+            self.note("release.dependsOn", "expected services of this file");
+        }
+        if project.name.is_none() {
+            self.note("release", "it needs a project `name`");
+        }
+        project
+            .depends_on
+            .insert(family.clone(), depends_on.into_iter().collect());
+        project.waits_for.clone_from(&project.depends_on);
+        project.jobs.push(Job {
+            run: RunTaskRequest {
+                task_definition: Some(family),
+                ..Default::default()
+            },
+            restarts: 0,
+        });
     }
 
     fn scaling(&mut self, path: &str, value: &Value) -> Option<serde_json::Value> {

@@ -1,8 +1,11 @@
 //! Reads what is there of that which a project names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, Service, Tag, TaskDefinition};
+use roadstead_client::proto::console::{ListSchedulesRequest, Schedule};
+use roadstead_client::proto::ecs::{
+    ContainerDefinition, RegisterTaskDefinitionRequest, Service, Tag, TaskDefinition,
+};
 use roadstead_client::proto::elb::{Listener, LoadBalancer, Rule, TargetGroup};
 
 use super::project::Project;
@@ -39,6 +42,9 @@ pub(super) struct Found {
     pub(super) load_balancer_settings: Vec<LoadBalancer>,
     /// Those of the project's file, and all that bear its mark.
     pub(super) services: BTreeMap<String, Service>,
+    /// The services whose desired count auto scaling manages.
+    pub(super) scaled: BTreeSet<String>,
+    pub(super) schedules: BTreeMap<String, Schedule>,
 }
 
 /// Asks the control plane, which also checks the task definitions. Changes nothing.
@@ -55,6 +61,21 @@ pub(super) async fn find(
     for definition in &project.task_definitions {
         let family = definition.family.clone().unwrap_or_default();
         let next = preview(connection, definition.clone()).await?;
+        let is_extended = |containers: &[ContainerDefinition]| {
+            containers
+                .iter()
+                .any(|container| container.roadstead.is_some())
+        };
+        let described = &next.task_definition;
+        if (
+            definition.roadstead.is_some(),
+            is_extended(&definition.container_definitions),
+        ) != (
+            described.roadstead.is_some(),
+            is_extended(&described.container_definitions),
+        ) {
+            return Err(Error::Unfit("the servers are too old for this file; run `ctl upgrade` first, or use the `ctl` of their version".to_owned()));
+        }
         found.next.insert(family, next);
     }
     let named = project.services.iter().filter_map(|service| {
@@ -72,7 +93,7 @@ pub(super) async fn find(
         let named = groups.filter_map(|one| Some((one.target_group_name.clone()?, one)));
         found.target_groups = named.collect();
     }
-    if prune || !project.load_balancers.is_empty() {
+    if prune || project.is_up || !project.load_balancers.is_empty() {
         found.load_balancer_settings = load_balancer::list(connection, Vec::new())
             .await?
             .load_balancers;
@@ -89,8 +110,52 @@ pub(super) async fn find(
         let active = services.filter(|one| one.status.as_deref() == Some("ACTIVE"));
         let named = active.filter_map(|one| Some((one.service_name.clone()?, one)));
         found.services = named.collect();
+        found.scaled =
+            super::record::unless_unavailable(Box::pin(scaled(connection, project)).await)?;
+        if !project.schedules.is_empty() || project.record.names("schedule").next().is_some() {
+            let request = ListSchedulesRequest {
+                cluster: connection.cluster.clone(),
+            };
+            let listed = connection
+                .schedules(async |mut client| client.list_schedules(request.clone()).await)
+                .await?;
+            found.schedules = listed
+                .schedules
+                .into_iter()
+                .map(|schedule| (schedule.name().to_owned(), schedule))
+                .collect();
+        }
     }
     Ok(found)
+}
+
+async fn scaled(connection: &Connection, project: &Project) -> Result<BTreeSet<String>, Error> {
+    let cluster = last_part(connection.cluster.as_deref().unwrap_or("default"));
+    let mut scaled = BTreeSet::new();
+    for services in project.services.chunks(50) {
+        let ids = Vec::from_iter(
+            services
+                .iter()
+                .map(|service| format!("service/{cluster}/{}", service.service_name())),
+        );
+        let response = connection
+            .auto_scaling(
+                "DescribeScalableTargets",
+                serde_json::json!({"ResourceIds": ids}),
+            )
+            .await?;
+        let targets = response["ScalableTargets"].as_array().into_iter().flatten();
+        scaled.extend(targets.filter_map(|target| {
+            Some(
+                target["ResourceId"]
+                    .as_str()?
+                    .rsplit('/')
+                    .next()?
+                    .to_owned(),
+            )
+        }));
+    }
+    Ok(scaled)
 }
 
 async fn has_cluster(connection: &Connection) -> Result<bool, Error> {
@@ -142,7 +207,14 @@ async fn load_balancers(
     let mut found = BTreeMap::new();
     for balancer in all {
         let name = balancer.load_balancer_name.unwrap_or_default();
-        if !all_of_them && !project.load_balancers.iter().any(|one| one.name == name) {
+        let is_recorded = project
+            .record
+            .names("load balancer")
+            .any(|recorded| recorded == name);
+        if !all_of_them
+            && !is_recorded
+            && !project.load_balancers.iter().any(|one| one.name == name)
+        {
             continue;
         }
         let arn = balancer.load_balancer_arn.unwrap_or_default();

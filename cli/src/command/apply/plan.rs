@@ -1,9 +1,13 @@
 //! Decides what has to change so that everything is as a project wants it: a pure function.
 
+mod jobs;
+mod order;
 pub(super) mod prune;
 mod routing;
 mod service;
 
+use roadstead_client::proto::acm::RequestCertificateRequest;
+use roadstead_client::proto::console::{PutScheduleRequest, SwitchProtocolRequest};
 use roadstead_client::proto::ecs::{
     CreateServiceRequest, RegisterTaskDefinitionRequest, UpdateServiceRequest,
 };
@@ -16,7 +20,7 @@ use serde_json::Value as Json;
 
 use super::difference::{self, Difference, Scope};
 use super::found::{Found, Revision};
-use super::project::Project;
+use super::project::{Job, Project, SecretValue};
 use super::scaling;
 use prune::Pruned;
 
@@ -52,6 +56,14 @@ pub(super) enum Action {
     DeleteService,
     CreateScaling(Box<scaling::Put>),
     ModifyScaling(Box<scaling::Put>),
+    /// Also switches the listeners that forward to the group.
+    SwitchProtocol(Box<SwitchProtocolRequest>, Box<ModifyTargetGroupRequest>),
+    CreateSecret(SecretValue),
+    RequestCertificate(Box<RequestCertificateRequest>),
+    RunJob(Box<Job>),
+    CreateSchedule(Box<PutScheduleRequest>),
+    ModifySchedule(Box<PutScheduleRequest>),
+    DeleteSchedule,
     /// The control plane cannot change it so. With what to do instead.
     Impossible(String),
 }
@@ -68,6 +80,25 @@ pub(super) fn plan(project: &Project, found: &Found, prune: bool) -> Vec<Change>
         };
         changes.push(Change::of("cluster", cluster, action));
     }
+    let files = roadstead_core::document::project::files_prefix(project.record.project.name());
+    for (name, value) in &project.new_secrets {
+        changes.push(Change::of(
+            if name.starts_with(&files) {
+                "files"
+            } else {
+                "secret"
+            },
+            name,
+            Action::CreateSecret(value.clone()),
+        ));
+    }
+    if let Some(request) = &project.new_certificate {
+        changes.push(Change::of(
+            "certificate",
+            request.domain_name(),
+            Action::RequestCertificate(Box::new(request.clone())),
+        ));
+    }
     let definitions = project.task_definitions.iter();
     changes.extend(definitions.map(|request| task_definition(request, found)));
     let routing = routing::plan(project, found);
@@ -81,6 +112,17 @@ pub(super) fn plan(project: &Project, found: &Found, prune: bool) -> Vec<Change>
     changes.extend(routing);
     changes.extend(services);
     changes.extend(pruned.last);
+    let removed = if project.is_up {
+        prune::removed_routes(project, found, &changes)
+    } else {
+        Vec::new()
+    };
+    for change in jobs::plan(project, found, prune).into_iter().chain(removed) {
+        if !changes.contains(&change) {
+            changes.push(change);
+        }
+    }
+    order::sort(project, &mut changes);
     changes
 }
 

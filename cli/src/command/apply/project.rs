@@ -5,7 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::ecs::{CreateServiceRequest, RegisterTaskDefinitionRequest};
+use roadstead_client::proto::acm::RequestCertificateRequest;
+use roadstead_client::proto::console::{ProjectSite, PutScheduleRequest};
+use roadstead_client::proto::ecs::{
+    CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest,
+};
 use roadstead_client::proto::elb::{
     CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
     ListenerAttribute,
@@ -28,14 +32,79 @@ pub(super) struct Project {
     pub(super) secrets: Vec<Secret>,
     /// Each entry is a serialised `scaling::Scaling`.
     pub(super) scaling: Vec<serde_json::Value>,
+    pub(super) is_compose: bool,
+    /// Whether `ctl up` deploys it, and not `ctl apply`.
+    pub(super) is_up: bool,
+    /// By service or job: those that are deployed before it.
+    pub(super) depends_on: BTreeMap<String, BTreeSet<String>>,
+    pub(super) jobs: Vec<Job>,
+    pub(super) schedules: Vec<PutScheduleRequest>,
+    pub(super) builds: Vec<Build>,
+    pub(super) new_secrets: BTreeMap<String, SecretValue>,
+    /// Volumes that must exist already.
+    pub(super) external_volumes: BTreeSet<String>,
+    /// Whether a service writes to a bind mount in the project's folder.
+    pub(super) uses_host_folder: bool,
+    pub(super) site: Option<ProjectSite>,
+    /// Listeners name it by its domain until it exists.
+    pub(super) new_certificate: Option<RequestCertificateRequest>,
+    pub(super) record: super::record::Record,
+}
+
+impl Project {
+    /// Returns a load balancer, and adds it if it is missing.
+    pub(super) fn load_balancer(&mut self, name: &str) -> &mut LoadBalancer {
+        let index = self
+            .load_balancers
+            .iter()
+            .position(|balancer| balancer.name == name)
+            .unwrap_or_else(|| {
+                self.load_balancers.push(LoadBalancer {
+                    name: name.to_owned(),
+                    ..LoadBalancer::default()
+                });
+                self.load_balancers.len() - 1
+            });
+        &mut self.load_balancers[index]
+    }
+}
+
+/// A task that must succeed once for each revision, before the services are updated.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Job {
+    /// It names a family.
+    pub(super) run: RunTaskRequest,
+    pub(super) restarts: u32,
+}
+
+#[derive(Debug, Default, Clone, PartialEq)]
+pub(super) struct Build {
+    /// The name that containers use until the image has a digest.
+    pub(super) image: String,
+    pub(super) repository: String,
+    /// An absolute path or a URL.
+    pub(super) context: String,
+    /// Relative to the context.
+    pub(super) dockerfile: Option<String>,
+    pub(super) inline_dockerfile: Option<String>,
+    pub(super) platform: Option<String>,
+    pub(super) flags: Vec<String>,
+    pub(super) environment: BTreeMap<String, String>,
+}
+
+#[derive(Clone, PartialEq)]
+pub(super) struct SecretValue(pub(super) Vec<u8>);
+
+impl std::fmt::Debug for SecretValue {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("***")
+    }
 }
 
 /// A secret that has to be there; no file says its value.
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct Secret {
     pub(super) name: String,
-    /// A file that has the value.
-    pub(super) file: Option<String>,
 }
 
 #[derive(Debug, Default, Clone, PartialEq)]

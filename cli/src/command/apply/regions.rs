@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::project::Project;
-use super::{Apply, apply_in, check, plan, read, survey};
+use super::{Apply, apply_in, prepare, survey};
 use crate::args::Globals;
 use crate::config;
 use crate::connection::Connection;
@@ -26,20 +26,20 @@ pub(in crate::command) async fn run(
         ));
     }
     let bake = config::duration("bake", apply.bake.as_deref().unwrap_or("0s"))?;
-    let project = read(apply)?;
+    let source = apply.source()?;
     let mut regions = Vec::new();
     for region in &apply.regions {
         let context = context::find(globals, &environment.in_region(region))?;
         let connection = Connection::new(context, globals.output);
-        let fits = fits(&connection, project.clone(), apply.prune).await;
-        fits.inspect_err(|_| {
+        let fits = Box::pin(fits(&connection, &source, apply)).await;
+        let (connection, project) = fits.inspect_err(|_| {
             eprintln!("the file cannot be applied to region {region}, so no region was changed");
         })?;
-        regions.push((region, connection));
+        regions.push((region, connection, project));
     }
-    for (at, (region, connection)) in regions.iter().enumerate() {
+    for (at, (region, connection, project)) in regions.iter().enumerate() {
         eprintln!("region {region}:");
-        let outcome = Box::pin(apply_and_watch(connection, region, apply, &project, bake)).await;
+        let outcome = Box::pin(apply_and_watch(connection, region, apply, project, bake)).await;
         outcome.inspect_err(|_| {
             let (done, left) = (
                 listed(&apply.regions[..at]),
@@ -51,9 +51,18 @@ pub(in crate::command) async fn run(
     Ok(())
 }
 
-async fn fits(connection: &Connection, mut project: Project, prune: bool) -> Result<(), Error> {
-    let (_, found) = survey(connection, &mut project, prune).await?;
-    check(&plan::plan(&project, &found, prune))
+async fn fits(
+    connection: &Connection,
+    source: &super::Source,
+    apply: &Apply,
+) -> Result<(Connection, Project), Error> {
+    let (connection, mut project) =
+        Box::pin(prepare::project(connection, source, &Default::default())).await?;
+    Box::pin(survey(&connection, &mut project, &apply.flags))
+        .await?
+        .verify(&connection, &apply.flags)
+        .await?;
+    Ok((connection, project))
 }
 
 async fn apply_and_watch(
@@ -64,8 +73,14 @@ async fn apply_and_watch(
     bake: Duration,
 ) -> Result<(), Error> {
     let before = alarms(connection).await?;
-    let rollouts = apply_in(connection, Some(region), apply, project.clone()).await?;
-    if apply.dry_run {
+    let rollouts = Box::pin(apply_in(
+        connection,
+        Some(region),
+        &apply.flags,
+        project.clone(),
+    ))
+    .await?;
+    if apply.flags.dry_run {
         return Ok(());
     }
     // With the exit code of a rollout that has failed.

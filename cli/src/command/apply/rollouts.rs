@@ -65,6 +65,9 @@ impl<'a> Rollouts<'a> {
     /// # Errors
     /// Fails with the first that fails.
     pub(super) async fn follow(&mut self, services: &BTreeSet<String>) -> Result<(), Error> {
+        if self.watch.is_none() {
+            return Ok(());
+        }
         let awaited = |(service, _): &Begun| {
             let name = service.service_name.as_ref();
             name.is_some_and(|name| services.contains(name))
@@ -74,6 +77,15 @@ impl<'a> Rollouts<'a> {
             self.follow_one(next).await?;
         }
         Ok(())
+    }
+
+    /// Follows these services even with `--no-wait`, because a job cannot run without them.
+    pub(super) async fn follow_always(&mut self, services: &BTreeSet<String>) -> Result<(), Error> {
+        let watch = self.watch;
+        self.watch.get_or_insert(Watch::DEFAULT);
+        let outcome = self.follow(services).await;
+        self.watch = watch;
+        outcome
     }
 
     /// Follows the others one after the other, which go on at once, and returns the worst end. After a failure before, nothing

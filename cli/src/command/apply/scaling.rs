@@ -164,6 +164,23 @@ fn change(name: String, current: &Json, mut put: Put) -> Change {
     }
 }
 
+impl Put {
+    /// Returns the action and its input, for a dry run.
+    pub(super) fn to_call(&self) -> (&'static str, Json) {
+        let mut input = self.input.clone();
+        let action = match self.kind {
+            Kind::Target => "application-autoscaling:RegisterScalableTarget",
+            Kind::Policy => "application-autoscaling:PutScalingPolicy",
+            Kind::ScheduledAction => "application-autoscaling:PutScheduledAction",
+            Kind::Alarm { .. } => return ("cloudwatch:PutMetricAlarm", input),
+        };
+        input["ResourceId"] = self.resource.as_str().into();
+        input["ServiceNamespace"] = "ecs".into();
+        input["ScalableDimension"] = "ecs:service:DesiredCount".into();
+        (action, input)
+    }
+}
+
 pub(super) async fn put(connection: &Connection, put: Put) -> Result<(), Error> {
     let Put {
         resource,

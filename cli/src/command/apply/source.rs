@@ -1,71 +1,194 @@
-//! Reads the file that is given, and what a Compose file refers to: `.env`, and the files of `env_file`.
+//! Finds the files that describe a project: Compose files, a project file, or only a Dockerfile.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::compose::{self, Surroundings};
+use roadstead_core::document::project::slug;
+use serde_json::json;
+
+use super::compose::load::{self, Options, Sources};
 use super::document;
 use super::project::Project;
 use crate::error::Error;
-use crate::input::{self, InputError, Problem};
+use crate::input::{self, InputError};
 
-/// Returns the project, and what a Compose file says that has no counterpart.
-pub(super) fn read(file: &str) -> Result<(Project, Vec<Problem>), Error> {
-    let value = input::read_document(file)?;
-    let read = if compose::is_compose(&value) {
-        let folder = folder(file);
-        let beside = |name: &str| {
-            let path = folder.join(name);
-            let text = input::read_text(&path.to_string_lossy());
-            text.map_err(|error| Error::from(error).to_string())
-        };
-        let surroundings = Surroundings {
-            folder: folder_name(&folder),
-            path: whole(&folder).to_string_lossy().into_owned(),
-            environment: environment(&folder)?,
-            read: &beside,
-        };
-        compose::read(&value, &surroundings)
-    } else {
-        document::read(&value).map(|project| (project, Vec::new()))
-    };
-    let refused = |problems| InputError::Request {
-        file: file.to_owned(),
-        problems,
-    };
-    Ok(read.map_err(refused)?)
+const PROJECT_FILES: [&str; 3] = ["roadstead.yaml", "roadstead.yml", "roadstead.json"];
+const DOCKERFILES: [&str; 2] = ["Dockerfile", "Containerfile"];
+
+#[derive(Debug, Default, Clone, clap::Args)]
+pub(crate) struct Files {
+    /// Project or Compose file. Repeat the flag to merge Compose files [default: the files in this folder].
+    #[arg(id = "files", short = 'f', long = "file", value_name = "FILE")]
+    pub(super) files: Vec<String>,
+    /// Project name [default: the file's `name`, or the folder's name].
+    #[arg(short = 'p', long, visible_alias = "project-name", value_name = "NAME")]
+    pub(super) project: Option<String>,
+    /// File with variables for a Compose file, instead of `.env`.
+    #[arg(long, value_name = "FILE")]
+    env_file: Vec<String>,
+    /// Also use the Compose services in this profile.
+    #[arg(long, value_name = "NAME")]
+    profile: Vec<String>,
 }
 
-/// Standard input stands where the command does.
-fn folder(file: &str) -> PathBuf {
-    let parent = Path::new(file).parent().filter(|_| file != "-");
-    let parent = parent.filter(|path| !path.as_os_str().is_empty());
-    parent.unwrap_or(Path::new(".")).to_owned()
+#[derive(Debug)]
+pub(super) enum Source {
+    Compose(Box<Sources>),
+    Project(Box<Project>),
+    Dockerfile(Box<Dockerfile>),
 }
 
-fn whole(folder: &Path) -> PathBuf {
-    folder.canonicalize().unwrap_or_else(|_| folder.to_owned())
+#[derive(Debug)]
+pub(super) struct Dockerfile {
+    name: &'static str,
+    options: Options,
 }
 
-fn folder_name(folder: &Path) -> String {
-    let whole = whole(folder);
-    let name = whole.file_name().unwrap_or_default();
-    name.to_string_lossy().into_owned()
-}
-
-/// What the command was started with wins over `.env`, which need not be there.
-fn environment(folder: &Path) -> Result<BTreeMap<String, String>, Error> {
-    let own = std::env::vars_os().filter_map(|(name, value)| {
-        let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
-        Some((name, value))
-    });
-    let own: BTreeMap<String, String> = own.collect();
-    let path = folder.join(".env");
-    if !path.exists() {
-        return Ok(own);
+impl Files {
+    pub(super) fn require(&self) -> Result<Source, Error> {
+        self.find()?.ok_or_else(|| Error::Unfit("this folder has no compose.yaml, roadstead.yaml or Dockerfile; change to the project's folder, or name a file with -f".to_owned()))
     }
-    let file = path.to_string_lossy();
-    let variables = compose::parse_environment(&input::read_text(&file)?, &own);
-    let variables = variables.map_err(|what| Error::Unfit(format!("{file}: {what}")))?;
-    Ok(variables.into_iter().chain(own).collect())
+
+    pub(super) fn find(&self) -> Result<Option<Source>, Error> {
+        let environment = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let mut options = Options {
+            files: self.files.clone(),
+            stdin: self
+                .files
+                .iter()
+                .any(|file| file == "-")
+                .then(|| input::read_text("-"))
+                .transpose()?,
+            env_files: self.env_file.clone(),
+            profiles: self.profile.clone(),
+            project_name: self.project.clone(),
+            working_dir: std::env::current_dir().map_err(|error| {
+                Error::Unfit(format!("cannot find the current folder: {error}"))
+            })?,
+            environment: environment.collect(),
+        };
+        let default = PROJECT_FILES
+            .into_iter()
+            .find(|file| self.files.is_empty() && Path::new(file).exists());
+        options.files.extend(default.map(str::to_owned));
+        if let [file] = options.files.as_slice() {
+            let text = options
+                .stdin
+                .clone()
+                .map_or_else(|| input::read_text(file), Ok)?;
+            if !load::is_compose(&text) {
+                return self.project_file(file, &text).map(Some);
+            }
+            // A pipe, such as `<(envsubst < FILE)`, can be read only once.
+            if !Path::new(file).is_file() {
+                (options.files, options.stdin) = (vec!["-".to_owned()], Some(text));
+            }
+        }
+        if let Some(sources) = load::find(&options)? {
+            return Ok(Some(Source::Compose(Box::new(sources))));
+        }
+        Ok(DOCKERFILES
+            .into_iter()
+            .find(|name| Path::new(name).is_file())
+            .map(|name| Source::Dockerfile(Box::new(Dockerfile { name, options }))))
+    }
+
+    fn project_file(&self, file: &str, text: &str) -> Result<Source, Error> {
+        if !self.env_file.is_empty() || !self.profile.is_empty() {
+            return Err(Error::Unfit(format!(
+                "--env-file and --profile need a Compose file, and {file} is a project file"
+            )));
+        }
+        let mut project =
+            document::read(&input::parse_document(file, text)?).map_err(|problems| {
+                InputError::Request {
+                    file: file.to_owned(),
+                    problems,
+                }
+            })?;
+        project.name = self.project.clone().or(project.name);
+        project.is_named = project.name.is_some();
+        let folder = std::path::absolute(file)
+            .ok()
+            .and_then(|path| path.parent().map(PathBuf::from))
+            .unwrap_or_default();
+        for build in &mut project.builds {
+            build.context = folder.join(&build.context).to_string_lossy().into_owned();
+            build.repository = format!(
+                "{}/{}",
+                slug(project.name.as_deref().unwrap_or_default()),
+                slug(&build.image)
+            );
+        }
+        Ok(Source::Project(Box::new(project)))
+    }
+}
+
+impl Source {
+    pub(super) fn name(&self) -> Option<String> {
+        let (name, folder) = match self {
+            Self::Project(project) => return project.name.clone(),
+            Self::Compose(sources) => (&sources.name, &sources.folder),
+            Self::Dockerfile(dockerfile) => (
+                &dockerfile.options.project_name,
+                &dockerfile.options.working_dir,
+            ),
+        };
+        name.clone()
+            .or_else(|| Some(slug(&folder.file_name()?.to_string_lossy())))
+            .filter(|name| !slug(name).is_empty())
+    }
+
+    pub(super) fn require_name(&self) -> Result<String, Error> {
+        self.name().ok_or_else(|| Error::Unfit("the project has no name; add `name: NAME` at the top of the file, or pass --project".to_owned()))
+    }
+
+    pub(super) fn cluster(&self) -> Option<String> {
+        match self {
+            Self::Project(project) => project.cluster.clone(),
+            Self::Compose(_) | Self::Dockerfile(_) => None,
+        }
+    }
+}
+
+impl Dockerfile {
+    /// Describes the folder as one web service. With a host name, its port is not published separately.
+    pub(super) fn to_compose(
+        &self,
+        port: Option<i32>,
+        has_host: bool,
+        secret_variables: Vec<String>,
+    ) -> Result<Sources, Error> {
+        let port =
+            port.or(super::dockerfile::exposed_port(&input::read_text(self.name)?).map(i32::from));
+        let port = port.ok_or_else(|| {
+            Error::Unfit(format!(
+                "{} has no EXPOSE line with a port number; add one, or pass --port",
+                self.name
+            ))
+        })?;
+        let env_files = if self.options.env_files.is_empty() {
+            json!([{"path": ".env", "required": false}])
+        } else {
+            json!(self.options.env_files)
+        };
+        let environment = [secret_variables, vec![format!("PORT={port}")]].concat();
+        let ports = Vec::from_iter((!has_host).then(
+            || json!({"target": port, "published": port.to_string(), "app_protocol": "http"}),
+        ));
+        let web = json!({
+            "build": {"context": ".", "dockerfile": self.name},
+            "restart": "always",
+            "env_file": env_files,
+            "environment": environment,
+            "ports": ports,
+            "x-roadstead": {"port": port},
+        });
+        let options = Options {
+            files: vec!["-".to_owned()],
+            stdin: Some(json!({"services": {"web": web}}).to_string()),
+            ..self.options.clone()
+        };
+        Ok(load::find(&options)?.expect("a file is named"))
+    }
 }

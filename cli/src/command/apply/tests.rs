@@ -1,7 +1,5 @@
 //! What a file comes to, without a control plane: the plan is a pure function.
 
-use std::collections::BTreeMap;
-
 use expect_test::expect;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, LoadBalancer, Service, Tag, TaskDefinition,
@@ -120,6 +118,8 @@ fn found() -> Found {
         ..TargetGroup::default()
     };
     Found {
+        scaled: [].into(),
+        schedules: [].into(),
         load_balancer_settings: Vec::new(),
         has_cluster: true,
         newest: [("web".to_owned(), revision(1, "web:1"))].into(),
@@ -257,14 +257,8 @@ fn a_service_with_another_name_takes_over_the_port() {
 
 /// Returns what becomes of the listener of a Compose file's port whose listener has this restriction.
 fn change_of_port(port: &str, allowed: &str) -> String {
-    let surroundings = compose::Surroundings {
-        folder: "shop".to_owned(),
-        path: "/srv/shop".to_owned(),
-        environment: BTreeMap::new(),
-        read: &|_| Err(String::new()),
-    };
     let file = format!("services: {{web: {{image: 'web:1', ports: ['{port}']}}}}");
-    let (project, _) = compose::read(&input::parse(&file).unwrap(), &surroundings).unwrap();
+    let (project, _) = compose::tests::convert(&file).unwrap();
     let wanted = &project.load_balancers[0].listeners[0].request;
     let listener = Listener {
         port: wanted.port,
@@ -315,7 +309,7 @@ fn what_cannot_be_changed_says_what_to_do_instead() {
 #[test]
 fn one_refusal_tells_of_everything_in_the_file() {
     expect![[r#"
-        service: unknown field; expected one of: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets
+        service: unknown field; expected one of: name, cluster, taskDefinitions, targetGroups, loadBalancers, services, scaling, secrets, builds, release
         services[0].desiredCount: expected a whole number, found "many"
         services[1]: taskDefinition is missing: expected a family name or an inline definition
         loadBalancers[0].listeners[0]: no default action: set `targetGroup: NAME` or defaultActions

@@ -11,14 +11,13 @@ use crate::error::Error;
 
 const HISTOGRAM_ROWS: u32 = 30;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 #[command(group = ArgGroup::new("text").args(["filter", "regex"]).multiple(true))]
 pub(crate) struct Logs {
     /// Services, log groups (such as /ecs/web), task definition families or tasks.
-    #[arg(
-        value_name = "SERVICE|GROUP|FAMILY|TASK",
-        required_unless_present = "project"
-    )]
+    ///
+    /// In a project's folder, the default is the whole project, and a service can have its name from the Compose file.
+    #[arg(value_name = "SERVICE|GROUP|FAMILY|TASK")]
     pub(super) names: Vec<String>,
     /// Include all services of a project that `ctl apply` deployed.
     #[arg(long, value_name = "NAME")]

@@ -52,20 +52,25 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
         if tools.is_empty() {
             return Err(Error::Unfit("none of docker, podman, buildah and skopeo is installed; `--output json` prints the password".to_owned()));
         }
-        let certificate = trust(&login)?;
-        for tool in tools {
-            log_in(tool, &login).map_err(|error| {
-                let (from, address) = (certificate.display(), login.address());
-                let advice = if tool == "docker" && !certificate.starts_with(SYSTEM_CERTIFICATES) {
-                    format!("; Docker trusts the registry after `sudo install -D -t {SYSTEM_CERTIFICATES}/{address} {from}`")
-                } else {
-                    String::new()
-                };
-                Error::Unfit(format!("`{tool} login {address}` failed: {error}{advice}"))
-            })?;
-        }
+        tools
+            .into_iter()
+            .try_for_each(|tool| with_tool(tool, &login))?;
     }
     connection.show(&login, |login| login.address().to_owned())
+}
+
+/// Installs the registry's CA certificate, and logs one tool in.
+pub(in crate::command) fn with_tool(tool: &str, login: &RegistryLogin) -> Result<(), Error> {
+    let certificate = trust(login)?;
+    log_in(tool, login).map_err(|error| {
+        let (from, address) = (certificate.display(), login.address());
+        let advice = if tool == "docker" && !certificate.starts_with(SYSTEM_CERTIFICATES) {
+            format!("; Docker trusts the registry after `sudo install -D -t {SYSTEM_CERTIFICATES}/{address} {from}`")
+        } else {
+            String::new()
+        };
+        Error::Unfit(format!("`{tool} login {address}` failed: {error}{advice}"))
+    })
 }
 
 fn is_installed(tool: &str) -> bool {

@@ -35,6 +35,7 @@ pub(crate) fn with_images(
         pid_mode,
         ipc_mode,
         ephemeral_storage,
+        roadstead,
         task_definition_arn: _,
         revision: _,
         status: _,
@@ -61,6 +62,7 @@ pub(crate) fn with_images(
         pid_mode,
         ipc_mode,
         ephemeral_storage,
+        roadstead,
     })
 }
 

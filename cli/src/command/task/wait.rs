@@ -59,7 +59,26 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
     if json {
         output::write_line(&output::json(&task)?)?;
     }
-    match stage(&task, container) {
+    outcome(&task, id, container)
+}
+
+/// Waits for a container to exit, and prints nothing.
+pub(crate) async fn silently(
+    connection: &Connection,
+    task: &Task,
+    container: &str,
+) -> Result<(), Error> {
+    let id = last_part(task.task_arn());
+    next(connection, id, container, &Stage::Waits).await?;
+    outcome(
+        &next(connection, id, container, &Stage::Runs).await?,
+        id,
+        container,
+    )
+}
+
+fn outcome(task: &Task, id: &str, container: &str) -> Result<(), Error> {
+    match stage(task, container) {
         Stage::Ended(Some(0)) => Ok(()),
         Stage::Ended(Some(code)) => Err(Error::Exit {
             task: id.to_owned(),
@@ -68,7 +87,7 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
         }),
         Stage::Ended(None) | Stage::Runs | Stage::Waits => Err(Error::Unfit(format!(
             "{container} in task {id} did not finish: {}",
-            reason(&task, container)
+            reason(task, container)
         ))),
     }
 }

@@ -6,9 +6,9 @@ pub(super) fn mebibytes(text: &str) -> Option<i32> {
     let digits = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
     let unit = match &text[digits.len()..] {
         "" | "b" => 1.0,
-        "k" | "kb" => 1024.0,
-        "m" | "mb" => 1024.0 * 1024.0,
-        "g" | "gb" => 1024.0 * 1024.0 * 1024.0,
+        "k" | "kb" | "kib" => 1024.0,
+        "m" | "mb" | "mib" => 1024.0 * 1024.0,
+        "g" | "gb" | "gib" => 1024.0 * 1024.0 * 1024.0,
         _ => return None,
     };
     let bytes = digits.trim().parse::<f64>().ok()? * unit;
@@ -24,7 +24,7 @@ pub(super) fn cpu_units(text: &str) -> Option<i32> {
 pub(super) fn seconds(text: &str) -> Option<i32> {
     let mut rest = text.trim();
     let mut seconds = 0.0;
-    while !rest.is_empty() {
+    while !rest.is_empty() && text != "0" {
         let number = rest.find(|one: char| !one.is_ascii_digit() && one != '.')?;
         let (amount, behind) = rest.split_at(number);
         let length = behind.find(|one: char| one.is_ascii_digit());
@@ -35,6 +35,7 @@ pub(super) fn seconds(text: &str) -> Option<i32> {
             "s" => 1.0,
             "m" => 60.0,
             "h" => 3600.0,
+            "d" => 86_400.0,
             _ => return None,
         };
         seconds += amount.parse::<f64>().ok()? * unit;

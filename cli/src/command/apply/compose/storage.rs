@@ -1,166 +1,315 @@
-//! What a service mounts: named volumes outlive its tasks, paths are those of the host.
+//! Named volumes, anonymous volumes and tmpfs mounts.
 
-use std::collections::BTreeMap;
+mod bind;
 
-use roadstead_client::proto::ecs::{
-    DockerVolumeConfiguration, HostVolumeProperties, MountPoint, Tmpfs, Volume,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use super::amount::mebibytes;
-use super::{text, texts};
-use crate::input::Value;
+use roadstead_client::proto::ecs::{DockerVolumeConfiguration, MountPoint, Tmpfs, Volume};
+use roadstead_core::document::project::slug;
+use serde_json::{Value, json};
 
-/// Size of a file system in memory that says nothing of it, in MiB.
-const TMPFS: i32 = 64;
+use super::fields::Fields;
+use super::workload::Workload;
+use super::{Scope, amount, items, stable_hash};
+use crate::command::apply::project::Project;
 
-/// A volume of a task definition, and where a container has it.
-pub(super) type Mount = (Volume, MountPoint);
+/// Compose keeps the volumes that an image declares. A host learns of them only when it pulls, so the common databases are listed here.
+const IMAGE_VOLUMES: [(&[&str], &str); 4] = [
+    (
+        &["postgres", "postgis", "pgvector", "timescaledb"],
+        "/var/lib/postgresql",
+    ),
+    (&["mysql", "mariadb"], "/var/lib/mysql"),
+    (&["mongo"], "/data/db"),
+    (&["redis", "valkey"], "/data"),
+];
 
-/// Reads an entry of `volumes`. `named` gives a named volume its whole name and its options, and `folder` is where relative paths begin.
-pub(super) fn mount(
-    value: &Value,
-    folder: &str,
-    named: impl Fn(&str) -> (String, BTreeMap<String, String>),
-) -> Option<Mount> {
-    let (source, target, read_only) = parts(value)?;
-    let mount_at = |volume: &str| MountPoint {
-        source_volume: Some(volume.to_owned()),
-        container_path: Some(target.clone()),
-        read_only: read_only.then_some(true),
-    };
-    let Some(source) = source else {
-        // Without a name it goes with its task.
-        let name = path_name(&target);
-        let volume = Volume {
-            name: Some(name.clone()),
-            ..Volume::default()
-        };
-        return Some((volume, mount_at(&name)));
-    };
-    if let Some(path) = host_path(&source, folder) {
-        let name = path_name(&path);
-        let volume = Volume {
-            name: Some(name.clone()),
-            host: Some(HostVolumeProperties {
-                source_path: Some(path),
-            }),
-            ..Volume::default()
-        };
-        return Some((volume, mount_at(&name)));
-    }
-    let (name, driver_opts) = named(&source);
-    let volume = Volume {
-        name: Some(name.clone()),
-        docker_volume_configuration: Some(DockerVolumeConfiguration {
-            scope: Some("shared".to_owned()),
-            autoprovision: Some(true),
-            driver_opts,
-            ..DockerVolumeConfiguration::default()
-        }),
-        ..Volume::default()
-    };
-    Some((volume, mount_at(&name)))
+/// An entry of `volumes`.
+struct Mount<'a> {
+    fields: Fields<'a>,
+    /// The service that declares it, which differs with `volumes_from`.
+    owner: &'a str,
+    source: Option<String>,
+    target: String,
+    read_only: bool,
 }
 
-/// Returns the source, the target, and whether it is only read.
-fn parts(value: &Value) -> Option<(Option<String>, String, bool)> {
-    if let Value::Members(_) = value {
-        let member = |name| value.member(name).and_then(text);
-        let known = matches!(member("type").as_deref(), None | Some("volume" | "bind"));
-        let read_only = value.member("read_only") == Some(&Value::Bool(true));
-        return Some((
-            member("source"),
-            member("target").filter(|_| known)?,
+pub(super) fn convert<'a>(
+    scope: &Scope<'a>,
+    fields: &mut Fields<'a>,
+    workload: &mut Workload,
+    project: &mut Project,
+) {
+    fields.skip(&["volumes"]);
+    for reference in fields.texts("volumes_from") {
+        if scope.referenced_service(split_mode(&reference).0).is_none() {
+            fields.reject(
+                "volumes_from",
+                format!("{reference} is not a service of this project"),
+            );
+        }
+    }
+    let mut mounts = BTreeMap::new();
+    collect(
+        scope,
+        &workload.name,
+        false,
+        &mut BTreeSet::new(),
+        &mut mounts,
+    );
+    let targets = Vec::from_iter(mounts.keys().cloned());
+    let mut skipped: Vec<String> = Vec::new();
+    for mut mount in mounts.into_values() {
+        // A hint for Docker Desktop.
+        mount.fields.skip(&["consistency"]);
+        match (mount.fields.text("type").as_deref(), mount.source.clone()) {
+            (Some("bind"), Some(source))
+                if bind::is_in_image(scope, mount.owner, &source, &mount.target) =>
+            {
+                mount.fields.leave_out("", "the image has a copy of this folder, so it is not mounted, and files written there last only as long as their task");
+                mount.fields.discard();
+                skipped.push(mount.target);
+            }
+            (Some("bind"), Some(source)) => bind::convert(
+                scope,
+                mount,
+                Path::new(&source),
+                &targets,
+                workload,
+                project,
+            ),
+            (Some("volume") | None, Some(source)) => {
+                named_volume(scope, mount, &source, workload, project);
+            }
+            // Such a volume only shields a part of the image, like `node_modules`, from the folder's mount.
+            (Some("volume") | None, None)
+                if skipped
+                    .iter()
+                    .any(|folder| Path::new(&mount.target).starts_with(folder)) => {}
+            (Some("volume") | None, None) => anonymous_volume(scope, mount, workload),
+            (Some("tmpfs"), _) => tmpfs_mount(mount, workload),
+            _ => mount
+                .fields
+                .reject("type", "expected volume, tmpfs, or bind with a source"),
+        }
+    }
+    for written in fields.texts("tmpfs") {
+        workload.linux().tmpfs.extend(short_tmpfs(fields, &written));
+    }
+}
+
+/// Collects a service's mounts and those of its `volumes_from`. The first mount at a path wins.
+fn collect<'a>(
+    scope: &Scope<'a>,
+    reference: &str,
+    read_only: bool,
+    seen: &mut BTreeSet<&'a str>,
+    mounts: &mut BTreeMap<String, Mount<'a>>,
+) {
+    let Some(owner) = scope
+        .referenced_service(reference)
+        .filter(|owner| seen.insert(owner))
+    else {
+        return;
+    };
+    let service = &scope.document["services"][owner];
+    for (index, entry) in items(&service["volumes"])
+        .iter()
+        .cloned()
+        .chain(image_volume(service))
+        .enumerate()
+    {
+        let mut fields = Fields::new(
+            &format!("services.{owner}.volumes[{index}]"),
+            entry,
+            scope.notes,
+        );
+        let (source, target) = (
+            fields.text("source"),
+            fields.text("target").unwrap_or_default(),
+        );
+        let target = format!("/{}", target.trim_matches('/'));
+        let read_only = fields.flag("read_only") == Some(true) || read_only;
+        if mounts.contains_key(&target) {
+            fields.discard();
+        }
+        mounts.entry(target.clone()).or_insert(Mount {
+            fields,
+            owner,
+            source,
+            target,
             read_only,
-        ));
+        });
     }
-    let written = text(value)?;
-    let parts: Vec<&str> = written.split(':').collect();
-    let (source, target, mode) = match parts.as_slice() {
-        [target] => (None, *target, ""),
-        [source, target] => (Some((*source).to_owned()), *target, ""),
-        [source, target, mode] => (Some((*source).to_owned()), *target, *mode),
-        _ => return None,
+    for (other, is_read_only) in items(&service["volumes_from"])
+        .iter()
+        .filter_map(Value::as_str)
+        .map(split_mode)
+    {
+        collect(scope, other, read_only || is_read_only, seen, mounts);
+    }
+}
+
+fn split_mode(reference: &str) -> (&str, bool) {
+    reference
+        .strip_suffix(":ro")
+        .map_or((reference.trim_end_matches(":rw"), false), |name| {
+            (name, true)
+        })
+}
+
+/// Returns an anonymous volume for a database image whose data the file does not mount.
+fn image_volume(service: &Value) -> Option<Value> {
+    let image = service["image"]
+        .as_str()?
+        .rsplit('/')
+        .next()?
+        .split([':', '@'])
+        .next()?;
+    let (_, data) = IMAGE_VOLUMES
+        .iter()
+        .find(|(images, _)| images.contains(&image))?;
+    let targets = items(&service["volumes"])
+        .iter()
+        .map(|mount| &mount["target"])
+        .chain(items(&service["tmpfs"]));
+    let mut paths = targets.filter_map(|target| target.as_str()?.split(':').next());
+    let is_mounted =
+        paths.any(|path| Path::new(path).starts_with(data) || Path::new(data).starts_with(path));
+    // With its own entrypoint, the image is usually a client.
+    (!is_mounted && service["volumes_from"].is_null() && service["entrypoint"].is_null())
+        .then(|| json!({"type": "volume", "target": data}))
+}
+
+fn named_volume(
+    scope: &Scope<'_>,
+    mut mount: Mount<'_>,
+    source: &str,
+    workload: &mut Workload,
+    project: &mut Project,
+) {
+    mount.fields.child("volume").one_of("nocopy", &["false"]);
+    let name = scope.resource_name("volumes", source).replace('.', "-");
+    let mut declaration = scope.entry("volumes", source);
+    declaration.skip(&["name"]);
+    let is_external = declaration.flag("external") == Some(true);
+    let mut configuration = DockerVolumeConfiguration {
+        driver: declaration
+            .text("driver")
+            .filter(|driver| driver != "local"),
+        driver_opts: declaration.pairs("driver_opts"),
+        labels: declaration.pairs("labels"),
+        ..shared()
     };
-    let read_only = mode.split(',').any(|one| one == "ro");
-    target
-        .starts_with('/')
-        .then(|| (source, target.to_owned(), read_only))
+    if scope.context.is_preview && (is_external || !configuration.driver_opts.is_empty()) {
+        declaration.remark("", "a preview gets an empty volume of its own instead");
+        configuration = shared();
+    } else if is_external {
+        project.external_volumes.insert(name.clone());
+    }
+    attach(
+        Volume {
+            name: Some(name),
+            docker_volume_configuration: Some(configuration),
+            host: None,
+        },
+        &mount,
+        workload,
+    );
 }
 
-fn host_path(source: &str, folder: &str) -> Option<String> {
-    if source.starts_with('/') {
-        return Some(source.to_owned());
+fn anonymous_volume(scope: &Scope<'_>, mut mount: Mount<'_>, workload: &mut Workload) {
+    mount.fields.child("volume").one_of("nocopy", &["false"]);
+    let outlives_task = workload.is_single() || mount.owner != workload.name;
+    if !outlives_task {
+        mount.fields.leave_out(
+            "",
+            format!(
+                "with several replicas, the volume at {} lasts only as long as its task",
+                mount.target
+            ),
+        );
     }
-    let relative = source.strip_prefix("./").or((source == ".").then_some(""));
-    let below = |path: &str| format!("{folder}/{path}").trim_end_matches('/').to_owned();
-    match relative {
-        Some(path) => Some(below(path)),
-        None => source.starts_with("..").then(|| below(source)),
+    let name = format!(
+        "{}_{}_{}",
+        scope.context.prefix,
+        slug(mount.owner),
+        path_name(&mount.target)
+    );
+    attach(
+        Volume {
+            name: Some(name),
+            docker_volume_configuration: outlives_task.then(shared),
+            host: None,
+        },
+        &mount,
+        workload,
+    );
+}
+
+fn shared() -> DockerVolumeConfiguration {
+    DockerVolumeConfiguration {
+        scope: Some("shared".to_owned()),
+        autoprovision: Some(true),
+        ..DockerVolumeConfiguration::default()
     }
 }
 
-/// Returns a name that says which path it is.
+/// Returns a volume name that shows the path's last part, and differs for every path.
 fn path_name(path: &str) -> String {
-    let letter = |one: char| {
-        if one.is_ascii_alphanumeric() {
-            one
-        } else {
-            '-'
-        }
-    };
-    let name: String = path.chars().map(letter).collect();
-    name.trim_matches('-').to_owned()
+    let last = slug(path.rsplit('/').next().unwrap_or_default());
+    format!(
+        "{:.40}-{:08x}",
+        if last.is_empty() { "root" } else { &last },
+        stable_hash(path)
+    )
 }
 
-/// Reads `tmpfs`: `/run`, or `/run:size=64m`.
-pub(super) fn in_memory(value: &Value) -> Vec<Tmpfs> {
-    let one = |written: String| {
-        let (path, options) = written.split_once(':').unwrap_or((&written, ""));
-        let mut options = options.split(',');
-        let size = options.find_map(|one| mebibytes(one.strip_prefix("size=")?));
-        Tmpfs {
-            container_path: Some(path.to_owned()),
-            size: size.or(Some(TMPFS)),
-            ..Tmpfs::default()
-        }
-    };
-    texts(value).into_iter().map(one).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_mount_has_a_name_or_a_path_of_the_host() {
-        let mount = |written: &str| {
-            let value = Value::Text(written.to_owned());
-            let (volume, point) = mount(&value, "/srv/shop", |name| {
-                (format!("shop_{name}"), BTreeMap::new())
-            })?;
-            let path = volume.host.and_then(|host| host.source_path);
-            let read_only = point.read_only == Some(true);
-            Some((volume.name?, path, point.container_path?, read_only))
-        };
-        let found = |name: &str, path: Option<&str>, target: &str, read_only| {
-            Some((
-                name.to_owned(),
-                path.map(str::to_owned),
-                target.to_owned(),
-                read_only,
-            ))
-        };
-        assert_eq!(
-            mount("data:/var/lib/x"),
-            found("shop_data", None, "/var/lib/x", false)
-        );
-        let conf = Some("/srv/shop/conf");
-        assert_eq!(
-            mount("./conf:/etc/x:ro"),
-            found("srv-shop-conf", conf, "/etc/x", true)
-        );
-        assert_eq!(mount("/cache"), found("cache", None, "/cache", false));
-        assert_eq!(mount("data"), None);
+fn attach(volume: Volume, mount: &Mount<'_>, workload: &mut Workload) {
+    workload.container.mount_points.push(MountPoint {
+        source_volume: volume.name.clone(),
+        container_path: Some(mount.target.clone()),
+        read_only: mount.read_only.then_some(true),
+    });
+    if !workload.definition.volumes.contains(&volume) {
+        workload.definition.volumes.push(volume);
     }
+}
+
+fn tmpfs_mount(mut mount: Mount<'_>, workload: &mut Workload) {
+    let mut options = mount.fields.child("tmpfs");
+    let mode = super::files::mode(&mut options).map(|mode| format!("mode={mode:o}"));
+    let mount_options = mode
+        .into_iter()
+        .chain(mount.read_only.then(|| "ro".to_owned()))
+        .collect();
+    workload.linux().tmpfs.push(Tmpfs {
+        container_path: Some(mount.target),
+        size: options.mebibytes("size").or(Some(0)),
+        mount_options,
+    });
+}
+
+/// Reads `/run` or `/run:size=64m,mode=755`.
+fn short_tmpfs(fields: &Fields<'_>, written: &str) -> Option<Tmpfs> {
+    let (path, options) = written.split_once(':').unwrap_or((written, ""));
+    let mut tmpfs = Tmpfs {
+        container_path: Some(path.to_owned()),
+        size: Some(0),
+        mount_options: Vec::new(),
+    };
+    for option in options.split(',').filter(|option| !option.is_empty()) {
+        match option.strip_prefix("size=") {
+            Some(size) => tmpfs.size = amount::mebibytes(size),
+            None => tmpfs.mount_options.push(option.to_owned()),
+        }
+    }
+    if tmpfs.size.is_none() {
+        fields.reject(
+            "tmpfs",
+            format!("expected a size such as 64m in `{written}`"),
+        );
+    }
+    tmpfs.size.map(|_| tmpfs)
 }

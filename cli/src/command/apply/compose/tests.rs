@@ -1,75 +1,165 @@
-use std::fmt::Write as _;
+use std::fs;
 
 use expect_test::{expect, expect_file};
+use roadstead_client::proto::console::ProjectSite;
+use serde_json::json;
 
 use super::*;
-use crate::input;
+use crate::command::apply::found::Found;
+use crate::command::apply::{colocation, plan, site, view};
 
-pub(super) fn convert(text: &str) -> Result<(Project, Vec<Problem>), Vec<Problem>> {
-    let read = |name: &str| match name {
-        "web.env" => Ok("LEVEL=info\nMODE=file\n".to_owned()),
-        _ => Err("no such file".to_owned()),
+type Converted = Result<(Project, Vec<Problem>), Vec<Problem>>;
+
+/// Converts a file for remote hosts, and returns what was left out.
+pub(in crate::command::apply) fn convert(text: &str) -> Converted {
+    convert_with(text, |_| {})
+}
+
+fn convert_with(text: &str, adjust: impl Fn(&mut Context)) -> Converted {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, content) in [
+        ("compose.yaml", text),
+        ("web.env", "LEVEL=info\nMODE=file\n"),
+        (".env", "TAG=2\nPASSWORD=hunter2\n"),
+    ] {
+        fs::write(folder.path().join(name), content).unwrap();
+    }
+    let sources = load::find(&load::Options {
+        working_dir: folder.path().to_owned(),
+        ..Default::default()
+    })
+    .unwrap()
+    .unwrap();
+    let mut context = Context {
+        prefix: "shop".to_owned(),
+        folder: sources.folder.clone(),
+        host_folder: "/srv/shop".into(),
+        builds_images: true,
+        ..Context::default()
     };
-    let surroundings = Surroundings {
-        folder: "My Shop".to_owned(),
-        path: "/srv/shop".to_owned(),
-        environment: [("TAG".to_owned(), "2".to_owned())].into(),
-        read: &read,
-    };
-    super::read(&input::parse(text).unwrap(), &surroundings)
+    adjust(&mut context);
+    let document = sources
+        .load(&secret_variables::placeholders(&context))
+        .unwrap()
+        .document;
+    let (mut project, notes) = super::convert(&document, &context)?;
+    project.record.project.name = Some(context.prefix);
+    Ok((project, notes.left_out))
 }
 
 pub(super) fn lines(problems: &[Problem]) -> String {
-    let lines = problems.iter().map(|problem| format!("{problem}\n"));
-    lines.collect()
+    problems
+        .iter()
+        .map(|problem| format!("{problem}\n"))
+        .collect()
+}
+
+fn web(fields: &str) -> String {
+    format!("services:\n  web: {{image: web, {fields}}}\n")
 }
 
 #[test]
 fn a_compose_file_becomes_definitions_services_and_listeners() {
     let (project, left_out) = convert(include_str!("tests/compose.yaml")).unwrap();
-    let mut found = String::new();
-    for definition in &project.task_definitions {
-        let json = serde_json::to_string_pretty(definition).unwrap();
-        writeln!(found, "task definition {json}").unwrap();
+    let definitions = view::definitions(&Project {
+        is_up: true,
+        ..project
+    });
+    expect_file!["tests/compose.txt"].assert_eq(&format!("{definitions:#}\n{}", lines(&left_out)));
+}
+
+#[test]
+fn settings_keep_their_meaning() {
+    for (fields, pointer, expected) in [
+        ("entrypoint: []", "/entryPoint", json!([""])),
+        ("cpus: 0.5", "/roadstead/cpuLimit", json!(512)),
+        (
+            "healthcheck: {test: x, interval: 1s, retries: 120}",
+            "/healthCheck",
+            json!({"command": ["CMD-SHELL", "x"], "interval": 1, "timeout": 30, "retries": 120}),
+        ),
+        (
+            "healthcheck: {interval: 2m}",
+            "/roadstead/imageHealthCheck",
+            json!({"interval": 120}),
+        ),
+        (
+            "tmpfs: ['/run:mode=755']",
+            "/linuxParameters/tmpfs/0",
+            json!({"containerPath": "/run", "size": 0, "mountOptions": ["mode=755"]}),
+        ),
+        (
+            "volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 01777}}]",
+            "/linuxParameters/tmpfs/0/mountOptions",
+            json!(["mode=1777"]),
+        ),
+        (
+            "ports: ['192.0.2.1:53-54:53-54/udp']",
+            "/roadstead/hostPorts/1",
+            json!({"containerPort": 54, "hostPort": 54, "udp": true, "address": "192.0.2.1"}),
+        ),
+        (
+            "ports: ['21000-21099:21000-21099']",
+            "/portMappings",
+            json!([]),
+        ),
+        (
+            "container_name: front",
+            "/roadstead/ownNames",
+            json!(["front", "web"]),
+        ),
+        (
+            "volumes: [./web.env:/etc/web.env:ro]",
+            "/roadstead/archives/0",
+            json!({"containerPath": "/etc/web.env", "readOnly": true}),
+        ),
+        (
+            "volumes: [./web.env:/etc/web.env]",
+            "/roadstead/archives/0/hostPath",
+            json!("/srv/shop/web.env"),
+        ),
+    ] {
+        let (project, left_out) = convert(&web(fields)).unwrap();
+        assert_eq!(
+            json!(project.task_definitions[0].container_definitions[0]).pointer(pointer),
+            Some(&expected),
+            "{fields}"
+        );
+        assert_eq!(lines(&left_out), "", "{fields}");
     }
-    for group in &project.target_groups {
-        let json = serde_json::to_string(group).unwrap();
-        writeln!(found, "target group {json}").unwrap();
-    }
-    for balancer in &project.load_balancers {
-        for listener in &balancer.listeners {
-            let json = serde_json::to_string(&listener.request).unwrap();
-            writeln!(found, "listener of {} {json}", balancer.name).unwrap();
-        }
-    }
-    for service in &project.services {
-        let json = serde_json::to_string_pretty(service).unwrap();
-        writeln!(found, "service {json}").unwrap();
-    }
-    write!(found, "left out\n{}", lines(&left_out)).unwrap();
-    expect_file!["tests/compose.txt"].assert_eq(&found);
+}
+
+#[test]
+fn every_key_that_is_not_converted_is_reported() {
+    let (_, left_out) = convert(&web("mac_address: '02:00:00:00:00:01', deploy: {rollback_config: {delay: 1s}}, volumes: ['data:/data:nocopy']")).unwrap();
+    expect![[r#"
+        services.web.deploy.rollback_config: not supported
+        services.web.volumes[0].volume.nocopy: not supported
+        services.web.mac_address: not supported
+    "#]].assert_eq(&lines(&left_out));
+}
+
+#[test]
+fn restrictions_that_cannot_take_effect_reject_the_file() {
+    let fields = "runtime: runsc, security_opt: ['apparmor:strict'], volumes: [{type: volume, source: a, target: /a, volume: {subpath: b}}], x-roadstead: {shedule: x}";
+    expect![[""]].assert_eq(&lines(&convert(&web(fields)).unwrap_err()));
+    let cycle =
+        convert("services: {a: {image: a, depends_on: [b]}, b: {image: b, depends_on: [a]}}")
+            .unwrap_err();
+    assert!(lines(&cycle).contains("cycle, among a, b"));
 }
 
 #[test]
 fn swarms_placement_becomes_a_daemon_with_constraints() {
-    let (project, left_out) = convert(
-        "
-services:
-  logs:
-    image: logs
-    deploy:
-      mode: global
-      placement: {constraints: [node.labels.disk==ssd, node.hostname != db, node.role == manager]}
-",
-    )
-    .unwrap();
+    let (project, left_out) = convert(&web("deploy: {mode: global, placement: {constraints: [node.labels.disk==ssd, node.hostname != db, node.role == manager]}}")).unwrap();
     let service = &project.services[0];
     assert_eq!(service.scheduling_strategy(), "DAEMON");
-    let expressions: Vec<_> = service
-        .placement_constraints
-        .iter()
-        .flat_map(|one| &one.expression)
-        .collect();
+    let expressions = Vec::from_iter(
+        service
+            .placement_constraints
+            .iter()
+            .flat_map(|constraint| &constraint.expression),
+    );
     assert_eq!(
         expressions,
         ["attribute:disk == 'ssd'", "not(ec2InstanceId == 'db')"]
@@ -78,26 +168,113 @@ services:
 }
 
 #[test]
-fn what_cannot_be_read_is_refused_with_its_path() {
-    let problems = convert(
-        "
-services:
-  web: {build: ., ports: [1-2], healthcheck: {test: x, interval: soon}}
-  api: {image: '${NO:?say which}', env_file: absent.env, mem_limit: much, command: \"a 'b\"}
-  db: {}
-include: [other.yaml]
-",
+fn only_the_dependencies_of_a_release_step_change_before_it() {
+    let file = "services:
+  web: {build: ., ports: ['80:80'], depends_on: [worker], x-roadstead: {release: migrate}}
+  worker: {build: ., depends_on: [db]}
+  audit: {build: ., x-roadstead: {schedule: '0 3 * * *'}}
+  cache: {image: redis}
+  db: {image: postgres, ports: ['5432:5432']}";
+    let (project, _) = convert(file).unwrap();
+    assert_eq!(project.builds.len(), 1);
+    expect![[""]].assert_eq(&view::text(&plan::plan(&project, &Found::default(), false)));
+}
+
+#[test]
+fn a_stored_secret_replaces_its_variable_everywhere_or_is_an_error() {
+    let stored = |context: &mut Context| context.secrets.extend(["shop/env/PASSWORD".to_owned()]);
+    let (project, _) = convert_with(
+        &web("env_file: .env, environment: {A: $PASSWORD, URL: 'db://me:${PASSWORD}@db'}"),
+        stored,
     )
-    .unwrap_err();
-    expect![[r#"
-        services.api.image: NO must be set: say which
-        services.web.ports[0]: expected a port such as "8080:80"; ranges are not supported
-        services.web.healthcheck.interval: expected an amount such as 30s, found `soon`
-        services.web.build: building images is not supported: run `docker build -t IMAGE .`, push the image to a registry (or copy it to each host with `docker save IMAGE -o FILE` and `ctl image import FILE`), and set `image: IMAGE`
-        services.api.env_file: absent.env: no such file
-        services.api.mem_limit: expected an amount such as 64m, found `much`
-        services.api.command: unterminated quote
-        services.db.image: is missing
-        include: merge the files into one with `docker compose config`
-    "#]].assert_eq(&lines(&problems));
+    .unwrap();
+    let container = json!(project.task_definitions[0].container_definitions[0]);
+    assert_eq!(
+        container["environment"],
+        json!([{"name": "TAG", "value": "2"}])
+    );
+    assert_eq!(
+        container["roadstead"]["secretTemplates"],
+        json!({"URL": "db://me:{{ROADSTEAD_SECRET_PASSWORD}}@db"})
+    );
+    assert!(
+        lines(&convert_with(&web("command: serve $PASSWORD"), stored).unwrap_err())
+            .contains("web.command: PASSWORD is a stored secret")
+    );
+}
+
+#[test]
+fn services_that_share_files_form_groups() {
+    let file = "services:
+  a: {image: a, volumes: [one:/1]}
+  b: {image: a, volumes: [two:/2]}
+  c: {image: a, volumes_from: [a, 'b:ro']}
+  d: {image: a, volumes: [./data:/data]}
+  e: {image: a, volumes: [./data/public:/srv:ro]}
+  f: {image: a, volumes: [three:/3, /etc/localtime:/etc/localtime]}";
+    let (project, _) = convert(file).unwrap();
+    let groups = colocation::groups(&project)
+        .into_iter()
+        .map(|group| Vec::from_iter(group.iter().map(|definition| definition.family())).join(" "));
+    assert_eq!(
+        Vec::from_iter(groups),
+        ["shop-d shop-e", "shop-a shop-b shop-c"]
+    );
+}
+
+#[test]
+fn a_preview_shares_no_data_network_or_port() {
+    let file = web(
+        "ports: ['8080:80', '53:53/udp'], volumes: [a:/a, b:/b, /srv/data:/c], networks: [n]",
+    ) + "volumes: {a: {external: true}, b: {name: live, driver_opts: {type: nfs, device: ':/b'}}}\nnetworks: {n: {name: live}}";
+    let (mut project, _) = convert_with(&file, |context| {
+        (context.prefix, context.is_preview) = ("shop-pr".to_owned(), true);
+    })
+    .unwrap();
+    site::route(
+        &mut project,
+        &ProjectSite {
+            host: Some("pr.shop.example".to_owned()),
+            ..Default::default()
+        },
+        "certificate",
+        true,
+    )
+    .unwrap();
+    assert_eq!(
+        colocation::shared_volumes(&project.task_definitions[0])
+            .filter(|name| name.starts_with("shop-pr_"))
+            .count(),
+        3
+    );
+    let definitions = view::definitions(&project).to_string();
+    assert!(
+        !["live", "sourcePath", "hostPorts", "8080"]
+            .iter()
+            .any(|word| definitions.contains(word)),
+        "{definitions}"
+    );
+}
+
+#[test]
+fn a_host_name_does_not_pick_a_loopback_port() {
+    let (mut project, _) = convert(&web("ports: ['127.0.0.1:8080:80']")).unwrap();
+    let mut site = ProjectSite {
+        host: Some("shop.example".to_owned()),
+        ..Default::default()
+    };
+    assert!(
+        site::route(&mut project, &site, "certificate", false)
+            .unwrap_err()
+            .contains("--service")
+    );
+    site.service = Some("web".to_owned());
+    site::route(&mut project, &site, "certificate", false).unwrap();
+}
+
+#[test]
+fn long_names_stay_distinct() {
+    let [one, other] = ["a", "b"]
+        .map(|project| ports::short_name(&format!("{project}-{}-80", "service".repeat(5))));
+    assert!(one != other && one.len() == 32, "{one}");
 }

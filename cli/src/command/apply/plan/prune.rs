@@ -144,7 +144,7 @@ fn redirected(found: &Found, routing: &[Change]) -> BTreeSet<String> {
 }
 
 /// Returns services that bear the project's mark and are not in its file.
-fn unnamed_services<'a>(
+pub(in crate::command::apply) fn unnamed_services<'a>(
     project: &'a Project,
     found: &'a Found,
 ) -> impl Iterator<Item = (&'a String, &'a Service)> {
@@ -160,7 +160,40 @@ fn is_named(project: &Project, service: &str) -> bool {
     services.any(|one| one.service_name.as_deref() == Some(service))
 }
 
-fn belongs_to(service: &Service, project: &str) -> bool {
+/// Returns the deletions of the listeners and rules that an earlier run created, and that the project no longer has. A port that
+/// leads to a service outside the file stays open.
+pub(super) fn removed_routes(project: &Project, found: &Found, planned: &[Change]) -> Vec<Change> {
+    let is_removed = |kind: &'static str, name: &str| {
+        project.record.names(kind).any(|recorded| recorded == name)
+            && !planned
+                .iter()
+                .any(|change| (change.kind, change.name.as_str()) == (kind, name))
+    };
+    let mut changes = rules(project, found);
+    changes.retain(|change| is_removed("rule", &change.name));
+    for (balancer, listeners) in &found.load_balancers {
+        for (listener, rules) in listeners {
+            let name = format!("{balancer}:{}", listener.port());
+            let has_only_own_rules = rules
+                .iter()
+                .all(|rule| is_removed("rule", &format!("{name}:{}", rule.priority())));
+            let services = services_behind(found, listener, rules).unwrap_or_default();
+            if is_removed("listener", &name)
+                && has_only_own_rules
+                && services.iter().all(|service| is_named(project, service))
+            {
+                changes.push(Change::of(
+                    "listener",
+                    &name,
+                    Action::DeleteListener(listener.listener_arn().to_owned()),
+                ));
+            }
+        }
+    }
+    changes
+}
+
+pub(super) fn belongs_to(service: &Service, project: &str) -> bool {
     let mark = |tag: &&Tag| tag.key.as_deref() == Some(PROJECT);
     let mark = service.tags.iter().find(mark);
     mark.is_some_and(|tag| tag.value.as_deref() == Some(project))

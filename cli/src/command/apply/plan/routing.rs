@@ -1,5 +1,6 @@
 //! Target groups, load balancers, listeners and rules.
 
+use roadstead_client::proto::console::SwitchProtocolRequest;
 use roadstead_client::proto::elb::{
     Action as Target, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
     ForwardActionConfig, Listener, ListenerAttribute, ModifyListenerRequest, ModifyRuleRequest,
@@ -68,10 +69,17 @@ fn target_group(wanted: &CreateTargetGroupRequest, found: &Found) -> Change {
     let mut said = wanted.clone();
     said.name = None;
     let differences = difference::between(&json(group), &json(&said), Scope::Said);
-    let fixed = ["protocol", "protocolVersion"];
-    if differences
+    let switches = matches!(
+        (group.protocol(), wanted.protocol()),
+        ("TCP", "HTTP") | ("HTTP", "TCP")
+    ) && [group.protocol_version(), wanted.protocol_version()]
         .iter()
-        .any(|one| fixed.contains(&one.path.as_str()))
+        .all(|version| ["", "HTTP1"].contains(version));
+    let fixed = ["protocol", "protocolVersion"];
+    if !switches
+        && differences
+            .iter()
+            .any(|one| fixed.contains(&one.path.as_str()))
     {
         let what = format!(
             "the protocol of a target group cannot be changed: delete its service and the listeners and rules that forward to it, run \
@@ -93,7 +101,15 @@ fn target_group(wanted: &CreateTargetGroupRequest, found: &Found) -> Change {
         health_check_protocol: said.health_check_protocol,
         ..ModifyTargetGroupRequest::default()
     };
-    let modify = Action::ModifyTargetGroup(Box::new(modify));
+    let modify = if switches {
+        let switch = SwitchProtocolRequest {
+            target_group_arn: group.target_group_arn.clone(),
+            protocol: said.protocol,
+        };
+        Action::SwitchProtocol(Box::new(switch), Box::new(modify))
+    } else {
+        Action::ModifyTargetGroup(Box::new(modify))
+    };
     Change::unless_equal("target group", name, differences, modify)
 }
 
@@ -147,7 +163,7 @@ fn listener(
             (change, rules.as_slice())
         }
     };
-    let mut changes = vec![change];
+    let mut changes = Vec::new();
     for wanted in &wanted.rules {
         let priority = wanted.priority.unwrap_or_default().to_string();
         let there = rules
@@ -155,6 +171,10 @@ fn listener(
             .find(|rule| rule.priority.as_ref() == Some(&priority));
         changes.push(rule(&name, wanted, there));
     }
+    // A new rule may take over the requests of the listener's old default action.
+    let is_replaced =
+        wanted.request.share_port() && matches!(change.action, Action::ModifyListener(_));
+    changes.insert(if is_replaced { changes.len() } else { 0 }, change);
     changes
 }
 

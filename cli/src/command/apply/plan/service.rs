@@ -14,13 +14,22 @@ use crate::command::service::expose;
 use crate::output::arn::{last_part, target_group_name};
 
 /// The tag that marks the services of a project.
-pub(super) const PROJECT: &str = "roadstead:project";
+pub(super) const PROJECT: &str = roadstead_core::document::project::TAG;
+/// The default of Compose's `update_config.monitor`.
+const UP_MIN_READY_SECONDS: i32 = 5;
 
 pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Found) -> Change {
     let name = wanted.service_name.as_deref().unwrap_or_default();
     let Some(service) = found.services.get(name) else {
         let mut request = wanted.clone();
         request.desired_count = first_count(wanted);
+        if project.is_up && wanted.scheduling_strategy() != DAEMON {
+            request
+                .deployment_configuration
+                .get_or_insert_default()
+                .min_ready_seconds
+                .get_or_insert(UP_MIN_READY_SECONDS);
+        }
         if let Some(project) = &project.name {
             request.tags.push(Tag {
                 key: Some(PROJECT.to_owned()),
@@ -29,6 +38,13 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         }
         return Change::of("service", name, Action::CreateService(Box::new(request)));
     };
+    if project.is_up
+        && project.is_compose
+        && !super::prune::belongs_to(service, project.record.project.name())
+    {
+        let what = "it exists, and does not belong to this project; choose another project or preview name";
+        return Change::of("service", name, Action::Impossible(what.to_owned()));
+    }
     let is_daemon = service.scheduling_strategy() == DAEMON;
     if is_daemon != (wanted.scheduling_strategy() == DAEMON) {
         let what = format!(
@@ -43,7 +59,13 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         &balancers(&wanted.load_balancers),
         Scope::Everything,
     );
-    if !fixed.is_empty() {
+    let only_adds = service.load_balancers.iter().all(|current| {
+        wanted
+            .load_balancers
+            .iter()
+            .any(|target| balancer(target) == balancer(current))
+    });
+    if !fixed.is_empty() && !project.is_compose && !only_adds {
         let what = format!(
             "the load balancers of a service cannot be changed: delete it with `ctl service delete {name} --force` and apply \
              the file again when its tasks have stopped, or give the new one another name"
@@ -52,10 +74,20 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         change.differences = fixed;
         return change;
     }
+    // Auto scaling owns the count. Sleeping and completed tasks still count, but failed ones are started again.
+    let dormant = service
+        .dormant_tasks
+        .as_ref()
+        .filter(|dormant| dormant.reason() != "failed");
+    let keeps_count = is_daemon
+        || found.scaled.contains(name)
+        || dormant.is_some_and(|dormant| {
+            wanted.desired_count == Some(service.desired_count() + dormant.count())
+        });
     let mut request = UpdateServiceRequest {
         cluster: None,
         service: None,
-        desired_count: wanted.desired_count.filter(|_| !is_daemon),
+        desired_count: wanted.desired_count.filter(|_| !keeps_count),
         task_definition: Some(revision(wanted.task_definition.as_deref(), found)),
         deployment_configuration: wanted.deployment_configuration.clone(),
         force_new_deployment: None,
@@ -78,9 +110,17 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
     differences.extend(names(service, wanted, &mut request));
     let [had, wants] = [&service.load_balancers, &wanted.load_balancers].map(|all| alternates(all));
     let advanced = difference::between(&had, &wants, Scope::Said);
-    if !advanced.is_empty() {
+    if !advanced.is_empty() || !fixed.is_empty() {
         request.load_balancers.clone_from(&wanted.load_balancers);
-        differences.extend(advanced);
+        // One empty entry removes them all.
+        request
+            .load_balancers
+            .resize(wanted.load_balancers.len().max(1), LoadBalancer::default());
+        differences.extend(advanced.into_iter().filter(|_| fixed.is_empty()));
+        differences.extend(fixed.into_iter().map(|field| Difference {
+            path: format!("loadBalancers{}", field.path),
+            ..field
+        }));
     }
     request.service = Some(name.to_owned());
     // The family alone: its newest revision is the one that is wanted, also when another number was foreseen.
@@ -196,7 +236,7 @@ fn as_described(strategy: &PlacementStrategy) -> PlacementStrategy {
 
 /// Returns `family:revision` of what a service names: a family alone stands for its newest revision, which may be one
 /// that is only to be registered.
-fn revision(reference: Option<&str>, found: &Found) -> String {
+pub(super) fn revision(reference: Option<&str>, found: &Found) -> String {
     let reference = last_part(reference.unwrap_or_default());
     if reference.contains(':') {
         return reference.to_owned();

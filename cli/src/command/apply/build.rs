@@ -1,0 +1,144 @@
+//! Builds a project's images with the user's own tool, and pushes them to the cluster's registry.
+//!
+//! An image is tagged with its ID, so one that the registry already has is not pushed again.
+
+mod builder;
+
+use std::collections::BTreeSet;
+
+use roadstead_client::proto::console::{
+    GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
+};
+
+pub(super) use self::builder::Builder;
+use super::colocation;
+use super::project::Project;
+use crate::command::registry::client;
+use crate::connection::Connection;
+use crate::error::Error;
+
+/// Replaces the names of the built images in the task definitions. A dry run builds, but does not push.
+pub(super) async fn all(
+    connection: &Connection,
+    project: &mut Project,
+    builder: Option<Builder>,
+    is_dry_run: bool,
+) -> Result<(), Error> {
+    let builder = builder.map_or_else(Builder::detect, Ok)?;
+    let request = GetRegistryLoginRequest {
+        host: connection.host.clone(),
+    };
+    let login = connection
+        .call(async |to| client(to).get_registry_login(request.clone()).await)
+        .await?;
+    let platform = foreign_platform(connection).await?;
+    let ids = Result::<Vec<_>, _>::from_iter(
+        project
+            .builds
+            .iter()
+            .map(|build| builder.build(build, platform)),
+    )?;
+
+    let repositories = connection
+        .call(async |to| {
+            client(to)
+                .list_repositories(ListRepositoriesRequest {})
+                .await
+        })
+        .await?
+        .repositories;
+    for (build, id) in project.builds.iter().zip(ids) {
+        let (repository, tag) = (
+            &build.repository,
+            format!("{:.16}", id.trim_start_matches("sha256:")),
+        );
+        let name = format!("{}/{repository}", login.address());
+        let mut digest = None;
+        if repositories.iter().any(|known| known.name() == repository) {
+            digest = find_digest(connection, repository, &tag).await?;
+        } else if !is_dry_run {
+            project.record.add("repository", repository);
+            // A project file's own cluster may not exist yet.
+            if project.cluster.is_none() {
+                project.record.save(connection, true).await?;
+            }
+            let request = PutRepositoryRequest {
+                name: Some(repository.clone()),
+                create: Some(true),
+                ..Default::default()
+            };
+            connection
+                .call(async |to| client(to).put_repository(request.clone()).await)
+                .await?;
+        }
+        if digest.is_none() && !is_dry_run {
+            builder.push(&id, &format!("{name}:{tag}"), &login)?;
+            let missing = || {
+                Error::Unfit(format!(
+                    "the image was pushed to {name}, but that is not this cluster's registry"
+                ))
+            };
+            digest = Some(
+                find_digest(connection, repository, &tag)
+                    .await?
+                    .ok_or_else(missing)?,
+            );
+        }
+        let image = digest.map_or_else(
+            || format!("{name}:{tag}"),
+            |digest| format!("{name}@{digest}"),
+        );
+        let containers = project
+            .task_definitions
+            .iter_mut()
+            .flat_map(|definition| &mut definition.container_definitions);
+        for container in containers.filter(|container| container.image() == build.image) {
+            container.image = Some(image.clone());
+        }
+    }
+    Ok(())
+}
+
+async fn find_digest(
+    connection: &Connection,
+    repository: &str,
+    tag: &str,
+) -> Result<Option<String>, Error> {
+    let request = ListImagesRequest {
+        repository: Some(repository.to_owned()),
+    };
+    let images = connection
+        .call(async |to| client(to).list_images(request.clone()).await)
+        .await?
+        .images;
+    Ok(images
+        .into_iter()
+        .find(|image| image.tags.iter().any(|known| known == tag))
+        .and_then(|image| image.digest))
+}
+
+/// Returns the hosts' platform if none of them has this machine's architecture.
+async fn foreign_platform(connection: &Connection) -> Result<Option<&'static str>, Error> {
+    let hosts = match colocation::hosts(connection, None).await {
+        Err(Error::Refused { exception, .. }) if exception == "ClusterNotFoundException" => {
+            Vec::new()
+        }
+        hosts => hosts?,
+    };
+    let platform = |architecture: &str| {
+        if architecture == "x86_64" {
+            "linux/amd64"
+        } else {
+            "linux/arm64"
+        }
+    };
+    let architectures = hosts
+        .iter()
+        .flat_map(|host| &host.attributes)
+        .filter(|attribute| attribute.name() == "ecs.cpu-architecture");
+    let platforms = BTreeSet::from_iter(architectures.map(|attribute| platform(attribute.value())));
+    Ok(platforms
+        .first()
+        .copied()
+        .filter(|_| !platforms.contains(platform(std::env::consts::ARCH))))
+}

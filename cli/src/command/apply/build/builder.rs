@@ -1,0 +1,169 @@
+//! Runs docker, podman or buildah. Their output goes to standard error.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_client::proto::console::RegistryLogin;
+
+use crate::command::apply::project::Build;
+use crate::command::registry::login;
+use crate::error::Error;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(in crate::command::apply) enum Builder {
+    Docker,
+    Podman,
+    Buildah,
+}
+
+impl Builder {
+    pub(super) fn detect() -> Result<Self, Error> {
+        // `docker version` fails without a daemon.
+        let works = |builder: &Self| {
+            builder
+                .command("version")
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .status()
+                .is_ok_and(|status| status.success())
+        };
+        let found = [Self::Docker, Self::Podman, Self::Buildah]
+            .into_iter()
+            .find(works);
+        found.ok_or_else(|| {
+            Error::Unfit(
+                "building an image needs podman, buildah, or docker with a running daemon"
+                    .to_owned(),
+            )
+        })
+    }
+
+    fn program(self) -> &'static str {
+        match self {
+            Self::Docker => "docker",
+            Self::Podman => "podman",
+            Self::Buildah => "buildah",
+        }
+    }
+
+    fn command(self, subcommand: &str) -> Command {
+        let mut command = Command::new(self.program());
+        command
+            .arg(subcommand)
+            .stdin(Stdio::null())
+            .stdout(io::stderr());
+        command
+    }
+
+    fn run(self, command: &mut Command) -> Result<()> {
+        let status = command
+            .status()
+            .with_context(|| format!("cannot run {}", self.program()))?;
+        ensure!(status.success(), "{} failed ({status})", self.program());
+        Ok(())
+    }
+
+    /// Returns the image's ID.
+    pub(super) fn build(self, build: &Build, default_platform: Option<&str>) -> Result<String> {
+        eprintln!("building {} with {}", build.repository, self.program());
+        let scratch = private_directory()?;
+        let (id_file, inline_file) = (scratch.path().join("id"), scratch.path().join("Dockerfile"));
+        let mut command = self.command("build");
+        match self {
+            // Attestations contain the time, so every build would be a new image.
+            Self::Docker => command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1"),
+            // The OCI format has no HEALTHCHECK.
+            Self::Podman | Self::Buildah => command.args(["--layers", "--format=docker"]),
+        };
+        if let Some(content) = &build.inline_dockerfile {
+            fs::write(&inline_file, content)?;
+            command.arg("--file").arg(inline_file);
+        } else if let Some(file) = build
+            .dockerfile
+            .as_ref()
+            .filter(|file| *file != "Dockerfile")
+        {
+            let context = Path::new(&build.context);
+            command.arg("--file").arg(if context.is_absolute() {
+                context.join(file)
+            } else {
+                file.into()
+            });
+        }
+        command.args(
+            build
+                .platform
+                .as_deref()
+                .or(default_platform)
+                .map(|platform| format!("--platform={platform}")),
+        );
+        command
+            .arg(format!("--tag=localhost/{}", build.repository))
+            .args(&build.flags)
+            .envs(&build.environment);
+        self.run(command.arg("--iidfile").arg(&id_file).arg(&build.context))
+            .with_context(|| {
+                format!("cannot build {}, so nothing was changed", build.repository)
+            })?;
+        Ok(fs::read_to_string(id_file)
+            .context("the build did not report an image ID")?
+            .trim()
+            .to_owned())
+    }
+
+    pub(super) fn push(self, id: &str, name: &str, login: &RegistryLogin) -> Result<(), Error> {
+        eprintln!("pushing {name}");
+        let pushed = match self {
+            Self::Docker => {
+                login::with_tool("docker", login)?;
+                self.run(self.command("tag").args([id, name]))
+                    .and_then(|()| self.run(self.command("push").arg(name)))
+            }
+            Self::Podman | Self::Buildah => self.push_with_own_login(id, name, login),
+        };
+        let hint = "this machine must reach that address; for a remote cluster, set `aws_bind = \"0.0.0.0:7480\"` on the servers";
+        pushed.map_err(|error| {
+            Error::Unfit(format!(
+                "cannot push to {}: {error:#}\nhint: {hint}",
+                login.address()
+            ))
+        })
+    }
+
+    /// Leaves the user's logins and certificates alone.
+    fn push_with_own_login(self, id: &str, name: &str, login: &RegistryLogin) -> Result<()> {
+        let scratch = private_directory()?;
+        let (credentials, auth) = (
+            scratch.path().join("auth.json"),
+            STANDARD.encode(format!("{}:{}", login.username(), login.password())),
+        );
+        fs::write(
+            &credentials,
+            serde_json::json!({"auths": {login.address(): {"auth": auth}}}).to_string(),
+        )?;
+        fs::write(scratch.path().join("ca.crt"), login.authority())?;
+        let mut command = self.command("push");
+        command
+            .arg("--authfile")
+            .arg(credentials)
+            .arg("--cert-dir")
+            .arg(scratch.path());
+        self.run(
+            command
+                .arg(id.trim_start_matches("sha256:"))
+                .arg(format!("docker://{name}")),
+        )
+    }
+}
+
+fn private_directory() -> Result<tempfile::TempDir> {
+    tempfile::Builder::new()
+        .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+        .tempdir()
+        .context("cannot create a temporary directory")
+}

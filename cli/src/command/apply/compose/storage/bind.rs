@@ -1,0 +1,135 @@
+//! Bind mounts. A path in the project's folder is uploaded, because the hosts do not have that folder.
+
+use std::path::Path;
+
+use roadstead_client::proto::ecs::{FileArchive, HostVolumeProperties, Volume};
+use roadstead_core::state::task_definition::may_hold_data;
+
+use super::{Mount, attach, path_name, shared};
+use crate::command::apply::compose::archive::{self, Archive};
+use crate::command::apply::compose::workload::Workload;
+use crate::command::apply::compose::{Scope, build, items};
+use crate::command::apply::dockerfile;
+use crate::command::apply::project::Project;
+use crate::input;
+
+/// Returns whether a mount only puts the source code over its copy in the image, as development setups do.
+pub(super) fn is_in_image(scope: &Scope<'_>, service: &str, source: &str, target: &str) -> bool {
+    let builder = build::builder_of(scope, service)
+        .filter(|_| !scope.context.is_local || scope.context.is_preview);
+    let Some(build) = builder
+        .map(|builder| &scope.document["services"][builder]["build"])
+        .filter(|build| build["context"] == source)
+    else {
+        return false;
+    };
+    let file = Path::new(source).join(build["dockerfile"].as_str().unwrap_or("Dockerfile"));
+    let text = build["dockerfile_inline"]
+        .as_str()
+        .map(str::to_owned)
+        .or_else(|| input::read_text(&file.to_string_lossy()).ok());
+    text.is_some_and(|text| {
+        dockerfile::copies_context_to(&text, build["target"].as_str(), Path::new(target))
+    })
+}
+
+/// `targets` are the paths of all the container's mounts.
+pub(super) fn convert(
+    scope: &Scope<'_>,
+    mut mount: Mount<'_>,
+    source: &Path,
+    targets: &[String],
+    workload: &mut Workload,
+    project: &mut Project,
+) {
+    let context = scope.context;
+    check_options(&mut mount, source);
+    let is_written = is_written(scope, source) && may_hold_data(&source.to_string_lossy());
+    let relative = source
+        .strip_prefix(&context.folder)
+        .ok()
+        .filter(|_| !context.is_local || context.is_preview);
+    let host_path = relative.map_or_else(
+        || source.to_owned(),
+        |relative| context.host_folder.iter().chain(relative).collect(),
+    );
+    let host_path = host_path.to_string_lossy().into_owned();
+
+    let mut files = FileArchive {
+        container_path: Some(mount.target.clone()),
+        read_only: Some(mount.read_only),
+        host_path: None,
+    };
+    let is_private_copy = !is_written || context.is_preview;
+    // A read-only copy cannot get the directories for the mounts inside it later.
+    let nested = targets
+        .iter()
+        .filter(|_| is_private_copy)
+        .filter_map(|target| Path::new(target).strip_prefix(&mount.target).ok());
+    let packed = relative
+        .filter(|_| is_private_copy || !mount.read_only)
+        .map(|_| Archive::from_path(source, mount.read_only, &Vec::from_iter(nested), workload));
+    match packed {
+        Some(Ok(Some(archive))) if is_private_copy => {
+if !mount.read_only {
+    mount.fields.leave_out("", "in a preview, each task gets its own copy of these files, and loses its changes when it stops");
+}
+return archive::upload(scope, &archive, files, workload, project);
+}
+        Some(Ok(Some(archive))) => {
+            mount.fields.remark("", "copied to the host, and updated there unless the files have changed on the host; add `:ro` if it is configuration");
+            files.host_path = Some(host_path.clone());
+            archive::upload(scope, &archive, files, workload, project);
+        }
+        Some(Err(problem)) => mount.fields.leave_out("", format!("not uploaded, because {problem}; put it in the image, or at {host_path} on the host")),
+        Some(Ok(None)) if !is_written => mount.fields.remark("", format!("{} is missing or empty, so {host_path} on the host is mounted", source.display())),
+        None if relative.is_none() && !context.is_local && may_hold_data(&host_path) => {
+            mount.fields.remark("", "a path outside the project's folder is not uploaded: it refers to the host that runs the task");
+        }
+        Some(Ok(None)) | None => {}
+    }
+    let mut volume = Volume {
+        name: Some(path_name(&host_path)),
+        ..Volume::default()
+    };
+    if context.is_preview && (is_written || relative.is_some()) {
+        volume.name = Some(format!(
+            "{}_{}",
+            context.prefix,
+            path_name(&relative.unwrap_or(source).to_string_lossy())
+        ));
+        volume.docker_volume_configuration = Some(shared());
+    } else {
+        project.uses_host_folder |= is_written && source.starts_with(&context.folder);
+        volume.host = Some(HostVolumeProperties {
+            source_path: Some(host_path),
+        });
+    }
+    attach(volume, &mount, workload);
+}
+
+fn check_options(mount: &mut Mount<'_>, source: &Path) {
+    let mut options = mount.fields.child("bind");
+    options.one_of("create_host_path", &["true"]);
+    options.one_of("propagation", &["private", "rprivate"]);
+    options.one_of("recursive", &["enabled"]);
+    // Containers have no SELinux label, so files need none.
+    options.skip(&["selinux"]);
+    if source.ends_with("docker.sock") {
+        mount.fields.leave_out("", "tasks run on containerd, so the Docker socket, if the host has one, shows none of the project's containers");
+    }
+}
+
+/// Returns whether a service mounts this path, or a directory above it, for writing.
+fn is_written(scope: &Scope<'_>, source: &Path) -> bool {
+    scope.services().any(|(name, service)| {
+        let writable = items(&service["volumes"])
+            .iter()
+            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true);
+        let mut paths =
+            writable.filter_map(|mount| mount["source"].as_str().zip(mount["target"].as_str()));
+        paths.any(|(written, target)| {
+            source.starts_with(written) && !is_in_image(scope, name, written, target)
+        })
+    })
+}

@@ -1,0 +1,122 @@
+//! `ctl down`: deletes what `ctl up` created.
+
+use std::io::IsTerminal as _;
+use std::time::{Duration, Instant};
+
+use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse};
+
+use super::inspect::Selection;
+use crate::command::confirm;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::{self, Format, terminal};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const TIMEOUT: Duration = Duration::from_mins(10);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Down {
+    #[command(flatten)]
+    selection: Selection,
+    /// Also delete the project's volumes and secret variables. A preview's are always deleted.
+    #[arg(short, long)]
+    volumes: bool,
+    /// List the resources without deleting them.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation. A script needs this only with --volumes.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Result<(), Error> {
+    let missing = || {
+        Error::Unfit("this folder has no project; name one from `ctl ps` with --project".to_owned())
+    };
+    let (connection, name) = down.selection.resolve(connection)?.ok_or_else(missing)?;
+    let call = async |dry_run| {
+        let request = DeleteProjectRequest {
+            cluster: connection.cluster.clone(),
+            name: Some(name.clone()),
+            volumes: Some(down.volumes),
+            dry_run: Some(dry_run),
+        };
+        connection
+            .projects(async |mut projects| projects.delete_project(request.clone()).await)
+            .await
+    };
+    if down.selection.is_preview() {
+        let found = super::record::get(&connection, &name).await?;
+        if found
+            .project
+            .map_or(!found.workloads.is_empty(), |project| {
+                project.preview_of.is_none()
+            })
+        {
+            return Err(Error::Unfit(format!(
+                "{name} is a project, not a preview, so nothing was deleted"
+            )));
+        }
+    }
+    let planned = call(true).await?;
+    if down.dry_run {
+        return connection.show(&planned, |planned| {
+            format!(
+                "{}{}nothing was changed",
+                deletions("delete", planned),
+                kept(planned)
+            )
+        });
+    }
+    if !planned.deleted.is_empty() && !down.yes && (down.volumes || std::io::stdin().is_terminal())
+    {
+        eprint!("{}", deletions("delete", &planned));
+        confirm::ask(&format!("Delete project {}", terminal::line(&name)), false)?;
+    }
+    let (mut total, started) = (DeleteProjectResponse::default(), Instant::now());
+    while !total.done() {
+        if started.elapsed() > TIMEOUT {
+            return Err(Error::Unfit("the project's tasks have not stopped within 10 minutes; run `ctl down` again to continue".to_owned()));
+        }
+        let pass = call(false).await?;
+        if pass.deleted.is_empty() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        } else if connection.format == Format::Table {
+            output::write_line(deletions("deleted", &pass).trim_end())?;
+        }
+        total = DeleteProjectResponse {
+            deleted: [total.deleted, pass.deleted].concat(),
+            ..pass
+        };
+    }
+    let state = if total.deleted.is_empty() {
+        "has nothing to delete"
+    } else {
+        "is down"
+    };
+    connection.show(&total, |total| {
+        format!("{}project {} {state}", kept(total), terminal::line(&name))
+    })
+}
+
+fn deletions(verb: &str, response: &DeleteProjectResponse) -> String {
+    response
+        .deleted
+        .iter()
+        .map(|resource| {
+            format!(
+                "{verb:<10} {} {}\n",
+                resource.kind(),
+                terminal::line(resource.name())
+            )
+        })
+        .collect()
+}
+
+fn kept(response: &DeleteProjectResponse) -> String {
+    response
+        .kept
+        .iter()
+        .map(|reason| format!("{:<10} {}\n", "kept", terminal::line(reason)))
+        .collect()
+}

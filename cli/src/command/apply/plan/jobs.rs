@@ -1,0 +1,94 @@
+//! One-shot jobs and schedules.
+
+use roadstead_client::proto::console::PutScheduleRequest;
+use roadstead_client::proto::ecs::RunTaskRequest;
+
+use super::{Action, Change, prune, service};
+use crate::command::apply::difference::{self, Scope};
+use crate::command::apply::found::Found;
+use crate::command::apply::project::Project;
+
+pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change> {
+    let mut changes = Vec::new();
+    // What was a service before would otherwise keep running beside its job.
+    let names = project
+        .jobs
+        .iter()
+        .map(|job| job.run.task_definition())
+        .chain(project.schedules.iter().map(PutScheduleRequest::name));
+    let replaced = names.filter(|name| {
+        found
+            .services
+            .get(*name)
+            .is_some_and(|service| prune::belongs_to(service, project.record.project.name()))
+    });
+    changes.extend(replaced.map(|name| Change::of("service", name, Action::DeleteService)));
+
+    for job in &project.jobs {
+        let family = job.run.task_definition();
+        let has_run = project.record.project.completed_jobs.get(family)
+            == Some(&service::revision(Some(family), found));
+        changes.push(Change::of(
+            "job",
+            family,
+            if has_run {
+                Action::Keep
+            } else {
+                Action::RunJob(Box::new(job.clone()))
+            },
+        ));
+    }
+    for wanted in &project.schedules {
+        let summary = |expression: &str,
+                       timezone: &Option<String>,
+                       run: &Option<RunTaskRequest>| {
+            serde_json::json!({"schedule": expression, "timezone": timezone, "placementConstraints": run.as_ref().map(|run| &run.placement_constraints)})
+        };
+        changes.push(match found.schedules.get(wanted.name()) {
+            None => Change::of(
+                "schedule",
+                wanted.name(),
+                Action::CreateSchedule(Box::new(wanted.clone())),
+            ),
+            Some(current) => {
+                let before = summary(
+                    current.schedule_expression(),
+                    &current.timezone,
+                    &current.run_task,
+                );
+                let differences = difference::between(
+                    &before,
+                    &summary(
+                        wanted.schedule_expression(),
+                        &wanted.timezone,
+                        &wanted.run_task,
+                    ),
+                    Scope::Everything,
+                );
+                Change::unless_equal(
+                    "schedule",
+                    wanted.name(),
+                    differences,
+                    Action::ModifySchedule(Box::new(wanted.clone())),
+                )
+            }
+        });
+    }
+    let removed = project.record.names("schedule").filter(|name| {
+        found.schedules.contains_key(*name)
+            && !project
+                .schedules
+                .iter()
+                .any(|wanted| wanted.name() == *name)
+    });
+    // Without `--prune`, only if its service is still in the file: it may just be in another profile.
+    let removed = removed.filter(|name| {
+        prunes
+            || project
+                .task_definitions
+                .iter()
+                .any(|definition| definition.family() == *name)
+    });
+    changes.extend(removed.map(|name| Change::of("schedule", name, Action::DeleteSchedule)));
+    changes
+}

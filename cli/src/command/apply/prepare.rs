@@ -1,0 +1,221 @@
+//! Turns a source into a project for one cluster. It reads from the control plane, and changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use roadstead_client::proto::console::ProjectSite;
+use roadstead_core::document::project::{slug, variables_prefix};
+
+use super::compose::load::Sources;
+use super::compose::{self, Context, secret_variables};
+use super::project::{Project, SecretValue};
+use super::record::{self, Record};
+use super::source::Source;
+use super::{colocation, site, view};
+use crate::command::secret;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::input::InputError;
+
+/// What `ctl up` adds to `ctl apply`.
+#[derive(Debug, Default)]
+pub(super) struct Settings {
+    pub(super) is_up: bool,
+    pub(super) builds_images: bool,
+    pub(super) preview: Option<String>,
+    pub(super) expires_at_ms: Option<i64>,
+    pub(super) site: ProjectSite,
+    pub(super) forgets_host: bool,
+    pub(super) creates_external_volumes: bool,
+    /// Variables to store as secrets.
+    pub(super) secrets: Vec<String>,
+}
+
+pub(super) fn preview_name(project: &str, preview: &str) -> String {
+    format!("{}-{preview}", slug(project))
+}
+
+/// Returns the connection to the project's cluster too.
+pub(super) async fn project(
+    connection: &Connection,
+    source: &Source,
+    settings: &Settings,
+) -> Result<(Connection, Project), Error> {
+    // The file chooses the cluster only if no flag, variable or context does.
+    let connection = connection.to_cluster(connection.cluster.clone().or(source.cluster()));
+    let needs_name = settings.is_up || !matches!(source, Source::Project(_));
+    let name = if needs_name {
+        Some(source.require_name()?)
+    } else {
+        source.name()
+    };
+    let mut record = Record::fetch(&connection, name.clone()).await?;
+    record::check_kind(record.stored(), None)?;
+    let mut remembered = record.project.site.clone().unwrap_or_default();
+    if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
+        record = Record::fetch(&connection, Some(preview_name(&name, preview))).await?;
+        record::check_kind(record.stored(), Some(&name))?;
+        remembered =
+            site::without_preview(record.project.site.clone(), preview).unwrap_or(remembered);
+        record.project.preview_of = Some(name);
+        record.project.expires_at_ms = settings.expires_at_ms.or(record.project.expires_at_ms);
+    }
+    remembered.host.take_if(|_| settings.forgets_host);
+
+    let mut project = match source {
+        Source::Compose(sources) => {
+            Box::pin(from_compose(&connection, sources, &mut record, settings)).await?
+        }
+        Source::Dockerfile(dockerfile) => {
+            let site = site::merge([&settings.site, &remembered]);
+            let prefix = variables_prefix(record.project.name());
+            let secrets = record
+                .secrets
+                .iter()
+                .filter_map(|name| name.strip_prefix(&prefix))
+                .map(str::to_owned)
+                .chain(settings.secrets.iter().cloned());
+            let sources = dockerfile.to_compose(
+                site.container_port,
+                site.host.is_some(),
+                Vec::from_iter(BTreeSet::from_iter(secrets)),
+            )?;
+            Box::pin(from_compose(&connection, &sources, &mut record, settings)).await?
+        }
+        Source::Project(_) if settings.preview.is_some() || !settings.secrets.is_empty() => {
+            return Err(Error::Unfit("--preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned()));
+        }
+        Source::Project(project) if !project.builds.is_empty() && !settings.builds_images => {
+            return Err(Error::Unfit(
+                "the file has `builds`; deploy it with `ctl up`".to_owned(),
+            ));
+        }
+        Source::Project(project) => Project::clone(project),
+    };
+    project
+        .cluster
+        .take_if(|cluster| connection.cluster.as_ref() != Some(cluster));
+    project.name.clone_from(&record.project.name);
+    (project.is_up, project.record) = (settings.is_up, record);
+    Box::pin(site::add(&connection, &mut project, settings, &remembered)).await?;
+    if project.is_compose {
+        Box::pin(colocation::pin(
+            &connection,
+            &mut project,
+            settings.creates_external_volumes,
+        ))
+        .await?;
+    }
+    Ok((connection, project))
+}
+
+async fn from_compose(
+    connection: &Connection,
+    sources: &Sources,
+    record: &mut Record,
+    settings: &Settings,
+) -> Result<Project, Error> {
+    let hosts = colocation::hosts(connection, None).await?;
+    let own_name = nix::unistd::gethostname().unwrap_or_default();
+    let host_folder = record
+        .project
+        .host_folder
+        .as_ref()
+        .map_or_else(|| sources.folder.clone(), PathBuf::from);
+    if host_folder != sources.folder {
+        eprintln!(
+            "note: writable bind mounts stay below {host_folder:?} on the hosts, where the first deployment put them"
+        );
+    }
+    let is_local = matches!(hosts.as_slice(), [only] if own_name == only.ec2_instance_id())
+        && connection.host.is_none()
+        && host_folder == sources.folder;
+    let mut context = Context {
+        prefix: slug(record.project.name()),
+        folder: sources.folder.clone(),
+        host_folder,
+        is_local,
+        is_preview: settings.preview.is_some(),
+        builds_images: settings.builds_images,
+        secrets: record.secrets.clone(),
+        salt: record.project.salt().to_owned(),
+        environment: sources.environment.clone(),
+    };
+    let new_secrets = new_secret_variables(sources, &context, &settings.secrets)?;
+    context.secrets.extend(new_secrets.keys().cloned());
+    let model = sources.load(&secret_variables::placeholders(&context))?;
+    for name in compose::secret_names(&model.document, &context) {
+        if secret::exists(connection, &name).await? {
+            context.secrets.insert(name);
+        }
+    }
+    for warning in &model.warnings {
+        eprintln!("warning: {}", crate::output::terminal::line(warning));
+    }
+    let converted = compose::convert(&model.document, &context);
+    let (mut project, notes) = converted.map_err(|problems| InputError::Request {
+        file: sources.files.join(", "),
+        problems,
+    })?;
+    eprint!(
+        "{}{}",
+        view::notes("left out", &notes.left_out),
+        view::notes("note", &notes.remarks)
+    );
+    project.is_named = sources.name.is_some();
+    project.new_secrets.extend(new_secrets);
+    if project.uses_host_folder {
+        record.project.host_folder = Some(context.host_folder.to_string_lossy().into_owned());
+    }
+    Ok(project)
+}
+
+/// Reads the local values of the variables that are not stored yet. A stored value is never replaced with a local one.
+fn new_secret_variables(
+    sources: &Sources,
+    context: &Context,
+    variables: &[String],
+) -> Result<BTreeMap<String, SecretValue>, Error> {
+    let mut secrets = BTreeMap::new();
+    for variable in variables {
+        let name = format!("{}{variable}", variables_prefix(&context.prefix));
+        if context.secrets.contains(&name) {
+            eprintln!(
+                "note: {variable} is already stored; change it with `ctl secret set {name} --redeploy`"
+            );
+            continue;
+        }
+        let document = sources
+            .load(&secret_variables::placeholders(context))?
+            .document;
+        let services = document["services"].as_object().into_iter().flatten();
+        let in_services =
+            services.filter_map(|(_, service)| service["environment"][variable].as_str());
+        let values = BTreeSet::from_iter(
+            in_services
+                .chain(sources.environment.get(variable).map(String::as_str))
+                .filter(|value| !value.is_empty()),
+        );
+        let value = match Vec::from_iter(values)[..] {
+            [value]
+                if !value.contains(
+                    roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET,
+                ) =>
+            {
+                value
+            }
+            [] => {
+                return Err(Error::Unfit(format!(
+                    "--secret {variable}: the variable is not set in your environment, in .env or in a service"
+                )));
+            }
+            _ => {
+                return Err(Error::Unfit(format!(
+                    "--secret {variable}: the variable has several values, or contains another secret; store it with `ctl secret set {name}`"
+                )));
+            }
+        };
+        secrets.insert(name, SecretValue(value.into()));
+    }
+    Ok(secrets)
+}

@@ -1,0 +1,168 @@
+//! `ctl up`: builds a project's images, deploys it, and prints its URL.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use roadstead_client::proto::console::ProjectSite;
+use roadstead_core::document::project::slug;
+
+use super::build::{self, Builder};
+use super::prepare::{self, Settings};
+use super::project::Project;
+use super::{Files, Flags, apply_in, inspect, record, site, survey};
+use crate::command::certificate::order;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::{self, Format};
+
+const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Up {
+    #[command(flatten)]
+    files: Files,
+    /// Serve the application over HTTPS under this name. Later runs remember it, and the four flags below.
+    #[arg(long, value_name = "DOMAIN")]
+    host: Option<String>,
+    /// Service that the host name leads to [default: the one that publishes a web port].
+    #[arg(long, value_name = "NAME")]
+    service: Option<String>,
+    /// Container port that serves HTTP [default: the published or exposed port].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Load balancer port that redirects to HTTPS [default: 80].
+    #[arg(long, value_name = "PORT")]
+    http_port: Option<u16>,
+    /// Load balancer port for HTTPS [default: 443].
+    #[arg(long, value_name = "PORT")]
+    https_port: Option<u16>,
+    /// Stop serving the host name of an earlier run.
+    #[arg(long, conflicts_with_all = ["host", "preview"])]
+    no_host: bool,
+    /// Store this variable's value as a secret, so that no task definition contains it. Repeatable.
+    #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
+    secret: Vec<String>,
+    /// Deploy an isolated copy at NAME.DOMAIN.
+    #[arg(long, value_name = "NAME", value_parser = preview_label)]
+    preview: Option<String>,
+    /// Delete the preview and its volumes after this time, such as 3d.
+    #[arg(long, value_name = "DURATION", requires = "preview", value_parser = expiry_time)]
+    expires: Option<i64>,
+    /// Create `external` volumes that are missing, instead of failing.
+    #[arg(long)]
+    create_external_volumes: bool,
+    /// Program that builds the images [default: the first of these that works].
+    #[arg(long, value_enum)]
+    builder: Option<Builder>,
+    /// Pull each service's `image` instead of building it. With --dry-run, only skip the builds.
+    #[arg(long, conflicts_with = "builder")]
+    no_build: bool,
+    /// Accepted for `docker compose up -d --build`, which is what this command always does.
+    #[arg(short, long, hide = true)]
+    detach: bool,
+    #[arg(long, hide = true, conflicts_with = "no_build")]
+    build: bool,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+/// Turns a name such as `feature/Login` into a DNS label.
+pub(super) fn preview_label(text: &str) -> Result<String, &'static str> {
+    Some(slug(text))
+        .filter(|label| (1..=40).contains(&label.len()))
+        .ok_or("expected 1 to 40 letters, digits or hyphens")
+}
+
+/// Returns milliseconds since the epoch.
+fn expiry_time(text: &str) -> Result<i64, &'static str> {
+    let lifetime = humantime::parse_duration(text)
+        .ok()
+        .filter(|lifetime| !lifetime.is_zero() && *lifetime <= MAX_LIFETIME);
+    let time = lifetime.and_then(|lifetime| {
+        (SystemTime::now() + lifetime)
+            .duration_since(UNIX_EPOCH)
+            .ok()?
+            .as_millis()
+            .try_into()
+            .ok()
+    });
+    time.ok_or("expected a duration of up to a year, such as 12h or 3d")
+}
+
+pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(), Error> {
+    let [container_port, http_port, https_port] =
+        [up.port, up.http_port, up.https_port].map(|port| port.map(i32::from));
+    let settings = Settings {
+        is_up: true,
+        builds_images: !up.no_build || up.flags.dry_run,
+        preview: up.preview,
+        expires_at_ms: up.expires,
+        site: ProjectSite {
+            host: up.host,
+            service: up.service,
+            container_port,
+            http_port,
+            https_port,
+        },
+        forgets_host: up.no_host,
+        creates_external_volumes: up.create_external_volumes,
+        secrets: up.secret,
+    };
+    let (connection, mut project) = Box::pin(prepare::project(
+        connection,
+        &up.files.require()?,
+        &settings,
+    ))
+    .await?;
+    if !project.builds.is_empty() && !up.no_build {
+        // A mistake in the file should not cost a build.
+        Box::pin(survey(&connection, &mut project, &up.flags))
+            .await?
+            .verify(&connection, &up.flags)
+            .await?;
+        Box::pin(build::all(
+            &connection,
+            &mut project,
+            up.builder,
+            up.flags.dry_run,
+        ))
+        .await?;
+    }
+    Box::pin(apply_in(&connection, None, &up.flags, project))
+        .await
+        .map(drop)
+}
+
+/// Waits for the certificate, prints the project's state, and returns its URLs with the most useful one first.
+pub(super) async fn conclude(
+    connection: &Connection,
+    project: &Project,
+    waits: bool,
+) -> Result<Vec<String>, Error> {
+    if let Some(site) = project.site.as_ref().filter(|_| waits)
+        && let Some(certificate) = site::find_certificate(connection, site.host()).await?
+    {
+        if project.new_certificate.is_some() {
+            eprintln!("waiting for the certificate of {}", site.host());
+        }
+        order::until_issued(connection, &certificate, None).await?;
+    }
+    let status = record::get(connection, project.record.project.name()).await?;
+    let main = project.site.as_ref().and_then(site::url);
+    let mut urls = Vec::from_iter(
+        status
+            .workloads
+            .iter()
+            .flat_map(|workload| &workload.urls)
+            .filter(|url| Some(*url) != main.as_ref())
+            .cloned(),
+    );
+    urls.sort_by_key(|url| !url.starts_with("http"));
+    urls.splice(..0, main);
+    if connection.format == Format::Table {
+        output::write_line(&format!("\n{}", inspect::table(&status)))?;
+        urls.iter()
+            .take(1)
+            .try_for_each(|url| output::write_line(&format!("\n{url}")))?;
+    }
+    Ok(urls)
+}
