@@ -41,6 +41,7 @@ mod metrics_are_kept;
 mod mistakes_say_what_to_do;
 mod on_call_is_told_and_finds_logs;
 mod other_clients_get_their_answer;
+mod projects;
 mod regions_serve_the_world;
 mod released_data;
 mod requests_are_read_as_they_are_meant;

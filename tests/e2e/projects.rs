@@ -1,0 +1,74 @@
+//! `ctl up`, `ctl ps` and `ctl down` on several hosts. The steps are in the Python files beside this one.
+
+use std::process::Command;
+
+use anyhow::ensure;
+use roadstead_tests::{Hosts, binaries, debian};
+use serde_json::json;
+
+/// Runs a script on the first of `count` hosts. One more host, which has no role, stands for a client on the internet.
+async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
+    let archives = anyhow::Result::<Vec<_>>::from_iter(
+        images.iter().map(|name| Ok((name, debian::archive(name)?))),
+    )?;
+    let mut hosts = Hosts::new(count + 1)?;
+    hosts.start_control_plane(&[0]).await?;
+    for host in 0..count.into() {
+        hosts.start_agent(host).await?;
+    }
+    hosts.start_load_balancer(0).await?;
+    let described = Vec::from_iter((0..=count.into()).map(|host: usize| json!({"address": hosts[host].address(), "namespace": hosts[host].namespace(), "instance": hosts[host].container_instance_id().ok()})));
+    let directory = tempfile::tempdir()?;
+    let status = Command::new("nsenter")
+        .arg(format!("--net=/run/netns/{}", hosts[0].namespace()))
+        .args([
+            binaries::python_with_boto3()?,
+            "-uB",
+            &format!("{}/e2e/projects/{script}.py", env!("CARGO_MANIFEST_DIR")),
+        ])
+        .current_dir(&directory)
+        .env(
+            "PATH",
+            format!(
+                "{}:{}",
+                binaries::ctl().with_file_name("").display(),
+                std::env::var("PATH")?
+            ),
+        )
+        .env(
+            "ROADSTEAD_ENDPOINT",
+            format!(
+                "unix:{}",
+                hosts[0]
+                    .data_directory("controlplane")
+                    .join("server.sock")
+                    .display()
+            ),
+        )
+        .env("HOSTS", json!(described).to_string())
+        .env("ARCHIVES", json!(archives).to_string())
+        .status()?;
+    ensure!(status.success(), "{script}.py: {status}");
+    hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "builds large images: `make test-long`"]
+async fn a_django_application_goes_from_its_folder_to_https() -> anyhow::Result<()> {
+    run("django_shop", 3, &["django", "postgres", "redis"]).await
+}
+
+#[tokio::test]
+async fn a_project_is_built_released_previewed_and_deleted() -> anyhow::Result<()> {
+    run("lifecycle", 2, &[]).await
+}
+
+#[tokio::test]
+async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
+    run("semantics", 2, &[]).await
+}
+
+#[tokio::test]
+async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
+    run("dormancy", 1, &[]).await
+}
