@@ -6,6 +6,7 @@
 //!
 //! A task with an address in the task network is not on the bridge: the host routes to it. `task_network` has that part.
 
+pub(crate) mod docker_resolver;
 mod firewall;
 mod flows;
 mod link;

@@ -185,6 +185,10 @@ pub trait Runtime: Send + Sync + 'static {
         asked: Instant,
     ) -> impl Future<Output = Result<Image, RuntimeError>> + Send;
 
+    /// Returns the `VOLUME` paths of an image without fetching its layers.
+    fn image_volumes(&self, image: &str)
+    -> impl Future<Output = Result<Vec<String>, Cause>> + Send;
+
     /// Creates and starts a container. One that runs already is left alone.
     fn launch(&self, launch: &Launch) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 

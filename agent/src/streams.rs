@@ -6,6 +6,7 @@
 pub mod archive;
 mod connect;
 mod files;
+mod image;
 mod volume;
 
 use std::sync::Arc;
@@ -236,6 +237,9 @@ impl<R: Runtime> Streams<R> {
             Purpose::ReadVolume(volume) => volume::read(&self.volumes, &volume, client, stop).await,
             Purpose::WriteVolume(volume) => {
                 volume::write(&self.volumes, &volume, incoming, client, stop).await
+            }
+            Purpose::InspectImage(image) => {
+                image::inspect(&*self.runtime, &image.name, client).await
             }
             Purpose::Execute(execute) => {
                 let id = match self.find(&request).await {

@@ -92,11 +92,14 @@ pub(crate) async fn open(
     begin(connection, task, container.unwrap_or_default(), wanted).await
 }
 
-/// Opens a stream that is for no task, but for a volume.
+/// Opens a stream for a volume or an image.
 ///
 /// # Errors
 /// Fails when it cannot be read or written.
-pub(crate) async fn open_volume(connection: &Connection, wanted: Wanted) -> Result<Stream, Error> {
+pub(crate) async fn open_without_task(
+    connection: &Connection,
+    wanted: Wanted,
+) -> Result<Stream, Error> {
     begin(connection, String::new(), String::new(), wanted).await
 }
 

@@ -1,5 +1,6 @@
 //! Runs the programs by which the agent changes the network: `nft` and `wg`.
 
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -17,17 +18,35 @@ pub(crate) async fn run(
     arguments: &[&str],
     input: &str,
 ) -> Result<Vec<u8>, NetworkError> {
+    run_in(None, program, arguments, input).await
+}
+
+/// Runs a program in a network namespace. The default is the agent's own.
+pub(super) async fn run_in(
+    namespace: Option<&Path>,
+    program: &'static str,
+    arguments: &[&str],
+    input: &str,
+) -> Result<Vec<u8>, NetworkError> {
     let failed = |cause| NetworkError::Run(program, cause);
-    let mut child = Command::new(program)
+    let mut command = Command::new(program);
+    command
         .args(arguments)
         // Its refusals are told apart by their text.
         .env("LC_ALL", "C")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(failed)?;
+        .kill_on_drop(true);
+    let runtime = tokio::runtime::Handle::current();
+    let child = match namespace {
+        Some(path) => super::namespace::open_in(path, || {
+            let _context = runtime.enter();
+            command.spawn()
+        }),
+        None => command.spawn(),
+    };
+    let mut child = child.map_err(failed)?;
     let run = async {
         if let Some(mut stdin) = child.stdin.take() {
             stdin.write_all(input.as_bytes()).await?;

@@ -262,13 +262,12 @@ impl Runtime for Containerd {
                 let signal = extensions
                     .and_then(|extensions| extensions.stop_signal.clone())
                     .or_else(|| config?.stop_signal().clone());
-                let volumes = config.and_then(|config| config.volumes().as_deref());
                 Ok(Image {
                     digest: ready.digest.clone(),
                     pull_error: ready.pull_error.clone(),
                     health_check: extensions.and(ready.health_check.clone()),
                     stop_signal: image::stop_signal(signal.as_deref()),
-                    volumes: volume::declared(volumes.unwrap_or_default()),
+                    volumes: volume::of_image(&ready.config),
                 })
             }
             Err(error) if error.is_absence() => Err(RuntimeError::Unavailable(error.into())),
@@ -277,6 +276,12 @@ impl Runtime for Containerd {
                 cause: error.into(),
             }),
         }
+    }
+
+    async fn image_volumes(&self, image: &str) -> Result<Vec<String>, super::Cause> {
+        Ok(volume::of_image(
+            &self.images.inspect(&image.parse()?).await?,
+        ))
     }
 
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {

@@ -144,6 +144,10 @@ impl Runtime for Fake {
         }
     }
 
+    async fn image_volumes(&self, _image: &str) -> Result<Vec<String>, super::Cause> {
+        Ok(Vec::new())
+    }
+
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let image = launch.container.definition.image.clone();
         let image = image.unwrap_or_default();

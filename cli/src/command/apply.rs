@@ -1,7 +1,7 @@
 //! `ctl apply`, and the commands that act on a whole project: `up`, `ps`, `down` and `compose`.
 //!
 //! ```text
-//! source → prepare (document or compose, site, colocation) → build → found + plan → dry_run → execute → rollouts
+//! source → prepare (document or compose, site, images, colocation) → build → found + plan → dry_run → execute → rollouts
 //! ```
 
 mod build;
@@ -15,6 +15,7 @@ pub(super) mod down;
 mod dry_run;
 mod execute;
 mod found;
+mod images;
 pub(super) mod inspect;
 mod plan;
 mod prepare;

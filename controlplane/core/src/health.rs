@@ -25,7 +25,6 @@ pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
 pub(crate) const RECENT: Duration = Duration::from_mins(10);
-const PROJECT_TAG: &str = "roadstead:project";
 
 /// How something fares, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -221,7 +220,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
         row.failed_task = failure.map(|(_, task)| (*task).clone());
         let mut tags = one.spec.settings.tags.iter();
         row.project = tags
-            .find(|(key, _)| key == PROJECT_TAG)
+            .find(|(key, _)| key == crate::document::project::TAG)
             .map(|(_, name)| name.clone());
         Some(row)
     }));

@@ -1,8 +1,9 @@
 """Compose's network, storage and process settings, observed from inside containers on two hosts."""
 
+import os
 import sys
 
-from harness import HOSTS, base_image, contains, ctl, edit, eventually, outside, project, query, running, workloads
+from harness import HOSTS, base_image, contains, ctl, edit, eventually, outside, project, query, run, running, workloads
 
 FIRST, SECOND, OUTSIDER = (host["address"] for host in HOSTS)
 COMPOSE = f"""
@@ -29,7 +30,11 @@ services:
     container_name: database
     environment: {{VERSION: one}}
     networks: {{back: {{aliases: [store.local]}}}}
-    volumes: [/data]
+    volumes: [/data, ./empty:/empty]
+  blog:
+    <<: *first
+    build: {{dockerfile: Dockerfile.blog}}
+    environment: {{VERSION: one}}
   edge:
     <<: *second
     networks: [front]
@@ -45,6 +50,16 @@ services:
 networks: {{front: , back: {{internal: true}}}}
 configs: {{motd: {{content: hello}}}}
 secrets: {{token: {{file: token.txt}}}}
+"""
+PULLED = """
+services:
+  app:
+    image: $IMAGE
+    command: httpd -f -p 9001
+    ports: ["5044:5044", "9001:9001"]
+    environment: [VERSION]
+    stop_signal: SIGKILL
+    deploy: {update_config: {monitor: 0s}}
 """
 DOCKERFILE = "FROM localhost/base\nHEALTHCHECK --interval=2s CMD touch /checked\n"
 
@@ -69,6 +84,7 @@ def networks():
     with running(f"nsenter --net=/run/netns/{HOSTS[-1]['namespace']} sample-service"):
         eventually(lambda: connects("api", OUTSIDER))
         assert not connects("db", OUTSIDER)
+    contains(inside("api", "nslookup -type=a db. 127.0.0.11"), "Address: 198.1")
     contains(inside("edge", "nc 127.0.0.1 8080 </dev/null && echo shared", container="exporter"), "shared")
 
 
@@ -88,27 +104,50 @@ def container():
     assert "lab/conf" not in inside("api", "cat /proc/self/mountinfo"), "the files must come from the upload"
     inside("api", "dd if=/dev/zero of=/scratch/large bs=1M count=80")
     inside("api", "touch /etc/app/new", code=1)
+    assert int(inside("db", "stat -c %u /empty")) == 2000
 
 
 def redeployment():
     address = inside("edge", "ping -c 1 api").split("(")[1].split(")")[0]
     inside("db", "echo kept > /data/row")
+    inside("blog", "echo kept > /www/post")
     edit("compose.yaml", "VERSION: one", "VERSION: two")
     edit("conf/app.conf", "a=1", "a=2")
-    assert [rollout["service"] for rollout in query("up")["rollouts"]] == ["lab-api", "lab-db"]
+    assert [rollout["service"] for rollout in query("up")["rollouts"]] == ["lab-api", "lab-blog", "lab-db"]
+    contains(inside("blog", "cat /www/post"), "kept")
     contains(inside("api", "cat /etc/app/app.conf"), "a=2")
     contains(inside("db", "cat /data/row"), "kept")
     contains(inside("edge", "cat /data/row", container="exporter"), "kept")
     assert connects("edge", address), "a proxy that resolved the name once must reach the new task"
 
 
+def pulled_image():
+    """The image has a volume, and opens only the second of its ports."""
+    registry = ctl("registry login --with buildah").split()[-1]
+    ctl("repository create wiki")
+    run(f"buildah push localhost/lab/blog docker://{registry}/wiki:1")
+    project("wiki", {"compose.yaml": PULLED, ".env": f"IMAGE={registry}/wiki:1\nVERSION=one\n"})
+    contains(ctl("up"), "the image's volume /www is kept")
+    ctl("exec wiki-app -- touch /www/page")
+    edit(".env", "=one", "=two")
+    assert [rollout["service"] for rollout in query("up")["rollouts"]] == ["wiki-app"]
+    ctl("exec wiki-app -- ls /www/page")
+    edit(".env", "wiki:1", "wiki:missing")
+    contains(ctl("up --dry-run"), "warning: cannot read the image", '"containerPath": "/www"')
+    ctl("secret set wiki/env/LATER", stdin="value")
+    contains(ctl("down --volumes --yes"), "wiki/env/LATER", "wiki_app_www")
+
+
 base_image()
 for place, host in enumerate(HOSTS[:2]):
     ctl(f"instance set {host['instance']} place={place}")
 project("lab", {"compose.yaml": COMPOSE, "Dockerfile": DOCKERFILE, "conf/app.conf": "a=1\n", "token.txt": "s3cret\n"})
+project("lab", {"Dockerfile.blog": "FROM localhost/base\nVOLUME /www\n", "empty/.keep": ""})
+os.chown("empty", 2000, 2000)
 assert "left out" not in (output := ctl("up --builder buildah")), output
 for step in (networks, ports, container, redeployment):
     step()
 external = "{services: {a: {image: a, volumes: [old:/a]}}, volumes: {old: {external: true}}}"
 contains(ctl("apply -", stdin=f"---\n{external}", code=1), "external volume old not found")
 ctl("down --volumes --yes")
+pulled_image()

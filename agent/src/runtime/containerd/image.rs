@@ -9,6 +9,7 @@ mod attempts;
 mod cluster;
 mod credentials;
 mod fetch;
+mod inspect;
 mod manifest;
 mod manifest_cache;
 mod name;

@@ -191,6 +191,18 @@ impl Containerd {
                         .await
                 };
                 attached.map_err(|error| at(Step::Network)(error.into()))?;
+                let has_named_network = definition
+                    .roadstead
+                    .as_ref()
+                    .is_some_and(|extensions| !extensions.own_names.is_empty());
+                if let Some(resolver) = names
+                    .resolver
+                    .filter(|_| has_named_network && !launch.joins)
+                {
+                    let forwarded =
+                        crate::network::docker_resolver::forward(&path, resolver.address).await;
+                    forwarded.map_err(|error| at(Step::Network)(error.into()))?;
+                }
             }
             Ok(())
         };

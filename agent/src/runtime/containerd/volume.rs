@@ -51,7 +51,15 @@ pub(super) fn failed(
 }
 
 /// Returns the paths of an image's `VOLUME` instructions: absolute, normalised and sorted, without `/`.
-pub(super) fn declared(paths: &[String]) -> Vec<String> {
+pub(super) fn of_image(image: &oci_spec::image::ImageConfiguration) -> Vec<String> {
+    let paths = image
+        .config()
+        .as_ref()
+        .and_then(|config| config.volumes().as_deref());
+    declared(paths.unwrap_or_default())
+}
+
+fn declared(paths: &[String]) -> Vec<String> {
     let mut declared = BTreeSet::new();
     for path in paths {
         let mut normal = PathBuf::from("/");

@@ -12,6 +12,7 @@ use roadstead_client::proto::console::{
 
 pub(super) use self::builder::Builder;
 use super::colocation;
+use super::compose::image_volumes::{self, DeclaredVolumes};
 use super::project::Project;
 use crate::command::registry::client;
 use crate::connection::Connection;
@@ -39,6 +40,9 @@ pub(super) async fn all(
             .map(|build| builder.build(build, platform)),
     )?;
 
+    if project.is_compose {
+        keep_volumes(project, builder, &ids)?;
+    }
     let repositories = connection
         .call(async |to| {
             client(to)
@@ -96,6 +100,21 @@ pub(super) async fn all(
             container.image = Some(image.clone());
         }
     }
+    Ok(())
+}
+
+fn keep_volumes(project: &mut Project, builder: Builder, ids: &[String]) -> Result<(), Error> {
+    let mut declared = DeclaredVolumes::new();
+    for (build, id) in project.builds.iter().zip(ids) {
+        let paths = builder.volumes(id)?;
+        declared.extend(
+            project
+                .containers()
+                .filter(|container| container.image() == build.image)
+                .map(|container| (container.name().to_owned(), paths.clone())),
+        );
+    }
+    super::view::print_notes(&image_volumes::keep(project, &declared));
     Ok(())
 }
 

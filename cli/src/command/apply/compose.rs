@@ -12,6 +12,7 @@ mod fields;
 mod files;
 mod gpu;
 mod health;
+pub(super) mod image_volumes;
 pub(in crate::command) mod load;
 mod network;
 mod order;
@@ -138,6 +139,16 @@ impl<'a> Scope<'a> {
             self.document[section][name].clone(),
             self.notes,
         )
+    }
+
+    /// Compose rejects an undeclared volume or network. Version 0.2.0 accepts them, so this is only a note.
+    fn report_undeclared(&self, section: &str, name: &str) {
+        if self.document[section].get(name).is_none() {
+            self.entry(section, name).remark(
+                "",
+                "not declared, so it gets the default settings; check its spelling",
+            );
+        }
     }
 
     fn service_name(&self, name: &str) -> String {

@@ -11,7 +11,7 @@ use super::compose::{self, Context, secret_variables};
 use super::project::{Project, SecretValue};
 use super::record::{self, Record};
 use super::source::Source;
-use super::{colocation, site, view};
+use super::{colocation, images, site, view};
 use crate::command::secret;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -53,7 +53,9 @@ pub(super) async fn project(
     record::check_kind(record.stored(), None)?;
     let mut remembered = record.project.site.clone().unwrap_or_default();
     if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
-        record = Record::fetch(&connection, Some(preview_name(&name, preview))).await?;
+        let own = Record::fetch(&connection, Some(preview_name(&name, preview))).await?;
+        report_missing_variables(&record, &own, settings);
+        record = own;
         record::check_kind(record.stored(), Some(&name))?;
         remembered =
             site::without_preview(record.project.site.clone(), preview).unwrap_or(remembered);
@@ -68,11 +70,8 @@ pub(super) async fn project(
         }
         Source::Dockerfile(dockerfile) => {
             let site = site::merge([&settings.site, &remembered]);
-            let prefix = variables_prefix(record.project.name());
             let secrets = record
-                .secrets
-                .iter()
-                .filter_map(|name| name.strip_prefix(&prefix))
+                .variables()
                 .map(str::to_owned)
                 .chain(settings.secrets.iter().cloned());
             let sources = dockerfile.to_compose(
@@ -99,6 +98,7 @@ pub(super) async fn project(
     (project.is_up, project.record) = (settings.is_up, record);
     Box::pin(site::add(&connection, &mut project, settings, &remembered)).await?;
     if project.is_compose {
+        Box::pin(images::keep_volumes(&connection, &mut project)).await?;
         Box::pin(colocation::pin(
             &connection,
             &mut project,
@@ -107,6 +107,22 @@ pub(super) async fn project(
         .await?;
     }
     Ok((connection, project))
+}
+
+/// A preview must not get the project's production credentials.
+fn report_missing_variables(project: &Record, preview: &Record, settings: &Settings) {
+    let provided = BTreeSet::from_iter(
+        preview
+            .variables()
+            .chain(settings.secrets.iter().map(String::as_str)),
+    );
+    let missing =
+        Vec::from_iter(project.variables().filter(|name| !provided.contains(name))).join(",");
+    if !missing.is_empty() {
+        eprintln!(
+            "warning: a preview does not get the project's stored secrets, and uses your local values; store them with `--secret {missing}`"
+        );
+    }
 }
 
 async fn from_compose(
@@ -157,11 +173,7 @@ async fn from_compose(
         file: sources.files.join(", "),
         problems,
     })?;
-    eprint!(
-        "{}{}",
-        view::notes("left out", &notes.left_out),
-        view::notes("note", &notes.remarks)
-    );
+    view::print_notes(&notes);
     project.is_named = sources.name.is_some();
     project.new_secrets.extend(new_secrets);
     if project.uses_host_folder {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_client::proto::acm::RequestCertificateRequest;
 use roadstead_client::proto::console::{ProjectSite, PutScheduleRequest};
 use roadstead_client::proto::ecs::{
-    CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest,
+    ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest,
 };
 use roadstead_client::proto::elb::{
     CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
@@ -45,6 +45,8 @@ pub(super) struct Project {
     pub(super) external_volumes: BTreeSet<String>,
     /// Whether a service writes to a bind mount in the project's folder.
     pub(super) uses_host_folder: bool,
+    /// By container name, for a Compose project.
+    pub(super) container_storage: BTreeMap<String, super::compose::image_volumes::ContainerStorage>,
     pub(super) site: Option<ProjectSite>,
     /// Listeners name it by its domain until it exists.
     pub(super) new_certificate: Option<RequestCertificateRequest>,
@@ -52,6 +54,12 @@ pub(super) struct Project {
 }
 
 impl Project {
+    pub(super) fn containers(&self) -> impl Iterator<Item = &ContainerDefinition> {
+        self.task_definitions
+            .iter()
+            .flat_map(|definition| &definition.container_definitions)
+    }
+
     /// Returns a load balancer, and adds it if it is missing.
     pub(super) fn load_balancer(&mut self, name: &str) -> &mut LoadBalancer {
         let index = self

@@ -115,6 +115,14 @@ impl Record {
         self.stored.as_ref()
     }
 
+    /// Returns the names of the stored secret variables.
+    pub(super) fn variables(&self) -> impl Iterator<Item = &str> {
+        let prefix = roadstead_core::document::project::variables_prefix(self.project.name());
+        self.secrets
+            .iter()
+            .filter_map(move |name| name.strip_prefix(&prefix))
+    }
+
     pub(super) fn names(&self, kind: &'static str) -> impl Iterator<Item = &str> {
         self.project
             .resources

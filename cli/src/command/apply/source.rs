@@ -76,6 +76,9 @@ impl Files {
                 .stdin
                 .clone()
                 .map_or_else(|| input::read_text(file), Ok)?;
+            if text.trim().is_empty() {
+                return Err(Error::Unfit(format!("{file} is empty")));
+            }
             if !load::is_compose(&text) {
                 return self.project_file(file, &text).map(Some);
             }
@@ -87,6 +90,11 @@ impl Files {
         if let Some(sources) = load::find(&options)? {
             return Ok(Some(Source::Compose(Box::new(sources))));
         }
+        options.project_name = options.project_name.or(options
+            .environment
+            .get("COMPOSE_PROJECT_NAME")
+            .filter(|name| !name.is_empty())
+            .cloned());
         Ok(DOCKERFILES
             .into_iter()
             .find(|name| Path::new(name).is_file())

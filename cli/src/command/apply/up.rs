@@ -59,6 +59,7 @@ pub(crate) struct Up {
     /// Accepted for `docker compose up -d --build`, which is what this command always does.
     #[arg(short, long, hide = true)]
     detach: bool,
+    /// Accepted for the same reason as --detach.
     #[arg(long, hide = true, conflicts_with = "no_build")]
     build: bool,
     #[command(flatten)]

@@ -92,8 +92,16 @@ pub(super) fn text(changes: &[Change]) -> String {
     lines.join("\n")
 }
 
+pub(super) fn print_notes(all: &super::compose::Notes) {
+    eprint!(
+        "{}{}",
+        notes("left out", &all.left_out),
+        notes("note", &all.remarks)
+    );
+}
+
 /// Returns one line for each message, with the paths that it applies to.
-pub(super) fn notes(label: &str, problems: &[Problem]) -> String {
+fn notes(label: &str, problems: &[Problem]) -> String {
     let lines = Vec::from_iter(problems.iter().map(Problem::to_string));
     let mut paths = std::collections::BTreeMap::<_, Vec<_>>::new();
     for (path, message) in lines

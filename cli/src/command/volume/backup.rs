@@ -84,7 +84,7 @@ async fn write_to_end(connection: &Connection, backup: Backup) -> Result<(), Err
         in_use,
         generation: 0,
     });
-    let opened = stream::open_volume(connection, purpose).await?;
+    let opened = stream::open_without_task(connection, purpose).await?;
     let compressed = is_compressed(&file);
     let to = destination.open().map_err(|error| about(&file, &error))?;
     let taken = archive::take(opened, move |archive| write(archive, to, compressed));

@@ -79,7 +79,7 @@ pub(in crate::command) async fn send(
         container_instance: instance.concat(),
         generation: 0,
     });
-    let opened = stream::open_volume(connection, purpose).await?;
+    let opened = stream::open_without_task(connection, purpose).await?;
     let about = {
         let file = shown.clone();
         move |error: io::Error| Error::Unfit(format!("cannot read {file}: {error}"))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::Timestamp;
 use crate::state::ClusterState;
-use crate::state::service::Service;
+use crate::state::service::{Service, ServiceLoadBalancer};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task};
 
 /// Without a load balancer and without a health check, a task has to run so long before it counts
@@ -122,11 +122,21 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     let mut pending = checked && task.health != HealthStatus::Healthy;
     let extensions = definition.and_then(|definition| definition.content.extensions.as_ref());
     let optional_ports = extensions.map_or(&[][..], |extensions| &extensions.optional_ports);
-    let required = service
-        .spec
-        .load_balancers
+    let balancers = &service.spec.load_balancers;
+    let is_healthy = |balancer: &ServiceLoadBalancer| {
+        matches!(
+            task.target_health.get(balancer.group(task.is_alternate())),
+            Some(TargetHealth::Healthy)
+        )
+    };
+    // If all of several ports are optional, one of them must pass.
+    let is_unreachable = balancers.len() > 1 && !balancers.iter().any(is_healthy);
+    let is_optional =
+        |balancer: &ServiceLoadBalancer| optional_ports.contains(&balancer.container_port);
+    let counts_optional = is_unreachable && balancers.iter().all(is_optional);
+    let required = balancers
         .iter()
-        .filter(|balancer| !optional_ports.contains(&balancer.container_port));
+        .filter(|balancer| counts_optional || !is_optional(balancer));
     for group in required.map(|balancer| balancer.group(task.is_alternate())) {
         match task.target_health.get(group) {
             Some(TargetHealth::Healthy) => {}

@@ -23,10 +23,7 @@ impl Images {
         cluster: &ClusterRegistry,
         name: &ImageName,
     ) -> Result<Option<Arc<Ready>>, ImageError> {
-        let Some(digest) = cluster
-            .resolve(name.to_string(), format!("linux/{}", Arch::default()))
-            .await?
-        else {
+        let Some(digest) = resolve(cluster, name).await? else {
             return Ok(None);
         };
         if let Some(ready) = self.pinned(name, &digest).await? {
@@ -110,6 +107,31 @@ impl Images {
                 (Err(error), _) => return Err(error),
             }
         }
+    }
+}
+
+async fn resolve(
+    cluster: &ClusterRegistry,
+    name: &ImageName,
+) -> Result<Option<String>, ImageError> {
+    Ok(cluster
+        .resolve(name.to_string(), format!("linux/{}", Arch::default()))
+        .await?)
+}
+
+/// Returns an image's configuration, or `None` if the cluster does not serve the image.
+pub(super) async fn config(
+    cluster: &ClusterRegistry,
+    name: &ImageName,
+) -> Result<Option<Vec<u8>>, ImageError> {
+    let Some(digest) = resolve(cluster, name).await? else {
+        return Ok(None);
+    };
+    match Document::parse(&digest, &document(cluster, &digest).await?)? {
+        Document::Manifest(manifest) => document(cluster, manifest.config().digest().as_ref())
+            .await
+            .map(Some),
+        Document::Index(_) => Err(ImageError::Platform(digest)),
     }
 }
 

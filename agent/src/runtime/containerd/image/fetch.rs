@@ -44,6 +44,13 @@ pub(super) struct Documents<'a> {
     pub(super) config: &'a [u8],
 }
 
+/// An image's manifest for this platform.
+pub(super) struct ResolvedManifest {
+    pub(super) manifest: Box<ImageManifest>,
+    bytes: Vec<u8>,
+    index_bytes: Option<Vec<u8>>,
+}
+
 impl Images {
     /// Finds an image by its complete name.
     pub(super) async fn local(&self, name: &ImageName) -> Result<Option<Local>, ImageError> {
@@ -98,19 +105,17 @@ impl Images {
         }
     }
 
-    /// Asks the registry, and fetches what is missing.
-    pub(super) async fn fetch(
+    pub(super) async fn resolve(
         &self,
         name: &ImageName,
-        login: Option<&Login>,
-    ) -> Result<Arc<Ready>, ImageError> {
-        let registry = Registry::of(name, login, &self.registries).await?;
+        registry: &Registry,
+    ) -> Result<ResolvedManifest, ImageError> {
         let image = name.reference();
         let reference = image
             .digest()
             .or(image.tag())
             .expect("a name has a digest or a tag");
-        let (mut bytes, mut digest) = self.fetch_manifest(&registry, reference).await?;
+        let (mut bytes, mut digest) = self.fetch_manifest(registry, reference).await?;
         let mut index_bytes = None;
         let manifest = match Document::parse(&digest, &bytes)? {
             Document::Manifest(manifest) => manifest,
@@ -118,7 +123,7 @@ impl Images {
                 let chosen = for_this_machine(&index)?;
                 index_bytes = Some(bytes);
                 (bytes, digest) = self
-                    .fetch_manifest(&registry, chosen.digest().as_ref())
+                    .fetch_manifest(registry, chosen.digest().as_ref())
                     .await?;
                 match Document::parse(&digest, &bytes)? {
                     Document::Manifest(manifest) => manifest,
@@ -126,6 +131,25 @@ impl Images {
                 }
             }
         };
+        Ok(ResolvedManifest {
+            manifest,
+            bytes,
+            index_bytes,
+        })
+    }
+
+    /// Asks the registry, and fetches what is missing.
+    pub(super) async fn fetch(
+        &self,
+        name: &ImageName,
+        login: Option<&Login>,
+    ) -> Result<Arc<Ready>, ImageError> {
+        let registry = Registry::of(name, login, &self.registries).await?;
+        let ResolvedManifest {
+            manifest,
+            bytes,
+            index_bytes,
+        } = self.resolve(name, &registry).await?;
         let lease = self.client.begin_lease().await?;
         let fetched = self
             .fetch_parts(name, &registry, &manifest, &bytes, &lease)
@@ -139,6 +163,21 @@ impl Images {
         fetched
     }
 
+    pub(super) async fn fetch_config(
+        &self,
+        name: &ImageName,
+        registry: &Registry,
+        manifest: &ImageManifest,
+    ) -> Result<Vec<u8>, ImageError> {
+        let digest = manifest.config().digest().as_ref();
+        if self.client.has_blob(digest).await? {
+            return self.client.read_document(digest).await;
+        }
+        let bytes = document(digest, registry.blob(manifest.config()).await?).await?;
+        verify(&bytes, digest).map_err(|cause| failure(name, cause))?;
+        Ok(bytes)
+    }
+
     async fn fetch_parts(
         &self,
         name: &ImageName,
@@ -147,15 +186,7 @@ impl Images {
         bytes: &[u8],
         lease: &Lease,
     ) -> Result<Arc<Ready>, ImageError> {
-        let config = manifest.config().digest();
-        let config = if self.client.has_blob(config.as_ref()).await? {
-            self.client.read_document(config.as_ref()).await?
-        } else {
-            let chunks = registry.blob(manifest.config()).await?;
-            let bytes = document(config.as_ref(), chunks).await?;
-            verify(&bytes, config.as_ref()).map_err(|cause| failure(name, cause))?;
-            bytes
-        };
+        let config = self.fetch_config(name, registry, manifest).await?;
         stream::iter(manifest.layers().iter().map(Ok))
             .try_for_each_concurrent(CONCURRENT_LAYERS, |layer| async move {
                 if self.client.has_blob(layer.digest().as_ref()).await? {

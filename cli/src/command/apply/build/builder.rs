@@ -116,6 +116,34 @@ impl Builder {
             .to_owned())
     }
 
+    /// Returns an image's `VOLUME` paths.
+    pub(super) fn volumes(self, id: &str) -> Result<Vec<String>> {
+        let output = self
+            .command("inspect")
+            .args(["--type=image", id.trim_start_matches("sha256:")])
+            .stdout(Stdio::piped())
+            .output()?;
+        let description: serde_json::Value =
+            serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let config = description.pointer(match self {
+            Self::Docker | Self::Podman => "/0/Config",
+            Self::Buildah => "/OCIv1/config",
+        });
+        let config = config.with_context(|| {
+            format!(
+                "{} cannot inspect the new image: {}",
+                self.program(),
+                String::from_utf8_lossy(&output.stderr).trim()
+            )
+        })?;
+        Ok(config["Volumes"]
+            .as_object()
+            .into_iter()
+            .flat_map(serde_json::Map::keys)
+            .cloned()
+            .collect())
+    }
+
     pub(super) fn push(self, id: &str, name: &str, login: &RegistryLogin) -> Result<(), Error> {
         eprintln!("pushing {name}");
         let pushed = match self {

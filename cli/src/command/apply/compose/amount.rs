@@ -69,7 +69,7 @@ mod tests {
         for unfit in ["much", "-1m", "1t", "NaN"] {
             assert_eq!(mebibytes(unfit), None, "{unfit}");
         }
-        for unfit in ["10", "soon", "1d", "s"] {
+        for unfit in ["10", "soon", "1y", "s"] {
             assert_eq!(seconds(unfit), None, "{unfit}");
         }
     }

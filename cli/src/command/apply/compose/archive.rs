@@ -32,6 +32,16 @@ pub(super) struct Attributes {
     pub(super) gid: u32,
 }
 
+impl From<&fs::Metadata> for Attributes {
+    fn from(metadata: &fs::Metadata) -> Self {
+        Self {
+            mode: metadata.mode() & 0o777,
+            uid: metadata.uid(),
+            gid: metadata.gid(),
+        }
+    }
+}
+
 /// A gzipped tar file without timestamps, so that the same files give the same bytes.
 pub(super) struct Archive(Vec<u8>);
 
@@ -82,6 +92,17 @@ impl Archive {
         packer.finish().map(Some)
     }
 
+    /// Packs only a directory's owner and mode. Fails if it is missing.
+    pub(super) fn from_empty_directory(path: &Path, workload: &Workload) -> io::Result<Self> {
+        let mut packer = Packer::new(workload);
+        packer.add(
+            Path::new(ROOT),
+            Attributes::from(&fs::metadata(path)?),
+            None,
+        )?;
+        packer.finish()
+    }
+
     pub(super) fn from_content(
         content: &[u8],
         attributes: Attributes,
@@ -114,11 +135,7 @@ impl Packer {
                 uid: 0,
                 gid: 0,
             },
-            mode => Attributes {
-                mode,
-                uid: metadata.uid(),
-                gid: metadata.gid(),
-            },
+            _ => Attributes::from(&metadata),
         };
         if !metadata.is_dir() {
             return self.add(name, attributes, Some(&read_file(path)?));

@@ -12,6 +12,8 @@ use crate::command::placement::{DAEMON, constraint, strategy};
 const LABEL: &str = "node.labels.";
 /// Compose never replaces a container that is slow to start. This is how long one may take here.
 const START_SECONDS: i32 = 300;
+/// The same for a service that only its own `healthcheck` judges, which can set a longer `start_period`.
+const CHECKED_START_SECONDS: i32 = 120;
 pub(super) const NEVER_RESTART: ExitPolicy = ExitPolicy {
     max_restarts: Some(0),
     completion_window_seconds: None,
@@ -222,8 +224,12 @@ pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
         .placement_constraints
         .extend(is_tied_to_host.then(|| constraint("sameInstance")));
     let is_balanced = !service.load_balancers.is_empty();
-    service.health_check_grace_period_seconds =
-        (is_balanced || workload.container.health_check.is_none()).then_some(START_SECONDS);
+    let has_only_own_check = !is_balanced && workload.container.health_check.is_some();
+    service.health_check_grace_period_seconds = Some(if has_only_own_check {
+        CHECKED_START_SECONDS
+    } else {
+        START_SECONDS
+    });
 
     let is_daemon = workload.is_daemon();
     let policy = &mut workload.task_extensions().exit_policy;

@@ -13,6 +13,7 @@ use super::{Scope, entries, items, stable_hash};
 /// Virtual addresses come from 198.18.0.0/15, which is reserved and not routed on the internet.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 0);
 const ADDRESSES: u32 = 1 << 17;
+const DOCKER_GATEWAY: &str = "172.17.0.1";
 
 pub(super) struct Networks<'a> {
     /// By service.
@@ -66,11 +67,26 @@ impl<'a> Networks<'a> {
                 ),
             }
         }
+        let settings = scope.document["services"][&workload.name].to_string();
+        if settings
+            .split(|character: char| !character.is_ascii_digit() && character != '.')
+            .any(|word| word == DOCKER_GATEWAY)
+        {
+            fields.remark("", format!("the host is not at Docker's address {DOCKER_GATEWAY}; use `extra_hosts: [host.docker.internal=host-gateway]`"));
+        }
         let mode = fields.text("network_mode");
         workload.definition.network_mode = Some("awsvpc".to_owned());
         match mode.as_deref() {
             Some("host") if scope.context.is_preview => {
                 fields.reject("network_mode", "a preview cannot use the host's network");
+            }
+            Some("host")
+                if !scope.context.is_local
+                    && !workload.is_daemon()
+                    && scope.services().count() > 1 =>
+            {
+                fields.remark("network_mode", "it can run on a different host than the other services; select one with a `node.hostname` constraint");
+                workload.definition.network_mode = mode;
             }
             Some("host" | "none") => workload.definition.network_mode = mode,
             None | Some("bridge" | "default") => self.join_networks(scope, fields, workload),
@@ -118,6 +134,9 @@ impl<'a> Networks<'a> {
 
     fn access(&self, scope: &Scope<'_>, network: &str) -> &'static str {
         let mut fields = scope.entry("networks", network);
+        if network != "default" {
+            scope.report_undeclared("networks", network);
+        }
         // A network exists as soon as a task names it.
         fields.skip(&["name", "external", "attachable", "labels"]);
         fields.one_of("enable_ipv6", &["false"]);

@@ -64,6 +64,17 @@ pub(super) fn release_dependencies<'a>(
     needed.into_iter()
 }
 
+/// The loader adds a dependency with `restart` for each link and shared namespace.
+fn is_implied(scope: &Scope<'_>, workload: &Workload, dependency: &str) -> bool {
+    let links = super::items(&scope.document["services"][&workload.name]["links"]);
+    let linked = links
+        .iter()
+        .filter_map(|link| link.as_str()?.split(':').next());
+    linked
+        .chain(workload.joins.as_deref())
+        .any(|name| name == dependency)
+}
+
 pub(super) fn convert(scope: &Scope<'_>, fields: &mut Fields<'_>, workload: &mut Workload) {
     let mut dependencies = fields.child("depends_on");
     for name in dependencies.keys() {
@@ -78,7 +89,7 @@ pub(super) fn convert(scope: &Scope<'_>, fields: &mut Fields<'_>, workload: &mut
         );
         // The loader has rejected a required service that is missing.
         dependency.skip(&["required"]);
-        if dependency.flag("restart") == Some(true) {
+        if dependency.flag("restart") == Some(true) && !is_implied(scope, workload, &name) {
             dependency.remark("restart", format!("{name} keeps its address when it is redeployed, so this service is not restarted"));
         }
         if scope.referenced_service(&name).is_some() {

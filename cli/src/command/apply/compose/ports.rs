@@ -91,9 +91,11 @@ pub(super) fn convert(
     let main = balanced
         .iter()
         .find(|port| port.application.is_some() || WEB_PORTS.contains(&port.target))
-        .or(balanced.first());
+        .or(balanced
+            .first()
+            .filter(|first| balanced.iter().all(|port| port.target == first.target)));
     let optional = balanced.iter().filter(|port| {
-        port.application.is_none() && main.is_some_and(|main| main.target != port.target)
+        port.application.is_none() && main.is_none_or(|main| main.target != port.target)
     });
     workload.task_extensions().optional_ports = optional.map(|port| port.target.into()).collect();
 }

@@ -88,12 +88,9 @@ pub(super) fn convert(scope: &Scope<'_>, fields: &mut Fields<'_>, workload: &mut
 }
 
 pub(super) fn report_unused(scope: &Scope<'_>, project: &Project) {
-    let containers = project
-        .task_definitions
-        .iter()
-        .flat_map(|definition| &definition.container_definitions);
     let used = BTreeSet::from_iter(
-        containers
+        project
+            .containers()
             .flat_map(|container| &container.secrets)
             .map(Secret::value_from),
     );

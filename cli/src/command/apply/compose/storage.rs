@@ -2,28 +2,18 @@
 
 mod bind;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use roadstead_client::proto::ecs::{DockerVolumeConfiguration, MountPoint, Tmpfs, Volume};
 use roadstead_core::document::project::slug;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::fields::Fields;
+use super::image_volumes::ContainerStorage;
 use super::workload::Workload;
 use super::{Scope, amount, items, stable_hash};
 use crate::command::apply::project::Project;
-
-/// Compose keeps the volumes that an image declares. A host learns of them only when it pulls, so the common databases are listed here.
-const IMAGE_VOLUMES: [(&[&str], &str); 4] = [
-    (
-        &["postgres", "postgis", "pgvector", "timescaledb"],
-        "/var/lib/postgresql",
-    ),
-    (&["mysql", "mariadb"], "/var/lib/mysql"),
-    (&["mongo"], "/data/db"),
-    (&["redis", "valkey"], "/data"),
-];
 
 /// An entry of `volumes`.
 struct Mount<'a> {
@@ -50,14 +40,8 @@ pub(super) fn convert<'a>(
             );
         }
     }
-    let mut mounts = BTreeMap::new();
-    collect(
-        scope,
-        &workload.name,
-        false,
-        &mut BTreeSet::new(),
-        &mut mounts,
-    );
+    let (mut owners, mut mounts) = (BTreeMap::new(), BTreeMap::new());
+    collect(scope, &workload.name, false, &mut owners, &mut mounts);
     let targets = Vec::from_iter(mounts.keys().cloned());
     let mut skipped: Vec<String> = Vec::new();
     for mut mount in mounts.into_values() {
@@ -94,6 +78,18 @@ pub(super) fn convert<'a>(
                 .reject("type", "expected volume, tmpfs, or bind with a source"),
         }
     }
+    owners.remove(workload.name.as_str());
+    let volumes_from = owners
+        .into_iter()
+        .map(|(owner, read_only)| (owner.replace('.', "-"), read_only))
+        .collect();
+    project.container_storage.insert(
+        workload.container.name().to_owned(),
+        ContainerStorage {
+            volumes_from,
+            source_code_paths: skipped,
+        },
+    );
     for written in fields.texts("tmpfs") {
         workload.linux().tmpfs.extend(short_tmpfs(fields, &written));
     }
@@ -104,22 +100,18 @@ fn collect<'a>(
     scope: &Scope<'a>,
     reference: &str,
     read_only: bool,
-    seen: &mut BTreeSet<&'a str>,
+    owners: &mut BTreeMap<&'a str, bool>,
     mounts: &mut BTreeMap<String, Mount<'a>>,
 ) {
     let Some(owner) = scope
         .referenced_service(reference)
-        .filter(|owner| seen.insert(owner))
+        .filter(|owner| !owners.contains_key(owner))
     else {
         return;
     };
+    owners.insert(owner, read_only);
     let service = &scope.document["services"][owner];
-    for (index, entry) in items(&service["volumes"])
-        .iter()
-        .cloned()
-        .chain(image_volume(service))
-        .enumerate()
-    {
+    for (index, entry) in items(&service["volumes"]).iter().cloned().enumerate() {
         let mut fields = Fields::new(
             &format!("services.{owner}.volumes[{index}]"),
             entry,
@@ -147,7 +139,7 @@ fn collect<'a>(
         .filter_map(Value::as_str)
         .map(split_mode)
     {
-        collect(scope, other, read_only || is_read_only, seen, mounts);
+        collect(scope, other, read_only || is_read_only, owners, mounts);
     }
 }
 
@@ -159,29 +151,6 @@ fn split_mode(reference: &str) -> (&str, bool) {
         })
 }
 
-/// Returns an anonymous volume for a database image whose data the file does not mount.
-fn image_volume(service: &Value) -> Option<Value> {
-    let image = service["image"]
-        .as_str()?
-        .rsplit('/')
-        .next()?
-        .split([':', '@'])
-        .next()?;
-    let (_, data) = IMAGE_VOLUMES
-        .iter()
-        .find(|(images, _)| images.contains(&image))?;
-    let targets = items(&service["volumes"])
-        .iter()
-        .map(|mount| &mount["target"])
-        .chain(items(&service["tmpfs"]));
-    let mut paths = targets.filter_map(|target| target.as_str()?.split(':').next());
-    let is_mounted =
-        paths.any(|path| Path::new(path).starts_with(data) || Path::new(data).starts_with(path));
-    // With its own entrypoint, the image is usually a client.
-    (!is_mounted && service["volumes_from"].is_null() && service["entrypoint"].is_null())
-        .then(|| json!({"type": "volume", "target": data}))
-}
-
 fn named_volume(
     scope: &Scope<'_>,
     mut mount: Mount<'_>,
@@ -190,6 +159,9 @@ fn named_volume(
     project: &mut Project,
 ) {
     mount.fields.child("volume").one_of("nocopy", &["false"]);
+    // The loader puts `:z` here for volumes too.
+    mount.fields.child("bind").skip(&["selinux"]);
+    scope.report_undeclared("volumes", source);
     let name = scope.resource_name("volumes", source).replace('.', "-");
     let mut declaration = scope.entry("volumes", source);
     declaration.skip(&["name"]);
@@ -231,12 +203,7 @@ fn anonymous_volume(scope: &Scope<'_>, mut mount: Mount<'_>, workload: &mut Work
             ),
         );
     }
-    let name = format!(
-        "{}_{}_{}",
-        scope.context.prefix,
-        slug(mount.owner),
-        path_name(&mount.target)
-    );
+    let name = anonymous_name(&scope.context.prefix, mount.owner, &mount.target);
     attach(
         Volume {
             name: Some(name),
@@ -248,7 +215,11 @@ fn anonymous_volume(scope: &Scope<'_>, mut mount: Mount<'_>, workload: &mut Work
     );
 }
 
-fn shared() -> DockerVolumeConfiguration {
+pub(super) fn anonymous_name(prefix: &str, service: &str, path: &str) -> String {
+    format!("{prefix}_{}_{}", slug(service), path_name(path))
+}
+
+pub(super) fn shared() -> DockerVolumeConfiguration {
     DockerVolumeConfiguration {
         scope: Some("shared".to_owned()),
         autoprovision: Some(true),

@@ -60,7 +60,10 @@ fn web(fields: &str) -> String {
 
 #[test]
 fn a_compose_file_becomes_definitions_services_and_listeners() {
-    let (project, left_out) = convert(include_str!("tests/compose.yaml")).unwrap();
+    let (project, left_out) = convert_with(include_str!("tests/compose.yaml"), |context| {
+        context.secrets.extend(["shop_password".to_owned()]);
+    })
+    .unwrap();
     let definitions = view::definitions(&Project {
         is_up: true,
         ..project
@@ -73,6 +76,11 @@ fn settings_keep_their_meaning() {
     for (fields, pointer, expected) in [
         ("entrypoint: []", "/entryPoint", json!([""])),
         ("cpus: 0.5", "/roadstead/cpuLimit", json!(512)),
+        (
+            "volumes: ['data:/d:z']",
+            "/mountPoints/0/sourceVolume",
+            json!("shop_data"),
+        ),
         (
             "healthcheck: {test: x, interval: 1s, retries: 120}",
             "/healthCheck",
@@ -136,13 +144,19 @@ fn every_key_that_is_not_converted_is_reported() {
         services.web.deploy.rollback_config: not supported
         services.web.volumes[0].volume.nocopy: not supported
         services.web.mac_address: not supported
-    "#]].assert_eq(&lines(&left_out));
+    "#]]
+    .assert_eq(&lines(&left_out));
 }
 
 #[test]
 fn restrictions_that_cannot_take_effect_reject_the_file() {
     let fields = "runtime: runsc, security_opt: ['apparmor:strict'], volumes: [{type: volume, source: a, target: /a, volume: {subpath: b}}], x-roadstead: {shedule: x}";
-    expect![[""]].assert_eq(&lines(&convert(&web(fields)).unwrap_err()));
+    expect![[r#"
+        services.web.x-roadstead.shedule: unknown key; did you mean `schedule`?
+        services.web.security_opt: `apparmor:strict` is not supported: custom seccomp, AppArmor and SELinux profiles cannot be applied
+        services.web.volumes[0].volume.subpath: mounting a part of a volume is not supported; use a separate volume
+        services.web.runtime: the agent's `oci_runtime` setting chooses the runtime of all containers on a host
+    "#]].assert_eq(&lines(&convert(&web(fields)).unwrap_err()));
     let cycle =
         convert("services: {a: {image: a, depends_on: [b]}, b: {image: b, depends_on: [a]}}")
             .unwrap_err();
@@ -177,7 +191,25 @@ fn only_the_dependencies_of_a_release_step_change_before_it() {
   db: {image: postgres, ports: ['5432:5432']}";
     let (project, _) = convert(file).unwrap();
     assert_eq!(project.builds.len(), 1);
-    expect![[""]].assert_eq(&view::text(&plan::plan(&project, &Found::default(), false)));
+    expect![[r#"
+        register   task definition shop-db
+        create     target group shop-db-5432
+        create     service shop-db
+        register   task definition shop-web-release
+        run        job shop-web-release
+        register   task definition shop-audit
+        register   task definition shop-cache
+        register   task definition shop-worker
+        register   task definition shop-web
+        create     target group shop-web-80
+        create     load balancer shop
+        create     listener shop:5432
+        create     listener shop:80
+        create     service shop-cache
+        create     service shop-worker
+        create     service shop-web
+        create     schedule shop-audit"#]]
+    .assert_eq(&view::text(&plan::plan(&project, &Found::default(), false)));
 }
 
 #[test]
@@ -201,6 +233,50 @@ fn a_stored_secret_replaces_its_variable_everywhere_or_is_an_error() {
         lines(&convert_with(&web("command: serve $PASSWORD"), stored).unwrap_err())
             .contains("web.command: PASSWORD is a stored secret")
     );
+}
+
+#[test]
+fn the_volumes_of_images_are_kept_unless_the_file_mounts_them() {
+    let file = "services:
+  blog: {image: a, volumes: [themes:/www/themes], x-roadstead: {release: migrate}}
+  front: {image: a, volumes_from: ['blog:ro']}
+  mounted: {image: a, tmpfs: /www}
+  once: {image: a, x-roadstead: {release: true}}
+  scaled: {image: a, scale: 2}";
+    let (mut project, _) = convert(file).unwrap();
+    let paths = ["/tmp", "/www/cache", "/www/"].map(str::to_owned);
+    let declared = project
+        .containers()
+        .map(|container| (container.name().to_owned(), paths.to_vec()))
+        .collect();
+    let notes = image_volumes::keep(&mut project, &declared);
+
+    let mounts = project.task_definitions.iter().flat_map(|definition| {
+        let points = definition.container_definitions[0]
+            .mount_points
+            .iter()
+            .filter(|point| point.source_volume() != "shop_themes");
+        points.map(|point| {
+            (
+                definition.family(),
+                point.container_path(),
+                point.read_only(),
+            )
+        })
+    });
+    assert_eq!(
+        Vec::from_iter(mounts),
+        [
+            ("shop-blog-release", "/www", false),
+            ("shop-blog", "/www", false),
+            ("shop-front", "/www", true)
+        ]
+    );
+    assert_eq!(
+        image_volumes::mounted_paths(&project, project.containers().next().unwrap()),
+        ["/www"]
+    );
+    assert!(lines(&notes.left_out).starts_with("services.scaled: with several replicas"));
 }
 
 #[test]

@@ -27,7 +27,6 @@ use crate::container_logs::{OpenSearch, stream::named};
 use crate::convert::{name, within};
 use crate::error::Refusal;
 
-/// `ctl apply` sets it on services.
 const MAX_NAMES: usize = 100;
 const MAX_CONTEXT: u32 = 50;
 const MAX_INTERVALS: u32 = 1000;

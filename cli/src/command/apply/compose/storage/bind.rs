@@ -86,6 +86,14 @@ return archive::upload(scope, &archive, files, workload, project);
         None if relative.is_none() && !context.is_local && may_hold_data(&host_path) => {
             mount.fields.remark("", "a path outside the project's folder is not uploaded: it refers to the host that runs the task");
         }
+        Some(Ok(None)) if !context.is_preview => {
+            mount.fields.remark("", "this folder's files are stored on the task's host, and do not appear on this machine");
+            // Setup guides often have you create the directory for the container's user.
+            if let Ok(archive) = Archive::from_empty_directory(source, workload) {
+                files.host_path = Some(host_path.clone());
+                archive::upload(scope, &archive, files, workload, project);
+            }
+        }
         Some(Ok(None)) | None => {}
     }
     let mut volume = Volume {

@@ -1,13 +1,14 @@
 //! Commands in containers, their files and their ports: finds the container that is meant, and the agent that has it.
 
 use prost::Message as _;
+use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_core::state::task_definition::{NetworkMode, PortMapping};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::agent::OpenStream;
 use roadstead_proto::stream::purpose::Purpose as Wanted;
 use roadstead_proto::stream::to_agent::Message;
-use roadstead_proto::stream::{Open, ToAgent, ToClient};
+use roadstead_proto::stream::{InspectImage, Open, ToAgent, ToClient};
 use tokio_stream::StreamExt as _;
 use tonic::Status;
 use tracing::info;
@@ -16,7 +17,7 @@ use super::task_logs::container_of;
 use super::volume_files;
 use crate::api::Api;
 use crate::api::aws::ecs::task;
-use crate::api::table::prelude::{Admin, InCluster, Operator, on, write};
+use crate::api::table::prelude::{Admin, InCluster, Operator, on, read, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
 use crate::convert::name;
 use crate::error::Refusal;
@@ -26,10 +27,11 @@ use crate::session::Half;
 const LONGEST_COMMAND: usize = 128 << 10;
 const LONGEST_PATH: usize = 4096;
 
+const INSPECT_IMAGE: Spec = read(InCluster(Operator)).on(&[on::clusters]);
 const READ_VOLUME: Spec = write(InCluster(Operator)).on(&[on::clusters]);
 const WRITE_VOLUME: Spec = write(InCluster(Admin)).on(&[on::clusters]);
 
-/// The first message decides: a volume has actions of its own, and everything in a container counts as `ecs:ExecuteCommand`.
+/// The first message decides: volumes and images have their own actions, and everything in a container counts as `ecs:ExecuteCommand`.
 pub(super) fn requirement(request: &Request<'_>) -> Requirement {
     let Ok(ToAgent {
         message: Some(Message::Open(open)),
@@ -38,16 +40,17 @@ pub(super) fn requirement(request: &Request<'_>) -> Requirement {
         return Requirement::unreadable();
     };
     let cluster = name::cluster(Some(&open.cluster)).to_string();
-    let (action, spec, volume) = match open.purpose.and_then(|purpose| purpose.purpose) {
+    let (action, spec, subject) = match open.purpose.and_then(|purpose| purpose.purpose) {
         Some(Wanted::ReadVolume(read)) => ("CopyVolume", READ_VOLUME, read.name),
         Some(Wanted::WriteVolume(write)) => ("WriteVolume", WRITE_VOLUME, write.name),
+        Some(Wanted::InspectImage(image)) => ("InspectImage", INSPECT_IMAGE, image.name),
         _ => {
             let input = fields([("cluster", cluster), ("task", open.task)]);
             return Check::like("ecs:ExecuteCommand", input).into();
         }
     };
     let input = fields([("cluster", cluster)]);
-    Requirement::from(Check::own(action, spec, input)).about(vec![volume])
+    Requirement::from(Check::own(action, spec, input)).about(vec![subject])
 }
 
 /// Opens the stream that a client asks for with its first message.
@@ -76,6 +79,19 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         )
         .await;
     }
+    if let Wanted::InspectImage(image) = purpose {
+        let host = inspecting_host(&state, &open, image).map_err(Refusal::from)?;
+        let request = OpenStream {
+            purpose: open.purpose.clone(),
+            caller,
+            ..OpenStream::default()
+        };
+        return api
+            .services
+            .streams
+            .open(&reign, &host, request, client, &api.services.stop)
+            .await;
+    }
     let (cluster, named) = (Some(open.cluster.as_str()), Some(open.task.as_str()));
     let task = task::find(&state, cluster, named).map_err(Refusal::from)?;
     let container = container(&state, task, &open, purpose).map_err(Refusal::from)?;
@@ -102,6 +118,23 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     opened.await
 }
 
+/// A host has registry credentials, so only a cluster that can run tasks on it may use it.
+fn inspecting_host(
+    state: &ClusterState,
+    open: &Open,
+    image: &InspectImage,
+) -> Result<ContainerInstanceId, Rejection> {
+    let cluster = name::cluster(Some(&open.cluster));
+    let host = state
+        .container_instances
+        .get(&ContainerInstanceId::new(&image.container_instance));
+    host.filter(|host| host.cluster == *state.host_cluster(&cluster))
+        .map(|host| host.id.clone())
+        .ok_or_else(|| {
+            Rejection::client(format!("Cluster {cluster} has no such container instance."))
+        })
+}
+
 fn check(purpose: &Wanted) -> Result<(), Rejection> {
     let path = |path: &str| match path.len() {
         1..=LONGEST_PATH => Ok(()),
@@ -125,7 +158,10 @@ fn check(purpose: &Wanted) -> Result<(), Rejection> {
             }
             Ok(())
         }
-        Wanted::ReadVolume(_) | Wanted::WriteVolume(_) => Ok(()),
+        Wanted::InspectImage(image) if image.name.len() > LONGEST_PATH => Err(Rejection::invalid(
+            format!("an image name can have at most {LONGEST_PATH} bytes."),
+        )),
+        Wanted::ReadVolume(_) | Wanted::WriteVolume(_) | Wanted::InspectImage(_) => Ok(()),
         Wanted::ReadFiles(read) => path(&read.path),
         Wanted::WriteFiles(write) => path(&write.path),
         Wanted::Connect(connect) if u16::try_from(connect.port).is_ok_and(|port| port > 0) => {
@@ -188,5 +224,6 @@ fn describe(purpose: &Wanted) -> String {
         Wanted::Connect(connect) => format!("connect to port {}", connect.port),
         Wanted::ReadVolume(volume) => format!("read volume {:?}", volume.name),
         Wanted::WriteVolume(volume) => format!("write volume {:?}", volume.name),
+        Wanted::InspectImage(image) => format!("inspect image {:?}", image.name),
     }
 }

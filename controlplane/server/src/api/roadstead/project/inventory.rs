@@ -52,6 +52,12 @@ impl Inventory<'_> {
                 .filter(|name| project::uploader(name.as_str()) == Some(&slug))
                 .map(|name| resource(Kind::Files, name.as_str())),
         );
+        // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.
+        let prefix = project::variables_prefix(&self.project.name);
+        let variables = self.state.secrets.keys().filter(|name| {
+            !self.project.resources.is_empty() && name.as_str().starts_with(&prefix)
+        });
+        resources.extend(variables.map(|name| resource(Kind::Secret, name.as_str())));
         resources.retain(|resource| !self.deletions(resource).is_empty());
         resources
     }

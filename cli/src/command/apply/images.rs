@@ -1,0 +1,155 @@
+//! Asks hosts which volumes a Compose project's images declare. Only the hosts have the registry settings and the imported images.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt as _, stream};
+use roadstead_client::proto::stream::InspectImage;
+use roadstead_client::proto::stream::purpose::Purpose;
+use roadstead_client::proto::stream::to_client::Message;
+
+use super::compose::image_volumes::{self, DeclaredVolumes};
+use super::project::Project;
+use super::record::{self, unless_unavailable};
+use super::{colocation, view};
+use crate::command::task_definition;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::arn::last_part;
+use crate::output::terminal;
+
+const MAX_HOSTS_PER_IMAGE: usize = 3;
+const CONCURRENT_IMAGES: usize = 16;
+
+/// Adds the volumes of the images that are pulled. If an image cannot be read, its container keeps the volumes that it has.
+pub(super) async fn keep_volumes(
+    connection: &Connection,
+    project: &mut Project,
+) -> Result<(), Error> {
+    let inspections =
+        stream::iter(hosts_by_image(connection, project).await?).map(async |(image, hosts)| {
+            (
+                image.clone(),
+                inspect_on_any(connection, &image, &hosts).await,
+            )
+        });
+    let results: BTreeMap<_, _> = inspections
+        .buffer_unordered(CONCURRENT_IMAGES)
+        .collect()
+        .await;
+    let mut declared = DeclaredVolumes::new();
+    for definition in &project.task_definitions {
+        for container in &definition.container_definitions {
+            let paths = match results.get(container.image()) {
+                Some(Ok(paths)) => paths.clone(),
+                Some(Err(_)) => {
+                    deployed_paths(connection, project, definition.family(), container.name())
+                        .await?
+                }
+                None => continue,
+            };
+            declared
+                .entry(container.name().to_owned())
+                .or_default()
+                .extend(paths);
+        }
+    }
+    let failures = Vec::from_iter(
+        results
+            .iter()
+            .filter_map(|(image, result)| Some((image, result.as_ref().err()?))),
+    );
+    if let Some(((image, error), others)) = failures.split_first() {
+        let more = if others.is_empty() {
+            String::new()
+        } else {
+            format!(" and {} more", others.len())
+        };
+        let warning = format!(
+            "cannot read the image {image}{more}, so new VOLUME paths last only as long as their task: {error}"
+        );
+        eprintln!("warning: {}", terminal::line(&warning));
+    }
+    view::print_notes(&image_volumes::keep(project, &declared));
+    Ok(())
+}
+
+/// Lists the hosts that run an image's service first, because they probably have the image.
+async fn hosts_by_image(
+    connection: &Connection,
+    project: &Project,
+) -> Result<BTreeMap<String, Vec<String>>, Error> {
+    let hosts = colocation::hosts(connection, None).await?;
+    let connected = Vec::from_iter(
+        hosts
+            .iter()
+            .filter(|host| host.agent_connected())
+            .map(|host| last_part(host.container_instance_arn()).to_owned()),
+    );
+    let workloads =
+        unless_unavailable(record::get(connection, project.record.project.name()).await)?.workloads;
+    let mut by_image = BTreeMap::new();
+    for definition in &project.task_definitions {
+        let running = BTreeSet::from_iter(
+            workloads
+                .iter()
+                .filter(|workload| workload.name == definition.family)
+                .flat_map(|workload| &workload.container_instances),
+        );
+        for container in &definition.container_definitions {
+            by_image
+                .entry(container.image().to_owned())
+                .or_insert_with(|| connected.clone())
+                .sort_by_key(|host| !running.contains(host));
+        }
+    }
+    by_image.retain(|image, _| !project.builds.iter().any(|build| build.image == *image));
+    Ok(by_image)
+}
+
+async fn inspect_on_any(
+    connection: &Connection,
+    image: &str,
+    hosts: &[String],
+) -> Result<Vec<String>, Error> {
+    let mut result = Err(Error::Unfit("no connected host was found".to_owned()));
+    for host in hosts.iter().take(MAX_HOSTS_PER_IMAGE) {
+        result = Box::pin(inspect(connection, image, host)).await;
+        if result.is_ok() {
+            break;
+        }
+    }
+    result
+}
+
+async fn inspect(connection: &Connection, image: &str, host: &str) -> Result<Vec<String>, Error> {
+    let request = InspectImage {
+        name: image.to_owned(),
+        container_instance: host.to_owned(),
+    };
+    let mut stream =
+        crate::stream::open_without_task(connection, Purpose::InspectImage(request)).await?;
+    let mut paths = Vec::new();
+    while let Message::Data(path) = stream.receiver.next().await? {
+        paths.push(String::from_utf8_lossy(&path).into_owned());
+    }
+    Ok(paths)
+}
+
+async fn deployed_paths(
+    connection: &Connection,
+    project: &Project,
+    family: &str,
+    container: &str,
+) -> Result<Vec<String>, Error> {
+    let deployed = match task_definition::describe(connection, family).await {
+        Err(Error::Refused { exception, .. }) if exception == "ClientException" => None,
+        response => response?.task_definition,
+    };
+    let containers = deployed
+        .iter()
+        .flat_map(|definition| &definition.container_definitions);
+    Ok(containers
+        .filter(|other| other.name() == container)
+        .flat_map(|other| image_volumes::mounted_paths(project, other))
+        .collect())
+}
