@@ -34,7 +34,7 @@ name: blog
 services:
   web:
     image: sample:${VERSION:-v1}
-    container_name: blog
+    cpu_shares: 512
     ports: ["PORT:8080"]
     mem_limit: 32m
 "#;
@@ -111,7 +111,10 @@ async fn files_are_applied() -> anyhow::Result<()> {
     applied(
         &cluster,
         &apply,
-        &["services.web.container_name", "blog-web is at blog-web:1"],
+        &[
+            "left out: services.web.cpu_shares",
+            "blog-web is at blog-web:1",
+        ],
     )?;
     serves(port, "v1 ").await?;
     applied(&cluster, &apply, &["no changes"])?;

@@ -42,7 +42,7 @@ const FILES: [(&str, &str); 6] = [
 ];
 
 const MISTAKES: &str = "\
-ps
+pods
 service create api --task-definition nothing
 service create web --task-definition web
 service update web --desired-count -1

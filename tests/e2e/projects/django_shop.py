@@ -9,7 +9,19 @@ import shutil
 import time
 from pathlib import Path
 
-from harness import ROOT, contains, ctl, edit, eventually, https, isolate_builders, requests, run, running, workloads
+from harness import (
+    ROOT,
+    contains,
+    ctl,
+    edit,
+    eventually,
+    https,
+    isolate_builders,
+    requests,
+    run,
+    running,
+    workloads,
+)
 
 PEBBLE = {
     "listenAddress": "127.0.0.1:14000",

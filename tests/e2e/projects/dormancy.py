@@ -2,7 +2,17 @@
 
 import time
 
-from harness import base_image, contains, ctl, edit, eventually, project, query, run, workloads
+from harness import (
+    base_image,
+    contains,
+    ctl,
+    edit,
+    eventually,
+    project,
+    query,
+    run,
+    workloads,
+)
 
 COMPOSE = """
 services:

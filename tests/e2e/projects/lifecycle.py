@@ -2,7 +2,19 @@
 
 import json
 
-from harness import base_image, contains, ctl, edit, eventually, https, project, query, requests, run, workloads
+from harness import (
+    base_image,
+    contains,
+    ctl,
+    edit,
+    eventually,
+    https,
+    project,
+    query,
+    requests,
+    run,
+    workloads,
+)
 
 COMPOSE = """
 x-quick: &quick {update_config: {monitor: 0s}}

@@ -3,17 +3,30 @@
 import os
 import sys
 
-from harness import HOSTS, base_image, contains, ctl, edit, eventually, outside, project, query, run, running, workloads
+from harness import (
+    HOSTS,
+    base_image,
+    contains,
+    ctl,
+    edit,
+    eventually,
+    outside,
+    project,
+    query,
+    run,
+    running,
+    workloads,
+)
 
 FIRST, SECOND, OUTSIDER = (host["address"] for host in HOSTS)
-COMPOSE = f"""
+COMPOSE = """
 x-first: &first
   build: .
   stop_grace_period: 1s
-  deploy: {{update_config: {{monitor: 0s}}, placement: {{constraints: [node.labels.place == 0]}}}}
+  deploy: {update_config: {monitor: 0s}, placement: {constraints: [node.labels.place == 0]}}
 x-second: &second
   <<: *first
-  deploy: {{update_config: {{monitor: 0s}}, placement: {{constraints: [node.labels.place == 1]}}}}
+  deploy: {update_config: {monitor: 0s}, placement: {constraints: [node.labels.place == 1]}}
 services:
   api:
     <<: *first
@@ -23,23 +36,23 @@ services:
     group_add: ["4242"]
     tmpfs: /scratch
     volumes: [./conf:/etc/app:ro]
-    configs: [{{source: motd, mode: 0400}}]
+    configs: [{source: motd, mode: 0400}]
     secrets: [token]
   db:
     <<: *second
     container_name: database
-    environment: {{VERSION: one}}
-    networks: {{back: {{aliases: [store.local]}}}}
+    environment: {VERSION: one}
+    networks: {back: {aliases: [store.local]}}
     volumes: [/data, ./empty:/empty]
   blog:
     <<: *first
-    build: {{dockerfile: Dockerfile.blog}}
-    environment: {{VERSION: one}}
+    build: {dockerfile: Dockerfile.blog}
+    environment: {VERSION: one}
   edge:
     <<: *second
     networks: [front]
     ports:
-      - {{target: 8080, published: 9000, mode: host}}
+      - {target: 8080, published: 9000, mode: host}
       - "5353:53/udp"
       - "127.0.0.1:5354:54/udp"
   exporter:
@@ -47,9 +60,9 @@ services:
     network_mode: service:edge
     command: sleep 999
     volumes_from: ["db:ro"]
-networks: {{front: , back: {{internal: true}}}}
-configs: {{motd: {{content: hello}}}}
-secrets: {{token: {{file: token.txt}}}}
+networks: {front: , back: {internal: true}}
+configs: {motd: {content: hello}}
+secrets: {token: {file: token.txt}}
 """
 PULLED = """
 services:

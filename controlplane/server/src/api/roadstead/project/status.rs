@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::ClusterState;
 use roadstead_core::deployment::passes_checks;
 use roadstead_core::document::project::{self, Project, ResourceKind};
-use roadstead_core::health::running_tasks;
+use roadstead_core::health::{RunStatus, run_reports, running_tasks};
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::schedule::Schedule;
 use roadstead_core::state::schedule::ScheduleId;
@@ -132,16 +132,14 @@ fn host_port_urls(state: &ClusterState, task: &Task) -> impl Iterator<Item = Str
 }
 
 fn schedule_status(state: &ClusterState, schedule: &Schedule) -> String {
-    let last = schedule.runs.front().map(|run| match &run.tasks {
-        Ok(tasks) => tasks
-            .iter()
-            .find_map(|task| run.end_of(state, task))
-            .unwrap_or_else(|| "started".to_owned()),
-        Err(reason) => format!("not started: {reason}"),
-    });
-    match last {
-        _ if schedule.paused => "paused".to_owned(),
-        Some(outcome) => format!("last run: {outcome}"),
-        None => schedule.expression.clone(),
+    match run_reports(state, schedule).first().map(|run| run.status) {
+        _ if schedule.paused => "paused",
+        Some(RunStatus::Waiting) => "waiting to run",
+        Some(RunStatus::Running) => "running",
+        Some(RunStatus::Skipped) => "last run skipped",
+        Some(RunStatus::Finished) => "last run finished",
+        Some(RunStatus::Failed) => "last run failed",
+        None => &schedule.expression,
     }
+    .to_owned()
 }
