@@ -22,6 +22,7 @@ mod prepare;
 mod project;
 mod record;
 pub(super) mod regions;
+mod remarks;
 mod rollouts;
 pub(super) mod scaling;
 mod short;
@@ -200,7 +201,7 @@ async fn apply_in(
         output::write_line(&view::text(&plan.changes))?;
     }
     plan.verify(connection, flags).await?;
-    print_remarks(&project, &plan);
+    remarks::print(&project, &plan);
 
     let (mut rollouts, mut outcome, mut urls) = (Vec::new(), Ok(()), Vec::new());
     if !flags.dry_run {
@@ -228,57 +229,6 @@ async fn apply_in(
         output::write_line(&output::json(&report)?)?;
     }
     outcome.map(|()| rollouts)
-}
-
-/// Reports what a plan leaves alone, and which new ports hide their clients' addresses.
-fn print_remarks(project: &Project, Plan { found, changes, .. }: &Plan) {
-    let schedules = project
-        .record
-        .names("schedule")
-        .filter(|name| found.schedules.contains_key(*name))
-        .map(|name| ("schedule", name.to_owned()));
-    let services =
-        plan::prune::unnamed_services(project, found).map(|(name, _)| ("service", name.clone()));
-    for (kind, name) in services
-        .chain(schedules)
-        .chain(plan::prune::listeners(project, found).map(|(name, _)| ("listener", name)))
-    {
-        if !changes
-            .iter()
-            .any(|change| change.kind == kind && change.name == name)
-        {
-            eprintln!("{kind} {name} is not in the file and was kept; use `--prune` to delete it");
-        }
-    }
-    let moves_port = |change: &&Change| {
-        change.kind == "service"
-            && change
-                .differences
-                .iter()
-                .any(|field| field.path.ends_with("containerPort"))
-    };
-    for change in changes.iter().filter(moves_port) {
-        eprintln!(
-            "warning: a container port of {} changes, so requests to it can fail until a new task is ready",
-            change.name
-        );
-    }
-    for name in &found.scaled {
-        eprintln!("note: auto scaling manages the desired count of {name}");
-    }
-    let is_tcp = |change: &&Change| matches!(&change.action, Action::CreateListener(request) if request.protocol() == "TCP" && request.attributes.is_empty());
-    let listeners = Vec::from_iter(
-        changes
-            .iter()
-            .filter(is_tcp)
-            .map(|change| change.name.as_str()),
-    );
-    if project.is_compose && !listeners.is_empty() {
-        eprintln!(
-            "note: {}: the application sees the load balancer's address; for the client's, use --host, `app_protocol: http` or `mode: host`",
-            listeners.join(", ")
-        );
-    }
 }
 
 /// Refuses a project whose secrets are not there: its tasks could not start.

@@ -256,6 +256,12 @@ pub(crate) fn event_line(event: &ServiceEvent, verbose: bool) -> Option<String> 
         let reason = reason.strip_suffix(')').unwrap_or(reason);
         return Some(format!("a task is unhealthy: {reason}"));
     }
+    if message.contains("unable to consistently start tasks") {
+        return Some(format!(
+            "{}; it keeps trying, and Ctrl-C stops waiting",
+            wording::event(message).trim_end_matches('.')
+        ));
+    }
     let is_routine = ROUTINE.iter().any(|words| message.contains(words));
     (!is_routine).then(|| wording::event(message))
 }

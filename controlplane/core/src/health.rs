@@ -24,7 +24,7 @@ pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containe
 pub use task::row as task;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
-pub(crate) const RECENT: Duration = Duration::from_mins(10);
+pub const RECENT: Duration = Duration::from_mins(10);
 
 /// How something fares, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -65,6 +65,7 @@ def changes_under_load():
         edit("Dockerfile", "v1", "v2")
         edit("migrate", "exit 0", "exit 3")
         contains(ctl("up", code=4), "job shop-web-release failed", "exit code 3")
+        assert workloads()["shop-web-release"]["status"] == "not completed"
         assert [query(f"task-definition describe shop-{name}")["taskDefinition"]["revision"] for name in ("web", "report")] == [1, 1]
 
         edit("migrate", "exit 3", "exit 0")

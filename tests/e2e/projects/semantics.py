@@ -140,7 +140,7 @@ def pulled_image():
     ctl("repository create wiki")
     run(f"buildah push localhost/lab/blog docker://{registry}/wiki:1")
     project("wiki", {"compose.yaml": PULLED, ".env": f"IMAGE={registry}/wiki:1\nVERSION=one\n"})
-    contains(ctl("up"), "the image's volume /www is kept")
+    contains(ctl("up"), "/www gets a new volume")
     ctl("exec wiki-app -- touch /www/page")
     edit(".env", "=one", "=two")
     assert [rollout["service"] for rollout in query("up")["rollouts"]] == ["wiki-app"]

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 
 use super::inspect::Selection;
+use super::record;
 use crate::command::confirm;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -45,18 +46,26 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
             .projects(async |mut projects| projects.delete_project(request.clone()).await)
             .await
     };
-    if down.selection.is_preview() {
-        let found = super::record::get(&connection, &name).await?;
-        if found
+    let found = record::get(&connection, &name).await;
+    let found = if down.selection.is_preview() {
+        found
+    } else {
+        record::unless_unavailable(found)
+    }?;
+    let is_unrecorded = found.project.is_none() && !found.workloads.is_empty();
+    if down.selection.is_preview()
+        && found
             .project
-            .map_or(!found.workloads.is_empty(), |project| {
-                project.preview_of.is_none()
-            })
-        {
-            return Err(Error::Unfit(format!(
-                "{name} is a project, not a preview, so nothing was deleted"
-            )));
-        }
+            .map_or(is_unrecorded, |project| project.preview_of.is_none())
+    {
+        return Err(Error::Unfit(format!(
+            "{name} is a project, not a preview, so nothing was deleted"
+        )));
+    }
+    if is_unrecorded {
+        eprintln!(
+            "warning: this project has no record, so only its services are deleted; `ctl load-balancer list` and `ctl volume list` show what remains"
+        );
     }
     let planned = call(true).await?;
     if down.dry_run {

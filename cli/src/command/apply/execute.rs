@@ -1,6 +1,7 @@
 //! Applies a plan: each change in its turn, after the services that it waits for.
 
 use roadstead_client::proto::ecs::{ListTasksRequest, RunTaskRequest};
+use roadstead_core::document::project::JOB_STARTED_BY;
 use roadstead_core::max_runtime;
 
 use super::carry_out::carry_out;
@@ -15,7 +16,6 @@ use crate::error::Error;
 use crate::output::Format;
 use crate::output::arn::last_part;
 
-const STARTED_BY: &str = "release";
 /// Multiplied by the number of failures.
 const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
 
@@ -95,7 +95,7 @@ async fn run_job(connection: &Connection, job: &Job) -> Result<String, Error> {
     let request = RunTaskRequest {
         cluster: connection.cluster.clone(),
         task_definition: Some(revision.clone()),
-        started_by: Some(STARTED_BY.to_owned()),
+        started_by: Some(JOB_STARTED_BY.to_owned()),
         ..job.run.clone()
     };
     let mut failures = 0;
@@ -139,7 +139,7 @@ async fn check_not_running(connection: &Connection, family: &str) -> Result<(), 
         .await?
         .tasks
         .iter()
-        .find(|task| task.started_by() == STARTED_BY && task.last_status() != "STOPPED")
+        .find(|task| task.started_by() == JOB_STARTED_BY && task.last_status() != "STOPPED")
     {
         Some(task) => Err(Error::Unfit(format!(
             "job {family} is still running; wait for it, or run `ctl task stop {}`",

@@ -65,7 +65,7 @@ pub(super) async fn keep_volumes(
             format!(" and {} more", others.len())
         };
         let warning = format!(
-            "cannot read the image {image}{more}, so new VOLUME paths last only as long as their task: {error}"
+            "cannot read the image {image}{more}: {error}; if a pull succeeds later, run this again to keep its volumes"
         );
         eprintln!("warning: {}", terminal::line(&warning));
     }

@@ -347,3 +347,44 @@ fn the_example_of_the_guide_is_a_project_file() {
     assert_eq!(project.task_definitions[0].family.as_deref(), Some("web"));
     assert_eq!(project.load_balancers[0].listeners[0].rules.len(), 1);
 }
+
+/// Plans a Compose file whose service already runs behind a listener, with ECS's defaults.
+fn replan(fields: &str) -> (Vec<super::Change>, Vec<String>) {
+    let (project, _) =
+        super::compose::tests::convert(&format!("services: {{web: {{image: web, {fields}}}}}"))
+            .unwrap();
+    let mut found = found();
+    found
+        .services
+        .insert("shop-web".to_owned(), found.services["web"].clone());
+    let changes = plan(&project, &found, false);
+    let remarks = super::remarks::kept_settings(&project, &found, &changes);
+    (changes, remarks)
+}
+
+#[test]
+fn a_job_does_not_replace_a_serving_service_without_prune() {
+    let (changes, _) = replan("x-roadstead: {release: true}");
+    assert!(
+        super::check(&changes)
+            .unwrap_err()
+            .to_string()
+            .contains("--prune")
+    );
+}
+
+#[test]
+fn an_update_without_a_circuit_breaker_gets_a_warning() {
+    assert!(
+        replan("")
+            .1
+            .concat()
+            .contains("shop-web does not roll back")
+    );
+    assert_eq!(
+        replan("deploy: {update_config: {failure_action: rollback}}")
+            .1
+            .concat(),
+        ""
+    );
+}

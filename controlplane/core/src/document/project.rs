@@ -13,6 +13,8 @@ use crate::{ClusterState, Command, Timestamp};
 
 /// The tag that marks a project's services.
 pub const TAG: &str = "roadstead:project";
+/// The `startedBy` of a project's jobs.
+pub const JOB_STARTED_BY: &str = "release";
 /// Container ports that usually serve HTTP. They decide only which port `--host` picks, and how a URL is printed.
 pub const WEB_PORTS: [u16; 6] = [80, 3000, 4000, 5000, 8000, 8080];
 const REVISIONS_WITH_UPLOADS: usize = 10;

@@ -59,7 +59,7 @@ pub(in crate::command::apply) fn keep(project: &mut Project, declared: &Declared
             if is_single == Some(true) || inherited.contains(owner) {
                 let name = anonymous_name(&slug(project.record.project.name()), owner, &path);
                 if !project.record.names("volume").any(|known| known == name) {
-                    notes.remarks.push(note(format!("the image's volume {path} is kept, so the service stays on one host and stops during updates")));
+                    notes.remarks.push(note(format!("{path} gets a new volume because the image declares one, so the service stays on one host and stops during updates")));
                 }
                 mount(project, owner, &name, &path);
             } else if is_single == Some(false) {

@@ -22,7 +22,17 @@ pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change
             .get(*name)
             .is_some_and(|service| prune::belongs_to(service, project.record.project.name()))
     });
-    changes.extend(replaced.map(|name| Change::of("service", name, Action::DeleteService)));
+    for name in replaced {
+        let action = if prunes || found.services[name].load_balancers.is_empty() {
+            Action::DeleteService
+        } else {
+            Action::Impossible(
+                "it serves requests, and the file makes it a job; pass --prune to delete it"
+                    .to_owned(),
+            )
+        };
+        changes.push(Change::of("service", name, action));
+    }
 
     for job in &project.jobs {
         let family = job.run.task_definition();

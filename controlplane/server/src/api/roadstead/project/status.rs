@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::ClusterState;
 use roadstead_core::deployment::passes_checks;
 use roadstead_core::document::project::{self, Project, ResourceKind};
-use roadstead_core::health::{RunStatus, run_reports, running_tasks};
+use roadstead_core::health::{RECENT, RunStatus, run_reports, running_tasks};
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::schedule::Schedule;
 use roadstead_core::state::schedule::ScheduleId;
@@ -27,12 +27,11 @@ pub(super) fn workloads(
     let mut rows = Vec::from_iter(
         project::services(state, cluster, name).map(|service| service_row(state, service)),
     );
-    for (family, revision) in record.iter().flat_map(|record| &record.completed_jobs) {
-        rows.push(ProjectWorkload {
-            task_definition: Some(revision.clone()),
-            ..row("job", family, "completed")
-        });
-    }
+    rows.extend(
+        record
+            .into_iter()
+            .flat_map(|record| job_rows(state, cluster, record)),
+    );
     for name in record
         .iter()
         .flat_map(|record| record.names(ResourceKind::Schedule))
@@ -57,6 +56,38 @@ fn row(kind: &str, name: &str, status: &str) -> ProjectWorkload {
     }
 }
 
+/// Shows each job's newest task. Stopped tasks expire, and then the record of the last success remains.
+fn job_rows(state: &ClusterState, cluster: &ClusterName, record: &Project) -> Vec<ProjectWorkload> {
+    let runs = Vec::from_iter(state.tasks.values().filter(|task| {
+        task.cluster == *cluster && task.started_by.as_deref() == Some(project::JOB_STARTED_BY)
+    }));
+    let families = BTreeSet::from_iter(
+        record
+            .names(ResourceKind::TaskDefinition)
+            .chain(record.completed_jobs.keys().map(String::as_str)),
+    );
+    let job_row = |family: &str| {
+        let newest = runs
+            .iter()
+            .filter(|task| task.task_definition.family.as_str() == family)
+            .max_by_key(|task| task.created_at);
+        let completed = record.completed_jobs.get(family);
+        let revision = newest
+            .map(|task| task.task_definition.to_string())
+            .or_else(|| completed.cloned())?;
+        let status = match newest {
+            _ if completed == Some(&revision) => "completed",
+            Some(task) if !task.stopped() => "running",
+            _ => "not completed",
+        };
+        Some(ProjectWorkload {
+            task_definition: Some(revision),
+            ..row("job", family, status)
+        })
+    };
+    families.into_iter().filter_map(job_row).collect()
+}
+
 fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
     let tasks = || state.live_tasks_of(&service.id);
     let (running, _) = running_tasks(state, service);
@@ -65,6 +96,10 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
         .count()
         .min(running);
     let desired = service.spec.desired_count as usize;
+    let failed_recently = service
+        .primary()
+        .failed_at
+        .is_some_and(|at| crate::clock::now().since(at) < RECENT);
     let status = match service.primary().rollout_state {
         _ if service.status == ServiceStatus::Draining => "stopping",
         _ if desired == 0 || service.dormancy.failed > 0 => {
@@ -77,6 +112,7 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
         RolloutState::InProgress => "deploying",
         RolloutState::Completed if healthy < desired => "not ready",
         RolloutState::Completed if service.primary().rolls_back => "running, rolled back",
+        RolloutState::Completed if failed_recently => "running, with recent failures",
         RolloutState::Completed => "running",
     };
     let hosts = tasks()
