@@ -48,7 +48,7 @@ ctl("up")
 
 # The service exits with code 0 when it is told to stop.
 ctl("schedule run nap-slow")
-eventually(lambda: "maximum run time" in status("slow") and "nap-slow" in ctl("status", code=None))
+eventually(lambda: status("slow") == "last run failed" and "maximum run time" in ctl("status", code=None))
 
 eventually(lambda: status("web") == "sleeping" and not workloads()["nap-web"].get("hosts"))
 contains(ctl("up"), "no changes")

@@ -45,6 +45,7 @@ pub(super) struct Context {
     pub(super) host_folder: PathBuf,
     /// The cluster's only host is this machine, so bind mounts need no upload.
     pub(super) is_local: bool,
+    pub(super) is_up: bool,
     pub(super) is_preview: bool,
     pub(super) builds_images: bool,
     /// The names of the stored secrets that the project can use.

@@ -151,6 +151,7 @@ async fn from_compose(
         folder: sources.folder.clone(),
         host_folder,
         is_local,
+        is_up: settings.is_up,
         is_preview: settings.preview.is_some(),
         builds_images: settings.builds_images,
         secrets: record.secrets.clone(),

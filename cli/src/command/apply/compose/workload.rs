@@ -18,7 +18,7 @@ use crate::command::{crontab, words};
 const MEMORY_RESERVATION: i32 = 64;
 /// For a job with `restart: on-failure` and no limit.
 const DEFAULT_JOB_RESTARTS: u32 = 5;
-const EXTENSION_KEYS: [&str; 7] = [
+const EXTENSION_KEYS: [&str; 8] = [
     "host",
     "port",
     "release",
@@ -26,6 +26,7 @@ const EXTENSION_KEYS: [&str; 7] = [
     "timezone",
     "idle_timeout",
     "max_runtime",
+    "host_docker",
 ];
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -56,6 +57,7 @@ pub(super) struct Workload {
     /// From `deploy.update_config.order`.
     pub(super) starts_first: Option<bool>,
     pub(super) uploaded_bytes: usize,
+    pub(super) uses_host_docker: bool,
 }
 
 impl Workload {
@@ -77,6 +79,7 @@ impl Workload {
         workload.task_extensions().max_runtime_seconds =
             extension.seconds("max_runtime").map(i32::unsigned_abs);
 
+        workload.uses_host_docker = extension.flag("host_docker") == Some(true);
         let site = ProjectSite {
             host: extension.text("host"),
             container_port: extension.count("port"),

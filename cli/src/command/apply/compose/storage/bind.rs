@@ -43,7 +43,10 @@ pub(super) fn convert(
     project: &mut Project,
 ) {
     let context = scope.context;
-    check_options(&mut mount, source);
+    check_options(&mut mount);
+    if source.ends_with("docker.sock") && !workload.uses_host_docker {
+        report_docker_socket(scope, &mount);
+    }
     let is_written = is_written(scope, source) && may_hold_data(&source.to_string_lossy());
     let relative = source
         .strip_prefix(&context.folder)
@@ -116,15 +119,23 @@ return archive::upload(scope, &archive, files, workload, project);
     attach(volume, &mount, workload);
 }
 
-fn check_options(mount: &mut Mount<'_>, source: &Path) {
+fn check_options(mount: &mut Mount<'_>) {
     let mut options = mount.fields.child("bind");
     options.one_of("create_host_path", &["true"]);
     options.one_of("propagation", &["private", "rprivate"]);
     options.one_of("recursive", &["enabled"]);
     // Containers have no SELinux label, so files need none.
     options.skip(&["selinux"]);
-    if source.ends_with("docker.sock") {
-        mount.fields.leave_out("", "tasks run on containerd, so the Docker socket, if the host has one, shows none of the project's containers");
+}
+
+/// Such a service usually crashes or does nothing. `ctl apply` only warns, because version 0.2.0 accepts the mount.
+fn report_docker_socket(scope: &Scope<'_>, mount: &Mount<'_>) {
+    let problem = "tasks run on containerd, so a Docker socket shows none of the project's containers; remove the service, or set \
+        `x-roadstead: {host_docker: true}` to use a separate Docker daemon on the host";
+    if scope.context.is_up {
+        mount.fields.reject("", problem);
+    } else {
+        mount.fields.leave_out("", problem);
     }
 }
 
