@@ -14,7 +14,6 @@ const CODE: &str = "UnsupportedOperation";
 
 pub(crate) fn message(service: &str) -> String {
     let variable = match service {
-        "elasticfilesystem" => "EFS".to_owned(),
         "states" => "SFN".to_owned(),
         other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
     };

@@ -3,7 +3,7 @@
 use http::request::Parts;
 
 use crate::json::{self, Value};
-use crate::{Fault, cbor, foreign, form, route53, scheduler};
+use crate::{Fault, cbor, efs, foreign, form, rest_json, route53, scheduler};
 
 /// How a service's requests and answers are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,11 +44,13 @@ pub enum Service {
     Sns,
     Events,
     Scheduler,
+    Efs,
 }
 
 /// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
 /// the version of the API in a form.
-const SERVICES: [(Service, Protocol, &str); 26] = [
+const SERVICES: [(Service, Protocol, &str); 27] = [
+    (Service::Efs, Protocol::Json, efs::SCOPE),
     (Service::Sns, Protocol::Query, "2010-03-31"),
     (Service::Events, Protocol::Json, "AWSEvents"),
     (Service::Scheduler, Protocol::Json, scheduler::SCOPE),
@@ -135,6 +137,7 @@ impl Service {
             Self::Route53 => "route53",
             Self::CodeDeploy => "codedeploy",
             Self::Waf => "wafv2",
+            Self::Efs => efs::SCOPE,
             Self::Kms => "kms",
             Self::Sns => "sns",
             Self::Events => "events",
@@ -157,6 +160,7 @@ impl Service {
             | Self::CodeDeploy
             | Self::Waf
             | Self::Kms
+            | Self::Efs
             | Self::Events
             | Self::Scheduler
             | Self::ApplicationAutoScaling => "",
@@ -183,7 +187,7 @@ pub fn of(request: &Parts) -> Protocol {
     if header("smithy-protocol").is_some_and(|name| name == "rpc-v2-cbor") {
         return Protocol::Cbor;
     }
-    if request.headers.contains_key("x-amz-target") || scheduler::is_addressed(request) {
+    if request.headers.contains_key("x-amz-target") || rest_json::service(request).is_some() {
         return Protocol::Json;
     }
     if request.uri.path().split('/').nth(1) == Some(route53::VERSION) {
@@ -206,13 +210,13 @@ pub fn of(request: &Parts) -> Protocol {
 pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let protocol = of(request);
     let text = || std::str::from_utf8(body).map_err(|_| malformed(protocol, "it is no UTF-8"));
-    let (mark, operation, input) = match protocol {
-        Protocol::RestXml => {
+    let (mark, operation, input) = match (protocol, rest_json::service(request)) {
+        (Protocol::RestXml, _) => {
             let (operation, input) =
                 route53::read(request, text()?).map_err(|what| malformed(protocol, &what))?;
             (route53::VERSION.to_owned(), operation, input)
         }
-        Protocol::Cbor => {
+        (Protocol::Cbor, _) => {
             let parts: Vec<&str> = request.uri.path().split('/').collect();
             let ["", "service", mark, "operation", operation] = parts[..] else {
                 return Err(malformed(protocol, "its path names no operation"));
@@ -220,12 +224,12 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             let input = cbor::parse(body).map_err(|what| malformed(protocol, &what))?;
             (mark.to_owned(), operation.to_owned(), input)
         }
-        Protocol::Json if scheduler::is_addressed(request) => {
-            let (operation, input) =
-                scheduler::read(request, text()?).map_err(|what| malformed(protocol, &what))?;
-            (scheduler::SCOPE.to_owned(), operation, input)
+        (Protocol::Json, Some((scope, routes))) => {
+            let (operation, input) = rest_json::read(routes, request, text()?)
+                .map_err(|what| malformed(protocol, &what))?;
+            (scope.to_owned(), operation, input)
         }
-        Protocol::Json => {
+        (Protocol::Json, None) => {
             let target = request.headers.get("x-amz-target");
             let target = target.and_then(|target| target.to_str().ok());
             let (mark, operation) = target
@@ -239,7 +243,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             };
             (mark.to_owned(), operation.to_owned(), input)
         }
-        Protocol::Query | Protocol::Ec2 => {
+        (Protocol::Query | Protocol::Ec2, _) => {
             let text = text()?;
             // A few clients ask in the query string.
             let text = if text.is_empty() {
@@ -337,6 +341,17 @@ mod tests {
         assert_eq!(unknown.code, "UnknownOperationException");
         let broken = request("AmazonEC2ContainerServiceV20141113.ListClusters", "{").unwrap_err();
         assert_eq!(broken.code, "SerializationException");
+    }
+
+    #[test]
+    fn efs_names_it_in_the_method_and_path() {
+        let signed =
+            "AWS4-HMAC-SHA256 Credential=A/20260102/us-east-1/elasticfilesystem/aws4_request";
+        let request = Request::delete("/2015-02-01/resource-tags/fs-1?tagKeys=a&tagKeys=b");
+        let untag = call(request.header("authorization", signed).body("").unwrap()).unwrap();
+        assert_eq!(untag.operation, "UntagResource");
+        let expected = r#"{"ResourceId": "fs-1", "TagKeys": ["a", "b"]}"#;
+        assert_eq!(untag.input, json::parse(expected).unwrap());
     }
 
     #[test]
