@@ -35,6 +35,7 @@ SERVICES = {
     "sns": "sns",
     "events": "events",
     "scheduler": "scheduler",
+    "efs": "elasticfilesystem",
 }
 # Systems Manager has many services in one.
 OF_SSM = re.compile("Parameter|^(AddTagsToResource|RemoveTagsFromResource|ListTagsForResource)$")

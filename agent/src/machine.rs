@@ -83,6 +83,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.shared-host",
         // Tasks of different VPCs cannot reach each other.
         "roadstead.capability.vpc",
+        // Volumes with an `efsVolumeConfiguration`.
+        "ecs.capability.efs",
         // The `roadstead` fields of task definitions.
         "roadstead.capability.extensions",
     ];

@@ -15,6 +15,7 @@ pub(crate) fn of(error: &RuntimeError) -> String {
     let (name, detail) = match error {
         RuntimeError::Pull { cause, .. } => ("CannotPullContainerError", with_causes(&**cause)),
         RuntimeError::Network { cause, .. } => ("ContainerNetworkingError", with_causes(&**cause)),
+        RuntimeError::Mount { .. } => ("ResourceInitializationError", with_causes(error)),
         RuntimeError::Create { cause, .. } => ("CannotCreateContainerError", with_causes(&**cause)),
         RuntimeError::Start { cause, .. } => ("CannotStartContainerError", with_causes(&**cause)),
         RuntimeError::Timeout {

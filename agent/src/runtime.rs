@@ -135,6 +135,12 @@ pub enum RuntimeError {
         #[source]
         cause: Cause,
     },
+    #[error("cannot mount EFS volume {volume}")]
+    Mount {
+        volume: String,
+        #[source]
+        cause: Cause,
+    },
     #[error("cannot create container {container}")]
     Create {
         container: ContainerId,

@@ -18,6 +18,7 @@ use roadstead_client::with_causes;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use crate::runtime::ContainerId;
 use crate::task::{Definition, Task, TaskId};
 
 /// What a container finds at a path.
@@ -37,6 +38,13 @@ pub enum Source {
     Own(PathBuf),
     /// A path of the host.
     Host(PathBuf),
+    /// An EFS volume, which the agent mounts at `point` before the container starts.
+    Efs {
+        volume: String,
+        point: PathBuf,
+        /// The shared volume of a local file system.
+        local: Option<PathBuf>,
+    },
     /// A file system that is mounted for the container, such as NFS.
     FileSystem {
         kind: String,
@@ -203,9 +211,14 @@ impl Volumes {
             if let Some(volume) = volume.filter(|_| !taken) {
                 mounts.push(VolumeMount {
                     container_path: path,
-                    source: self.source(&task.definition, volume),
+                    source: self.source(&task.definition, seen[0], volume),
                     read_only: owner.read_only
                         || point.read_only == Some(true)
+                        || task
+                            .definition
+                            .file_systems
+                            .iter()
+                            .any(|mount| mount.volume == volume.name && mount.read_only())
                         || options(volume).any(|option| option == "ro"),
                     inherited: owner.inherited,
                 });
@@ -248,9 +261,10 @@ impl Volumes {
                 Source::Own(source) if source.starts_with(&of_task) => {
                     path == Path::new(&mount.container_path)
                 }
-                Source::Own(_) | Source::Host(_) | Source::FileSystem { .. } => {
-                    path.starts_with(&mount.container_path)
-                }
+                Source::Own(_)
+                | Source::Host(_)
+                | Source::Efs { .. }
+                | Source::FileSystem { .. } => path.starts_with(&mount.container_path),
             });
             let is_tmpfs = linux
                 .into_iter()
@@ -267,8 +281,19 @@ impl Volumes {
         }
     }
 
-    fn source(&self, task: &Definition, volume: &Volume) -> Source {
+    fn source(&self, task: &Definition, container: usize, volume: &Volume) -> Source {
         let name = volume.name.as_deref().unwrap_or_default();
+        if let Some(efs) = &volume.efs_volume_configuration {
+            let id = efs.file_system_id();
+            return Source::Efs {
+                volume: name.to_owned(),
+                point: mount_points(&ContainerId::new(&task.id, container)).join(name),
+                local: task
+                    .volume_generations
+                    .get(id)
+                    .map(|generation| self.shared(id, *generation)),
+            };
+        }
         let host = volume.host.as_ref();
         if let Some(path) = host.and_then(|host| host.source_path.as_ref()) {
             return Source::Host(path.into());
@@ -286,6 +311,12 @@ impl Volumes {
             Some(_) | None => self.of_task(&task.id).join(name),
         })
     }
+}
+
+/// Returns the directory of a container's EFS mounts. It is outside the data directory, so that nothing measures or deletes
+/// files through a mount.
+pub(crate) fn mount_points(container: &ContainerId) -> PathBuf {
+    Path::new("/run/roadstead-efs").join(container.to_string())
 }
 
 /// A part of a path, and nothing that leads elsewhere.

@@ -77,6 +77,7 @@ messages! {
         name: Option<String>,
         host: Option<HostVolumeProperties>,
         docker_volume_configuration: Option<DockerVolumeConfiguration>,
+        efs_volume_configuration: Option<EfsVolumeConfiguration>,
     }
     FirelensConfiguration {
         r#type: Option<String>,
@@ -123,6 +124,33 @@ messages! {
         driver: Option<String>,
         driver_opts: BTreeMap<String, String>,
         labels: BTreeMap<String, String>,
+    }
+    EfsVolumeConfiguration {
+        file_system_id: Option<String>,
+        root_directory: Option<String>,
+        transit_encryption: Option<String>,
+        transit_encryption_port: Option<i32>,
+        authorization_config: Option<EfsAuthorizationConfig>,
+    }
+    EfsAuthorizationConfig {
+        access_point_id: Option<String>,
+        iam: Option<String>,
+    }
+    FileSystemMount {
+        volume: Option<String>,
+        error: Option<String>,
+        device: Option<String>,
+        options: Vec<String>,
+        efs_helper: Option<bool>,
+        subdirectory: Option<String>,
+        root_directory: Option<String>,
+        mode: Option<u32>,
+        owner_uid: Option<u32>,
+        owner_gid: Option<u32>,
+        uid: Option<u32>,
+        gids: Vec<u32>,
+        read_only: Option<bool>,
+        denies_root: Option<bool>,
     }
     MountPoint {
         source_volume: Option<String>,

@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
-use super::advanced::Volume;
+use super::advanced::{FileSystemMount, Volume};
 use super::definition::ContainerDefinition;
 use crate::health::Health;
 use crate::task::{
@@ -62,6 +62,8 @@ struct Definition {
     // What follows is not in the old shape.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     volumes: Vec<Volume>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    file_systems: Vec<FileSystemMount>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     volume_generations: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "is_own")]
@@ -120,6 +122,7 @@ impl Record {
             NetworkMode::Bridge | NetworkMode::Host => {}
         }
         self.definition.volumes.clear();
+        self.definition.file_systems.clear();
         self.definition.volume_generations.clear();
         self.definition.pid_mode = Sharing::Own;
         self.definition.ipc_mode = Sharing::Own;
@@ -213,6 +216,7 @@ impl From<task::Definition> for Definition {
             cpu_units,
             memory_mib,
             volumes,
+            file_systems,
             volume_generations,
             pid_mode,
             ipc_mode,
@@ -230,6 +234,7 @@ impl From<task::Definition> for Definition {
             cpu_units,
             memory_mib,
             volumes: volumes.into_iter().map(Into::into).collect(),
+            file_systems: file_systems.into_iter().map(Into::into).collect(),
             volume_generations,
             pid_mode,
             ipc_mode,
@@ -252,6 +257,7 @@ impl From<Definition> for task::Definition {
             cpu_units,
             memory_mib,
             volumes,
+            file_systems,
             volume_generations,
             pid_mode,
             ipc_mode,
@@ -269,6 +275,7 @@ impl From<Definition> for task::Definition {
             cpu_units,
             memory_mib,
             volumes: volumes.into_iter().map(Into::into).collect(),
+            file_systems: file_systems.into_iter().map(Into::into).collect(),
             volume_generations,
             pid_mode,
             ipc_mode,

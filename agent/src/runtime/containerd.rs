@@ -9,6 +9,7 @@ mod cgroup;
 mod client;
 mod content;
 mod device;
+mod efs;
 mod exec;
 mod files;
 mod image;
@@ -365,6 +366,7 @@ impl Runtime for Containerd {
         };
         // Both are tried, whatever becomes of the other.
         let (ended, detached) = tokio::join!(self.end_task(id), detach);
+        efs::unmount_all(id).await;
         self.secrets.forget(id);
         ended.and(detached)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 
 use roadstead_client::proto::agent::DesiredTask;
-use roadstead_client::proto::ecs::{ContainerDefinition, Volume};
+use roadstead_client::proto::ecs::{ContainerDefinition, FileSystemMount, Volume};
 use serde::{Deserialize, Serialize};
 
 /// With every driver, the log is stored beside the container and sent to the control plane.
@@ -105,6 +105,7 @@ pub struct Definition {
     pub volumes: Vec<Volume>,
     /// Of the volumes that outlive the task, by name: tells each from an earlier one of that name.
     pub volume_generations: BTreeMap<String, u64>,
+    pub file_systems: Vec<FileSystemMount>,
     /// Processes that containers see.
     pub pid_mode: Sharing,
     /// Memory and semaphores that containers share.
@@ -165,6 +166,7 @@ impl Definition {
             pid_mode,
             ipc_mode,
             volume_generations,
+            file_systems,
             assigned_address,
             gpus,
             // `Secrets::take` has them.
@@ -205,6 +207,7 @@ impl Definition {
             volumes: volumes.clone(),
             gpus: gpus.clone(),
             volume_generations: volume_generations.clone(),
+            file_systems: file_systems.clone(),
             pid_mode: Sharing::parse(pid_mode).unwrap_or_default(),
             ipc_mode: Sharing::parse(ipc_mode).unwrap_or_default(),
         };

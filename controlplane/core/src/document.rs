@@ -15,6 +15,7 @@ pub mod console_session;
 pub mod drill;
 pub mod ec2_join;
 pub mod event_rule;
+pub mod file_system;
 pub mod host_group;
 pub mod identity_provider;
 pub mod kms;

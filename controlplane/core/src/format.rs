@@ -108,6 +108,10 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 definition.overcommits_memory(),
                 "container memory above the task's",
             ),
+            (
+                definition.efs_volumes().next().is_some(),
+                "efsVolumeConfiguration",
+            ),
             (definition.gpus() > 0, "GPUs"),
             (definition.has_extensions(), "Roadstead's extensions"),
             (definition.log_router().is_some(), "FireLens"),

@@ -4,6 +4,7 @@
 //! says in words what is wrong. docs/design/0022 has the reasons.
 
 pub mod links;
+pub mod mount_targets;
 pub mod names;
 pub mod nodes;
 pub mod problems;

@@ -6,6 +6,7 @@ use crate::document::acme::{KEY_ALGORITHM, Order};
 use crate::document::capacity_provider::{CapacityProvider, ManagedScaling};
 use crate::document::code_deploy::DeploymentGroup;
 use crate::document::event_rule::{EventRule, EventSchedule, Target};
+use crate::document::file_system::{FileSystem, Storage};
 use crate::document::host_group::HostGroup;
 use crate::document::monitoring::ExecLogging;
 use crate::document::repository::Repository;
@@ -17,8 +18,10 @@ use crate::document::zone::Zone;
 use crate::document::{kms, readable};
 use crate::event_bus::Pattern;
 use crate::network::vpc::SubnetPlacement;
+use crate::state::container_instance::InstanceStatus;
 use crate::state::document::DocumentKind;
 use crate::state::service::{Service, ServiceStatus};
+use crate::state::settings::efs::Assumption;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Note {
@@ -48,6 +51,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
         .chain(unused_keys(state))
         .chain(capacity_providers(state))
         .chain(notifications(state))
+        .chain(file_systems(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }
@@ -182,6 +186,52 @@ fn notifications(state: &ClusterState) -> [Note; 6] {
             "delivery policies, display names, logging and signatures of SNS topics",
             "Messages are unsigned, and are retried for 6 hours. Failures appear in `ctl status`.",
             tuned.map(|topic| topic.name.clone()),
+        ),
+    ]
+}
+
+fn file_systems(state: &ClusterState) -> [Note; 3] {
+    let systems = readable::<FileSystem>(state);
+    let ids = |condition: &dyn Fn(&FileSystem) -> bool| {
+        let matching = systems.iter().filter(|system| condition(system));
+        Vec::from_iter(matching.map(|system| system.id.clone())).into_iter()
+    };
+    let hosts = state
+        .container_instances
+        .values()
+        .filter(|host| host.status != InstanceStatus::Inactive)
+        .count();
+    let trusts_users = state
+        .settings
+        .efs
+        .assumptions
+        .contains(&Assumption::TrustedUsers);
+    [
+        note(
+            "sharing of local EFS file systems between hosts",
+            "All tasks that use one run on the same host. To spread them, run `ctl setting set efs-export HOST:/PATH` and create a new file system.",
+            ids(&|system| hosts > 1 && system.storage == Storage::Local),
+        ),
+        note(
+            "performance, throughput, zone and lifecycle of EFS file systems",
+            "Speed and availability are those of the disk or NFS server.",
+            ids(&|system| {
+                system.performance_mode != "generalPurpose"
+                    || system.throughput_mode != "bursting"
+                    || system.zone.is_some()
+                    || !system.lifecycle.is_empty()
+            }),
+        ),
+        note(
+            "POSIX users of EFS access points",
+            "Containers access files as their own user, because efs-assume includes trusted-users.",
+            ids(&|system| {
+                trusts_users
+                    && system
+                        .access_points
+                        .values()
+                        .any(|point| point.user.is_some())
+            }),
         ),
     ]
 }

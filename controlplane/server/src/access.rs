@@ -7,6 +7,7 @@
 pub(crate) mod audit;
 pub(crate) mod aws_roles;
 pub(crate) mod caller;
+pub(crate) mod file_system;
 pub(crate) mod grant;
 pub(crate) mod permission;
 pub(crate) mod policies;

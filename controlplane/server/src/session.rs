@@ -3,6 +3,7 @@
 
 mod agent;
 mod agent_convert;
+pub(crate) mod agent_file_systems;
 mod agent_secrets;
 mod load_balancer;
 mod load_balancer_certificates;

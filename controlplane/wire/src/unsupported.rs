@@ -71,7 +71,6 @@ const MESSAGES: [Message; 12] = [
     (
         "Volume",
         &[
-            ("efsVolumeConfiguration", "Amazon EFS is not supported"),
             (
                 "fsxWindowsFileServerVolumeConfiguration",
                 "Amazon FSx is not supported",

@@ -111,7 +111,6 @@ upsert = {"Changes": [{"Action": "UPSERT", "ResourceRecordSet": record}]}
 rejected(route53.change_resource_record_sets, "would be lost", HostedZoneId=public, ChangeBatch=upsert)
 
 rejected(client("s3").create_bucket, "Roadstead does not serve s3", Bucket="assets")
-rejected(client("efs").describe_file_systems, "AWS_ENDPOINT_URL_EFS")
 rejected(client("lambda").list_functions, "Roadstead does not serve lambda")
 rejected(client("cloudfront").list_distributions, "Roadstead does not serve cloudfront")
 rejected(client("rds").describe_db_instances, "Roadstead does not serve rds")

@@ -26,6 +26,7 @@ use super::Containerd;
 use super::capability;
 use super::client::{ContainerdError, Tolerate, answer};
 use super::device;
+use super::efs;
 use super::files::{self, Names};
 use super::image::Ready;
 use super::snapshot::{SNAPSHOTTER, layers};
@@ -174,6 +175,7 @@ impl Containerd {
             let user = user::resolve(&wanted_user, &layers)
                 .and_then(|user| user::add_groups(user, groups, &layers));
             let user = user.map_err(|error| at(Step::Create)(error.into()))?;
+            efs::mount_all(launch, &user).await?;
             if user != User::default() {
                 self.respecify(attempt, specified(&user)?).await?;
             }
@@ -339,6 +341,7 @@ impl Containerd {
     pub(super) async fn clear(&self, id: &ContainerId) -> Result<(), RuntimeError> {
         let error = |cause: ContainerdError| operation("remove", id, cause);
         self.end_task(id).await?;
+        efs::unmount_all(id).await;
         let delete = DeleteContainerRequest { id: id.to_string() };
         let mut containers = self.client.containers();
         containers

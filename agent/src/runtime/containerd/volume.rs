@@ -103,7 +103,7 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
                 let inside = volume.container_path.clone();
                 make(path, inside, rootfs).await?;
             }
-            Source::Own(_) | Source::FileSystem { .. } => {}
+            Source::Own(_) | Source::Efs { .. } | Source::FileSystem { .. } => {}
         }
     }
     Ok(())

@@ -79,6 +79,7 @@ pub enum DocumentKind {
     QueryDefinition,
     LogPolicy,
     Project,
+    FileSystem,
 }
 
 /// A document, by its kind and its name.

@@ -1,6 +1,7 @@
 //! The settings of the whole control plane that an admin changes with `ctl setting`.
 
 pub mod aws;
+pub mod efs;
 
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +24,7 @@ pub struct Settings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_url: Option<String>,
     pub aws: std::sync::Arc<aws::AwsSettings>,
+    pub efs: std::sync::Arc<efs::EfsSettings>,
 }
 
 impl Default for Settings {
@@ -32,6 +34,7 @@ impl Default for Settings {
             load_balancer_domain: None,
             console_url: None,
             aws: std::sync::Arc::default(),
+            efs: std::sync::Arc::default(),
         }
     }
 }
@@ -44,6 +47,8 @@ pub enum SettingChange {
     AnyRegion(bool),
     Aws(aws::AwsChange),
     ConsoleUrl(Option<String>),
+    EfsExport(Option<String>),
+    EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
 }
 
 impl ClusterState {
@@ -69,6 +74,13 @@ impl ClusterState {
                 self.routing_version = self.version;
             }
             SettingChange::ConsoleUrl(url) => self.settings.console_url = url,
+            SettingChange::EfsExport(export) => {
+                export.as_deref().map(efs::check_export).transpose()?;
+                std::sync::Arc::make_mut(&mut self.settings.efs).export = export;
+            }
+            SettingChange::EfsAssumptions(assumptions) => {
+                std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
+            }
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)

@@ -3,6 +3,7 @@
 
 mod advanced;
 mod deletion;
+mod efs;
 pub mod extensions;
 mod fargate;
 mod firelens;
@@ -31,6 +32,7 @@ pub use advanced::{
     AdvancedParameters, ContainerCondition, ContainerDependency, HostEntry, RestartPolicy, Secret,
     Ulimit,
 };
+pub use efs::{EfsAuthorization, EfsVolume};
 pub use firelens::{Firelens, FirelensType};
 pub use linux_parameters::{Device, LinuxParameters, Tmpfs};
 pub use log_configuration::{LogConfiguration, LogDriver};

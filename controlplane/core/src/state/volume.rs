@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use crate::document::{self, file_system::FileSystem};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, LastStatus, StopCode, Task};
@@ -81,7 +82,10 @@ impl ClusterState {
         at: Timestamp,
     ) {
         for id in volumes {
-            if !self.volumes.contains_key(&id) {
+            // A second cluster must not get an empty copy of a local file system. Its task fails instead.
+            let is_taken = document::is_there::<FileSystem>(self, &id.name)
+                && self.volumes.keys().any(|other| other.name == id.name);
+            if !is_taken && !self.volumes.contains_key(&id) {
                 let volume = Volume {
                     container_instance: instance.clone(),
                     generation: self.version,

@@ -129,6 +129,7 @@ fn released_documents_keep_every_field() {
         QueryDefinition: document::logs::QueryDefinition,
         LogPolicy: document::logs::LogPolicy,
         Project: document::project::Project,
+        FileSystem: document::file_system::FileSystem,
     }
 }
 

@@ -236,7 +236,7 @@ fn is_trusted_by_name(state: &ClusterState, caller: &Principal, role: &str) -> b
 }
 
 /// A task's own reads have no origin, and are always encrypted.
-fn context(state: &ClusterState, caller: &Principal, origin: Option<Origin>) -> Context {
+pub(super) fn context(state: &ClusterState, caller: &Principal, origin: Option<Origin>) -> Context {
     let mut context = Context::new();
     let mut know = |key: &str, values: Vec<String>| {
         context.insert(key.to_owned(), values);

@@ -1,6 +1,7 @@
-//! Applies the policies of repositories, secrets and KMS keys.
+//! Applies the policies of repositories, secrets, file systems and KMS keys.
 
 use roadstead_core::ClusterState;
+use roadstead_core::document::file_system::FileSystem;
 use roadstead_core::document::kms::KmsKey;
 use roadstead_core::document::repository::Repository;
 use roadstead_core::policy::{Decision, Policy, Request, Taker};
@@ -42,7 +43,7 @@ pub(super) fn verdict(state: &ClusterState, caller: &Principal, request: &Reques
     }
 }
 
-fn find(state: &ClusterState, service: &str, resource: &str) -> Option<Policy> {
+pub(super) fn find(state: &ClusterState, service: &str, resource: &str) -> Option<Policy> {
     let text = match service {
         "ecr" => {
             Repository::find(state, resource.split_once(":repository/")?.1)
@@ -50,6 +51,9 @@ fn find(state: &ClusterState, service: &str, resource: &str) -> Option<Policy> {
                 .policy?
         }
         "secretsmanager" => state.find_secret(resource)?.policy.clone()?,
+        "elasticfilesystem" => {
+            FileSystem::find(state, resource.split_once(":file-system/")?.1)?.policy?
+        }
         "kms" => KmsKey::find(state, resource.split_once(":key/")?.1)?.policy,
         _ => return None,
     };

@@ -11,6 +11,7 @@ mod dashboard;
 pub(super) mod ec2;
 pub(crate) mod ecr;
 pub(crate) mod ecs;
+mod efs;
 pub(super) mod elb;
 mod events;
 pub(super) mod iam;
@@ -77,6 +78,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     sns::OPERATIONS,
     events::OPERATIONS,
     scheduler::OPERATIONS,
+    efs::OPERATIONS,
 ];
 
 /// Removes an object's null fields. AWS omits a field that has no value.

@@ -4,6 +4,7 @@ mod alarms;
 mod bad_requests;
 mod dialects;
 mod doctor;
+mod efs;
 mod kms;
 mod listener_access;
 mod listener_filters;

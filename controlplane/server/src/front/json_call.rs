@@ -111,6 +111,7 @@ fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
             Some(Service::Events | Service::Scheduler),
             "ValidationError" | "InvalidParameterException" | "ClientException",
         ) => "ValidationException",
+        (Some(Service::Efs), "ValidationError" | "InvalidParameterException") => "BadRequest",
         _ => return fault,
     };
     Fault {

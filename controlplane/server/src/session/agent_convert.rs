@@ -197,6 +197,7 @@ fn desired_task(
         volume_generations: volumes
             .filter_map(|id| Some((id.name.clone(), state.volumes.get(&id)?.generation)))
             .collect(),
+        file_systems: super::agent_file_systems::mounts(state, task, &definition),
         // `agent_secrets` adds them.
         secrets: Vec::new(),
         secrets_error: String::new(),

@@ -75,7 +75,7 @@ fn an_empty_argument_and_an_empty_label_are_kept() {
 #[test]
 fn one_refusal_tells_of_every_member_that_does_not_fit() {
     let text = r#"{"family": "shop", "FAMILY": "web", "container_definitions": [{"name": "x"}],
-        "volumes": [{"name": "data", "efsVolumeConfiguration": {"fileSystemId": "fs-1"}}],
+        "volumes": [{"name": "data", "fsxWindowsFileServerVolumeConfiguration": {"fileSystemId": "fs-1"}}],
         "containerDefinitions": [
           {"name": "web", "networkMode": "awsvpc", "memory": "much", "cpu": "007", "essential": 1,
            "command": "npm start", "portMappings": [{"containerPort": 1.5}, {"port": 80}]},
@@ -86,7 +86,7 @@ fn one_refusal_tells_of_every_member_that_does_not_fit() {
         [
             "FAMILY: stands here twice",
             "container_definitions: there is no such member; containerDefinitions may be meant",
-            "volumes[0].efsVolumeConfiguration: Amazon EFS is not supported",
+            "volumes[0].fsxWindowsFileServerVolumeConfiguration: Amazon FSx is not supported",
             "containerDefinitions[0].networkMode: there is no such member here; it belongs to the top level",
             "containerDefinitions[0].memory: expected a whole number of MiB, found \"much\"",
             "containerDefinitions[0].cpu: expected a whole number, found \"007\"",

@@ -130,7 +130,7 @@ fn shared_memory(of: &Ingredients) -> Option<i32> {
 
 fn of_volume(volume: &VolumeMount) -> Result<Mount, SpecError> {
     let (kind, source, mut options) = match &volume.source {
-        Source::Own(path) | Source::Host(path) => {
+        Source::Own(path) | Source::Host(path) | Source::Efs { point: path, .. } => {
             ("bind", path.as_path(), owned(&["rbind", "rprivate"]))
         }
         Source::FileSystem {

@@ -145,7 +145,7 @@ fn mount(project: &mut Project, owner: &str, name: &str, path: &str) {
     let volume = Volume {
         name: Some(name.to_owned()),
         docker_volume_configuration: Some(shared()),
-        host: None,
+        ..Volume::default()
     };
     for definition in &mut project.task_definitions {
         for container in &mut definition.container_definitions {

@@ -184,7 +184,7 @@ fn named_volume(
         Volume {
             name: Some(name),
             docker_volume_configuration: Some(configuration),
-            host: None,
+            ..Volume::default()
         },
         &mount,
         workload,
@@ -208,7 +208,7 @@ fn anonymous_volume(scope: &Scope<'_>, mut mount: Mount<'_>, workload: &mut Work
         Volume {
             name: Some(name),
             docker_volume_configuration: outlives_task.then(shared),
-            host: None,
+            ..Volume::default()
         },
         &mount,
         workload,

@@ -44,6 +44,14 @@ pub(super) fn convert(source: &Json, resource: &str, report: &mut Report) -> Res
     {
         report.note(resource, "the data in its volumes is not copied");
     }
+    for efs in request
+        .volumes
+        .iter()
+        .filter_map(|volume| volume.efs_volume_configuration.as_ref())
+    {
+        let id = efs.file_system_id();
+        report.note(resource, format!("{id} stays in AWS, and tasks will write to the same files as in ECS; set aws-region, and let the hosts reach its mount targets"));
+    }
     request.tags.retain(|tag| !tag.key().starts_with("aws:"));
     for container in &mut request.container_definitions {
         let resource = format!("{resource}, container {}", container.name());

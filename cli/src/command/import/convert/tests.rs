@@ -178,9 +178,12 @@ fn tasks_lose_their_security_groups_only_on_request() {
 #[test]
 fn a_persistent_volume_does_not_become_an_empty_one() {
     let mut source = shop();
-    let volumes = json!([{"name": "data", "efsVolumeConfiguration": {"fileSystemId": "fs-1"}}]);
+    let volumes = json!([{"name": "data", "fsxWindowsFileServerVolumeConfiguration": {"fileSystemId": "fs-1"}}]);
     source.definitions.get_mut("web:1").unwrap()["taskDefinition"]["volumes"] = volumes;
-    assert_held(&convert(&source, "volumes[0].efsVolumeConfiguration"));
+    assert_held(&convert(
+        &source,
+        "volumes[0].fsxWindowsFileServerVolumeConfiguration",
+    ));
 }
 
 #[test]

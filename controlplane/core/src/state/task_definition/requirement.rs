@@ -20,6 +20,7 @@ const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 /// The agent enforces `ephemeralStorage`.
 const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
 const EXTENSIONS: &str = "roadstead.capability.extensions";
+const EFS: &str = "ecs.capability.efs";
 
 /// An attribute that an instance must have: with this value, or with any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,6 +120,7 @@ impl TaskDefinition {
             )
             .chain(drivers.map(|driver| capability(driver.capability())))
             .chain(extended.then(|| capability(EXTENSIONS)))
+            .chain(content.efs_volumes().map(|_| capability(EFS)))
             .chain(architecture)
             .chain(system)
             .collect();

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::validate::{is_name, refuse};
-use super::{ContainerDefinition, NewTaskDefinition};
+use super::{ContainerDefinition, EfsVolume, NewTaskDefinition};
 use crate::Rejection;
 
 const MOST_VOLUMES: usize = 100;
@@ -41,6 +41,7 @@ pub enum VolumeSource {
     HostPath(String),
     /// What ECS hands to Docker.
     Docker(DockerVolume),
+    Efs(EfsVolume),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -73,6 +74,13 @@ impl NewTaskDefinition {
     /// Returns the names of the volumes that outlive their tasks. Each has one host, but for those that are mounted from
     /// elsewhere, such as NFS.
     pub fn shared_volumes(&self) -> impl Iterator<Item = &str> {
+        let local = self.efs_volumes().filter(|(_, efs)| efs.is_local);
+        let file_systems = BTreeSet::from_iter(local.map(|(_, efs)| efs.file_system_id.as_str()));
+        self.single_writer_volumes().chain(file_systems)
+    }
+
+    /// Returns the shared volumes except EFS file systems, which are meant for concurrent writers.
+    fn single_writer_volumes(&self) -> impl Iterator<Item = &str> {
         self.volumes
             .iter()
             .filter_map(|volume| match &volume.source {
@@ -81,14 +89,17 @@ impl NewTaskDefinition {
                 {
                     Some(volume.name.as_str())
                 }
-                VolumeSource::Task | VolumeSource::HostPath(_) | VolumeSource::Docker(_) => None,
+                VolumeSource::Task
+                | VolumeSource::HostPath(_)
+                | VolumeSource::Docker(_)
+                | VolumeSource::Efs(_) => None,
             })
     }
 
     /// Tells whether a task may write to a volume that another task of the definition has too.
     #[must_use]
     pub fn writes_to_shared_volume(&self) -> bool {
-        let shared: BTreeSet<&str> = self.shared_volumes().collect();
+        let shared: BTreeSet<&str> = self.single_writer_volumes().collect();
         let containers = self.containers.iter();
         let mut points = containers.flat_map(|container| &container.advanced.mount_points);
         points.any(|point| {
@@ -115,7 +126,7 @@ impl NewTaskDefinition {
             let mut volumes = self.volumes.iter();
             match &volumes.find(|one| one.name == point.source_volume)?.source {
                 VolumeSource::HostPath(path) => Some(path.as_str()),
-                VolumeSource::Task | VolumeSource::Docker(_) => None,
+                VolumeSource::Task | VolumeSource::Docker(_) | VolumeSource::Efs(_) => None,
             }
         })
     }
@@ -142,6 +153,7 @@ impl NewTaskDefinition {
                     ));
                 }
                 VolumeSource::Docker(docker) => docker.check(name)?,
+                VolumeSource::Efs(efs) => efs.check(name, self)?,
                 VolumeSource::Task | VolumeSource::HostPath(_) => {}
             }
         }

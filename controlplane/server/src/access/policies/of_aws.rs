@@ -6,7 +6,7 @@ use serde_json::json;
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
 /// Reads of everything that is served, but no secret.
-const READS: [&str; 46] = [
+const READS: [&str; 48] = [
     "acm:Describe*",
     "acm:List*",
     "application-autoscaling:Describe*",
@@ -25,6 +25,8 @@ const READS: [&str; 46] = [
     "ecs:Describe*",
     "ecs:Get*",
     "ecs:List*",
+    "elasticfilesystem:Describe*",
+    "elasticfilesystem:List*",
     "elasticloadbalancing:Describe*",
     "iam:Get*",
     "iam:List*",
@@ -82,7 +84,8 @@ const ECS: [&str; 8] = [
 ];
 
 /// All but identities, and the hosts themselves.
-const POWER: [&str; 20] = [
+const POWER: [&str; 21] = [
+    "elasticfilesystem:*",
     "sns:*",
     "events:*",
     "scheduler:*",
@@ -106,7 +109,7 @@ const POWER: [&str; 20] = [
 ];
 
 /// Those that tasks, hosts and pipelines of Amazon ECS have, with what they allow.
-const AWS: [(&str, &[&[&str]]); 43] = [
+const AWS: [(&str, &[&[&str]]); 48] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
         &[&PULL, &WRITE_LOGS],
@@ -217,6 +220,29 @@ const AWS: [(&str, &[&[&str]]); 43] = [
         &[&["events:*", "scheduler:*"]],
     ),
     ("AmazonEventBridgeSchedulerFullAccess", &[&["scheduler:*"]]),
+    (
+        "AmazonElasticFileSystemFullAccess",
+        &[&["elasticfilesystem:*"]],
+    ),
+    (
+        "AmazonElasticFileSystemReadOnlyAccess",
+        &[&["elasticfilesystem:Describe*", "elasticfilesystem:List*"]],
+    ),
+    (
+        "AmazonElasticFileSystemClientFullAccess",
+        &[&["elasticfilesystem:Client*"]],
+    ),
+    (
+        "AmazonElasticFileSystemClientReadWriteAccess",
+        &[&[
+            "elasticfilesystem:ClientMount",
+            "elasticfilesystem:ClientWrite",
+        ]],
+    ),
+    (
+        "AmazonElasticFileSystemClientReadOnlyAccess",
+        &[&["elasticfilesystem:ClientMount"]],
+    ),
     ("AutoScalingFullAccess", &[&["autoscaling:*"]]),
     ("AWSCodeDeployFullAccess", &[&["codedeploy:*"]]),
     (

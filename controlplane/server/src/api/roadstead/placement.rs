@@ -75,7 +75,8 @@ fn read_change(
         return Ok(change);
     };
     if let Some(new) = request.new_task_definition {
-        let definition = task_definition::checked(new)?;
+        let mut definition = task_definition::checked(new)?;
+        definition.resolve_file_systems(copy)?;
         update.task_definition = Some(definition.family.to_string());
         copy.apply(Command::RegisterTaskDefinition {
             definition,

@@ -3,6 +3,7 @@
 use roadstead_aws::IdentityCertificates;
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::aws::{AwsChange, JoinGroup};
+use roadstead_core::state::settings::efs::Assumption;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 
@@ -28,7 +29,7 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 10] = [
+const SETTINGS: [Setting; 12] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
@@ -118,6 +119,33 @@ const SETTINGS: [Setting; 10] = [
             });
             Ok(SettingChange::Aws(AwsChange::JoinGroups(groups.collect())))
         },
+    },
+    Setting {
+        name: "efs-assume",
+        description: "Protections of EFS file systems that you provide yourself",
+        get: |state| {
+            join_list(
+                state
+                    .settings
+                    .efs
+                    .assumptions
+                    .iter()
+                    .copied()
+                    .map(Assumption::name),
+            )
+        },
+        parse: |value| {
+            split_list(value)
+                .map(Assumption::parse)
+                .collect::<Result<_, _>>()
+                .map(SettingChange::EfsAssumptions)
+        },
+    },
+    Setting {
+        name: "efs-export",
+        description: "NFS export that stores new EFS file systems",
+        get: |state| state.settings.efs.export.clone(),
+        parse: |value| Ok(SettingChange::EfsExport(value.map(str::to_owned))),
     },
     Setting {
         name: "host-pool",

@@ -4,6 +4,7 @@
 
 pub(crate) mod kms;
 
+use roadstead_core::document::file_system::EXPORT_TAG;
 use roadstead_core::document::user::OperatorRole::{Admin, Operator};
 use roadstead_core::id::{SecretName, ServiceId, TaskDefinitionId, TaskId};
 use roadstead_core::principal::Session;
@@ -156,6 +157,12 @@ pub(crate) fn to_execute(subject: &Subject<'_>) -> Vec<Need> {
     uses_host.then(use_host).into_iter().collect()
 }
 
+/// Hosts mount the tag's export as root, and it may contain other file systems.
+pub(crate) fn to_create_file_system(subject: &Subject<'_>) -> Vec<Need> {
+    let tags = subject.members.tags();
+    Vec::from_iter(tags.iter().any(|(key, _)| key == EXPORT_TAG).then(use_host))
+}
+
 /// A pull-through cache sends the secret to a host that the caller names.
 pub(crate) fn to_send_credential(subject: &Subject<'_>) -> Vec<Need> {
     secrets(subject, "credentialArn")
@@ -284,7 +291,7 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Need> {
 /// Returns whether a task can reach its host as root does.
 fn uses_host(content: &NewTaskDefinition) -> bool {
     let is_host_path = |source: &VolumeSource| match source {
-        VolumeSource::Task => false,
+        VolumeSource::Task | VolumeSource::Efs(_) => false,
         VolumeSource::HostPath(_) => true,
         VolumeSource::Docker(docker) => {
             let device = docker.driver_opts.get("device");

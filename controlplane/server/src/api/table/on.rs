@@ -7,6 +7,7 @@ pub(crate) mod ecs;
 pub(crate) mod elb;
 pub(crate) mod iam;
 
+use roadstead_core::document::file_system::{self, FileSystem};
 use roadstead_core::document::kms::{KmsKey, key_arn};
 use roadstead_core::id::{SecretName, TaskId};
 use roadstead_core::principal::Principal;
@@ -389,5 +390,22 @@ pub(crate) fn launch_configuration(subject: &Subject<'_>) -> Vec<String> {
             "launchConfiguration",
             name,
         ))
+    })
+}
+
+/// A mount target's resource is its file system.
+pub(crate) fn efs(subject: &Subject<'_>) -> Vec<String> {
+    let fields = [
+        "FileSystemId",
+        "AccessPointId",
+        "MountTargetId",
+        "ResourceId",
+    ];
+    subject.each(&fields, |text| {
+        let mut id = arn::short_name(text).to_owned();
+        if id.starts_with("fsmt-") {
+            id = FileSystem::find(subject.state, &id)?.id;
+        }
+        Some(file_system::arn(subject.state, &id))
     })
 }

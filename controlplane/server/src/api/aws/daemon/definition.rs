@@ -141,7 +141,8 @@ async fn register(
     api: &Api,
     request: RegisterDaemonTaskDefinitionRequest,
 ) -> Result<Written, Refusal> {
-    let content = content(request)?;
+    let mut content = content(request)?;
+    content.resolve_file_systems(&*api.read().await?)?;
     let state = api
         .write(Command::RegisterTaskDefinition {
             definition: content.clone(),

@@ -152,7 +152,10 @@ pub(super) fn first<T: Resource>(
         .map(|resource| resource.id().to_owned()))
 }
 
-pub(super) fn describe_one<T: Resource>(state: &ClusterState, id: &str) -> Result<Value, Refusal> {
+pub(in crate::api) fn describe_one<T: Resource>(
+    state: &ClusterState,
+    id: &str,
+) -> Result<Value, Refusal> {
     Ok(Context::new(state)?.describe(find::<T>(state, id)?))
 }
 

@@ -4,6 +4,7 @@ mod permission;
 pub(super) mod rule;
 
 use roadstead_core::ClusterState;
+use roadstead_core::document::file_system::mount_target_using;
 use roadstead_core::document::security_group::{
     DEFAULT, Rule, SecurityGroup, find, unchanged_defaults,
 };
@@ -272,6 +273,9 @@ pub(super) async fn delete(
 
 /// Returns what needs a group, if anything does.
 fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
+    if let Some(target) = mount_target_using(state, id) {
+        return Ok(Some(format!("mount target {target}")));
+    }
     let is_named = |names: &[String]| names.iter().any(|name| name == id);
     let mut balancers = state.load_balancers.values();
     let balancer = balancers.find(|one| is_named(&one.settings.security_groups));

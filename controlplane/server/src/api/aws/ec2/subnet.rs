@@ -1,6 +1,7 @@
 //! Subnets.
 
 use roadstead_core::ClusterState;
+use roadstead_core::document::file_system::mount_target_using;
 use roadstead_core::document::vpc::{
     LaunchOptions, NatGateway, Subnet, Vpc, VpcEndpoint, default_vpc_id,
 };
@@ -251,6 +252,7 @@ fn dependent(state: &ClusterState, Subnet { id, .. }: &Subnet) -> Result<Option<
         .iter()
         .find(|(_, schedule)| schedule.request.contains(id.as_str()));
     let dependents = [
+        mount_target_using(state, id),
         schedule.map(|(id, _)| format!("schedule {}", id.name)),
         balancer.map(|balancer| format!("load balancer {}", balancer.name)),
         service.map(|service| format!("service {}", service.id)),

@@ -40,6 +40,7 @@ pub(super) async fn register(
         definition.inherit_extensions(&newest.content);
     }
     definition.check()?;
+    definition.resolve_file_systems(&api.newest())?;
     // An older server would drop them.
     definition.empty_fields = api
         .context
@@ -87,7 +88,8 @@ pub(crate) fn preview(
     state: &ClusterState,
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Rejection> {
-    let definition = checked(request)?;
+    let mut definition = checked(request)?;
+    definition.resolve_file_systems(state)?;
     let content = definition.clone();
     let mut copy = state.clone();
     copy.apply(Command::RegisterTaskDefinition {

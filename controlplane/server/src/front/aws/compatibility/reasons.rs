@@ -100,7 +100,49 @@ pub(super) const NO_MEMBER: [(&str, &str); 11] = [
 ];
 
 /// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 40] = [
+pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
+    (
+        "ecs",
+        &["RegisterTaskDefinition"],
+        &["volumes.efsVolumeConfiguration.transitEncryptionPort"],
+        "the mount helper chooses a free port",
+    ),
+    (
+        "elasticfilesystem",
+        &["CreateFileSystem"],
+        &["PerformanceMode", "AvailabilityZoneName"],
+        "the disk or NFS server determines this",
+    ),
+    (
+        "elasticfilesystem",
+        &["CreateFileSystem", "UpdateFileSystem"],
+        &["ThroughputMode", "ProvisionedThroughputInMibps"],
+        "the disk or NFS server determines this",
+    ),
+    (
+        "elasticfilesystem",
+        &["PutLifecycleConfiguration"],
+        &["*"],
+        "there are no storage classes",
+    ),
+    (
+        "elasticfilesystem",
+        &["UpdateFileSystemProtection"],
+        &["*"],
+        "there is no replication",
+    ),
+    (
+        "elasticfilesystem",
+        &["CreateMountTarget"],
+        &["IpAddress"],
+        "nothing listens at this address",
+    ),
+    (
+        "elasticfilesystem",
+        &["PutFileSystemPolicy"],
+        &["BypassPolicyLockoutSafetyCheck"],
+        "an operator's own access key can always repair a policy",
+    ),
     (
         "logs",
         &["PutResourcePolicy"],
