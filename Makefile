@@ -29,7 +29,7 @@ nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(n
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -150,7 +150,7 @@ lint:
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
-	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/projects tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
+	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/projects tests/e2e/volumes_survive_their_host tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
 	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
@@ -182,3 +182,11 @@ bench-network:
 	RATE=1gbit tests/bench/network.sh "$(binaries)"
 	RATE=10gbit tests/bench/network.sh "$(binaries)"
 	tests/bench/network.sh "$(binaries)"
+
+# Snapshots and moves of a 500 MB and a 5 GB PostgreSQL, against restic. It needs 40 GB in /tmp.
+bench-volumes:
+	tests/setup.sh build run test long
+	$(MAKE) build-optimised
+	$(cargo) build --locked --workspace --bins --tests
+	VOLUME_SCALES="33 330" VOLUME_ROUNDS=3 ROADSTEAD_CTL="$(optimised)/ctl" \
+	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(the_volume_benchmark)'

@@ -122,6 +122,8 @@ for_mode() {
             need_command skopeo skopeo "the fourth"
             need_command umoci umoci "makes an image for the test of backups"
             need_command age age "must open a backup"
+            need_command restic restic "must read volume snapshots"
+            need_command mkfs.xfs xfsprogs "makes a disk that has reflinks"
             need_command aws awscli "logs Docker in"
             need_command rpmbuild rpm "makes package databases, which the scanner must read as rpm does"
             need_package perl "writes one of them in Berkeley DB's format"

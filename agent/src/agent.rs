@@ -1,5 +1,7 @@
 //! Puts the parts of an agent together, and takes them apart.
 
+mod host_parts;
+
 use std::fs;
 use std::io;
 use std::net::Ipv4Addr;
@@ -27,6 +29,7 @@ use crate::image_retention::ImageRetention;
 use crate::machine;
 use crate::name::{self, NameError};
 use crate::network::{Network, NetworkError, TaskNetwork};
+use crate::peers;
 use crate::plan;
 use crate::records::{RecordError, Records};
 use crate::runtime::containerd::{
@@ -41,6 +44,7 @@ use crate::subnet::{SubnetTaken, settle};
 use crate::task_endpoint::{Stats, TaskEndpoint};
 use crate::usage;
 use crate::volumes::Volumes;
+use host_parts::HostParts;
 
 /// The last report arrives within so long.
 const FAREWELL: Duration = Duration::from_millis(500);
@@ -131,10 +135,15 @@ pub async fn run(
             .run_until_cancelled_owned(Box::pin(task_network.run())),
     );
     let container_instance = identity.container_instance_id.clone();
+    let listener = Arc::new(peers::Listener::new(
+        config.address,
+        control_plane.clone(),
+        stop.clone(),
+    ));
     let registry = Arc::new(ClusterRegistry::new(
         control_plane.clone(),
         container_instance.clone(),
-        config.address,
+        Arc::clone(&listener),
     ));
     let Some(runtime) = until(&ending.asked, connect(&config, &network, &registry)).await else {
         return Ok(());
@@ -154,11 +163,17 @@ pub async fn run(
     tokio::spawn(keep_images(images, stop.clone()));
     let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
     tokio::spawn(stop.clone().run_until_cancelled_owned(prefetches));
+    let parts = HostParts {
+        containerd: Arc::clone(&runtime),
+        network,
+        registry,
+        listener,
+    };
     serve(
         &config,
         identity,
         runtime,
-        Some((network, registry)),
+        Some(parts),
         control_plane,
         &ending,
     )
@@ -202,7 +217,7 @@ async fn serve<R: Runtime>(
     config: &Config,
     identity: Identity,
     runtime: Arc<R>,
-    of_containerd: Option<(Arc<Network>, Arc<ClusterRegistry>)>,
+    host: Option<HostParts>,
     control_plane: ControlPlane,
     ending: &Ending,
 ) -> Result<(), AgentError> {
@@ -248,7 +263,10 @@ async fn serve<R: Runtime>(
         pressure,
     };
     let newest = reported.clone();
-    let (network, registry) = of_containerd.unzip();
+    let (network, registry) = host
+        .as_ref()
+        .map(|host| (Arc::clone(&host.network), Arc::clone(&host.registry)))
+        .unzip();
     let mut register = machine::register(config, &identity.container_instance_id);
     if registry.is_some() {
         register
@@ -258,7 +276,8 @@ async fn serve<R: Runtime>(
     let forwarding = Arc::new(Forwarding::default());
     let forward =
         Box::pin(Arc::clone(&forwarding).run(records.clone(), register.host_name.clone()));
-    let session = Session {
+    let mut session = Session {
+        volume_jobs: crate::volume_jobs::Channels::default(),
         forwarding,
         gpus: crate::gpu::Monitor::new(config.cdi_spec_dirs.clone()),
         control_plane,
@@ -278,6 +297,9 @@ async fn serve<R: Runtime>(
         registry,
         revision: 0,
     };
+    if let Some(host) = host {
+        host.start_volume_services(config, &mut session, &ending.now);
+    }
     info!(
         container_instance = session.register.container_instance_id,
         cluster = config.cluster,
@@ -311,7 +333,18 @@ async fn serve<R: Runtime>(
 /// Returns the names of the volumes that the removal of an agent would delete though they outlive tasks.
 #[must_use]
 pub fn kept_volumes(config: &Config) -> Vec<String> {
-    Volumes::new(config.volumes_dir()).kept()
+    let volumes = Volumes::new(config.volumes_dir());
+    let repositories = fs::read_dir(volumes.repositories())
+        .into_iter()
+        .flatten()
+        .flatten();
+    let snapshots = repositories.filter_map(|entry| {
+        Some(format!(
+            "snapshots of {}",
+            entry.file_name().to_str()?.rsplit_once('-')?.0
+        ))
+    });
+    volumes.kept().into_iter().chain(snapshots).collect()
 }
 
 /// Removes everything that an agent with this configuration has left on the machine: containers,
@@ -331,6 +364,9 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
             own.ensure().await?;
         }
         let runtime = Containerd::connect(config, Arc::clone(&network), None).await?;
+        for task in runtime.freezer.paused_tasks() {
+            runtime.freezer.kill(&task);
+        }
         runtime.sweep().await.map_err(AgentError::Sweep)?;
         if let Some(own) = own {
             own.stop().await?;

@@ -4,15 +4,11 @@
 
 mod neighbours;
 pub(crate) mod prefetch;
-mod tls;
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use parking_lot::Mutex;
 use roadstead_client::proto::agent::blobs_client::BlobsClient;
 use roadstead_client::proto::agent::image_sources_client::ImageSourcesClient;
 use roadstead_client::proto::agent::{
@@ -24,8 +20,9 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
-use tracing::{debug, warn};
+use tracing::debug;
 
+use crate::peers;
 pub(crate) use neighbours::Content;
 
 /// An agent that has just started waits so long for the addresses of the registry.
@@ -45,14 +42,10 @@ pub(crate) type Chunks = BoxStream<'static, Result<Vec<u8>, Status>>;
 pub(crate) struct ClusterRegistry {
     control_plane: ControlPlane,
     container_instance_id: String,
-    /// Where neighbours reach this host.
-    address: IpAddr,
+    listener: Arc<peers::Listener>,
     /// As the session has heard it last.
     pub(crate) desired: watch::Sender<Option<DesiredImages>>,
-    /// The digests that neighbours may read here.
-    offered: Arc<Mutex<BTreeSet<String>>>,
-    /// Set with the first offer; `None` where the port cannot be had.
-    sharing: OnceLock<Option<neighbours::Listener>>,
+    pub(crate) neighbours: Arc<neighbours::Neighbours>,
 }
 
 /// The turn of this host at a source. It ends when it is dropped.
@@ -66,15 +59,14 @@ impl ClusterRegistry {
     pub(crate) fn new(
         control_plane: ControlPlane,
         container_instance_id: String,
-        address: IpAddr,
+        listener: Arc<peers::Listener>,
     ) -> Self {
         Self {
             control_plane,
             container_instance_id,
-            address,
+            listener,
             desired: watch::Sender::default(),
-            offered: Arc::default(),
-            sharing: OnceLock::new(),
+            neighbours: Arc::default(),
         }
     }
 
@@ -169,42 +161,14 @@ impl ClusterRegistry {
 
     /// Offers a blob to neighbours, and then ends the turn in which it was fetched.
     pub(crate) async fn offer(&self, turn: Turn, digest: &str, content: Content) {
-        let Some(credentials) = self
-            .control_plane
-            .credentials()
-            .filter(|_| turn.call.is_some())
-        else {
-            return;
-        };
-        let listen = || {
-            let control_plane = self.control_plane.clone();
-            let listener = neighbours::listen(
-                self.address,
-                move || {
-                    control_plane
-                        .credentials()
-                        .unwrap_or_else(|| Arc::clone(&credentials))
-                },
-                content,
-                Arc::clone(&self.offered),
-            );
-            listener
-                .inspect_err(|error| {
-                    warn!(
-                        error = with_causes(&**error),
-                        "this host gives no layers to its neighbours"
-                    );
-                })
-                .ok()
-        };
-        if self.sharing.get_or_init(listen).is_none() {
+        if turn.call.is_none() || !self.listener.open() {
             return;
         }
-        self.offered.lock().insert(digest.to_owned());
+        self.neighbours.offer(digest, content);
         let request = OfferBlobRequest {
             container_instance_id: self.container_instance_id.clone(),
             digest: digest.to_owned(),
-            port: neighbours::PORT.into(),
+            port: peers::PORT.into(),
         };
         if let Err(status) = within(SILENCE_DEADLINE, async {
             ImageSourcesClient::new(self.server().await?)
@@ -225,7 +189,7 @@ impl ClusterRegistry {
         let credentials = self.control_plane.credentials();
         let credentials = credentials.as_deref();
         if let Some((neighbour, credentials)) = source.neighbour.as_ref().zip(credentials) {
-            return tls::connect(neighbour, credentials)
+            return peers::connect(neighbour, credentials)
                 .await
                 .map_err(|error| Status::unavailable(with_causes(&*error)));
         }

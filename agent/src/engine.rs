@@ -66,6 +66,8 @@ pub(crate) struct Engine<R> {
     dirty: BTreeSet<TaskId>,
     /// The host is being shut down, and no task runs any more.
     leaving: bool,
+    /// Whether the control plane has sent its tasks since this agent started.
+    is_synchronised: bool,
     busy: BTreeSet<Action>,
     /// Actions that failed and are tried again at a time.
     paused: BTreeMap<Action, (Instant, Backoff)>,
@@ -113,6 +115,7 @@ impl<R: Runtime> Engine<R> {
             tasks,
             left_alone: restore::left_alone(unreadable, &found),
             leaving: false,
+            is_synchronised: false,
             busy: BTreeSet::new(),
             paused: BTreeMap::new(),
             effects: JoinSet::new(),
@@ -204,6 +207,7 @@ impl<R: Runtime> Engine<R> {
     /// Takes in a complete desired set.
     fn accept(&mut self, desired: &[DesiredTask]) {
         let now = now();
+        self.is_synchronised = true;
         let mut gone: BTreeSet<TaskId> = self.tasks.keys().cloned().collect();
         for desired in desired {
             let id = TaskId::parse(&desired.task_id);

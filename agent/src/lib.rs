@@ -9,6 +9,8 @@
 //! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
 //! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
 //! `logs` reads and writes log files, and `forwarding` sends them to other log systems and to `firelens` routers.
+//! `volume_jobs` snapshots, moves and restores volumes, and `fencing` stops tasks whose volumes may have failed over.
+//! `peers` connects agents to each other.
 //! `gpu` discovers GPUs in CDI specifications and adds them to containers.
 //! `host` looks at this host and causes the faults of a drill, beside an agent that runs.
 
@@ -21,6 +23,7 @@ mod disk;
 mod ec2;
 mod end_notice;
 mod engine;
+mod fencing;
 mod firelens;
 mod forwarding;
 mod gpu;
@@ -37,6 +40,7 @@ mod name_servers;
 mod names;
 mod network;
 mod oci_runtime;
+mod peers;
 mod plan;
 mod reason;
 mod records;
@@ -51,6 +55,7 @@ mod subnet;
 mod task;
 mod task_endpoint;
 pub mod usage;
+mod volume_jobs;
 mod volumes;
 
 pub use agent::{

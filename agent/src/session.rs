@@ -72,6 +72,7 @@ pub(crate) struct Session {
     pub(crate) records: Records,
     pub forwarding: Arc<Forwarding>,
     pub(crate) volumes: Volumes,
+    pub(crate) volume_jobs: crate::volume_jobs::Channels,
     pub(crate) secrets: Secrets,
     pub(crate) desired: watch::Sender<Desired>,
     pub(crate) report: watch::Receiver<TaskReport>,
@@ -153,6 +154,7 @@ impl Session {
             Arc::clone(&self.forwarding),
             flushes,
         ));
+        let mut job_reports = self.volume_jobs.reports.subscribe();
         let mut heartbeat = interval(HEARTBEAT);
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -165,6 +167,10 @@ impl Session {
                     say(&send, Message::Report(report)).await?;
                 }
                 never = &mut shipping => match never {},
+                Ok(()) = job_reports.changed() => {
+                    let reports = job_reports.borrow_and_update().clone();
+                    say(&send, Message::VolumeJobs(reports)).await?;
+                }
                 _ = heartbeat.tick() => {
                     let changed = reports.as_mut().filter(|one| one.has_changed().unwrap_or(false));
                     let heartbeat = Heartbeat {
@@ -245,6 +251,9 @@ impl Session {
                 .desired
                 .send_replace(Some(set.images.unwrap_or_default()));
         }
+        self.volume_jobs
+            .desired
+            .send_replace(Some(set.volumes.unwrap_or_default()));
         self.secrets.take(&mut set.tasks);
         self.desired.send_replace(Some(Arc::new(set.tasks)));
         Ok(())

@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! DATA_DIR/volumes/shared/NAME/GENERATION    outlives its tasks
+//! DATA_DIR/volumes/snapshots/REPOSITORY      snapshots, usually of another host's volume
+//! DATA_DIR/volumes/jobs/JOB                  temporary files of a snapshot, move or restore
 //! DATA_DIR/volumes/tasks/TASK/NAME           goes with its task
 //! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
 //! ```
@@ -96,6 +98,14 @@ impl Volumes {
     pub(crate) fn shared(&self, name: &str, generation: u64) -> PathBuf {
         let shared = self.directory.join("shared").join(name);
         shared.join(generation.to_string())
+    }
+
+    pub(crate) fn repositories(&self) -> PathBuf {
+        self.directory.join("snapshots")
+    }
+
+    pub(crate) fn jobs(&self) -> PathBuf {
+        self.directory.join("jobs")
     }
 
     /// Removes the volumes that go with a task.
@@ -325,7 +335,7 @@ pub(crate) fn is_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(allowed)
 }
 
-async fn remove(directory: &Path) {
+pub(crate) async fn remove(directory: &Path) {
     match tokio::fs::remove_dir_all(directory).await {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             let path = directory.display();

@@ -43,12 +43,17 @@ const FILES: &[&str] = &[
     "v1/hosts.proto",
     "v1/settings.proto",
     "v1/maintenance.proto",
+    "v1/volumes.proto",
+    "v1/volume_jobs.proto",
 ];
 
 /// Lists that ECS sends even when they are empty, by their name or by that of their message too; every other
 /// empty list is left out.
 const ALWAYS_SENT: &[&str] = &[
+    "BackupGaps.host_paths",
+    "BackupGaps.images",
     "DeploymentAlarms.alarm_names",
+    "VolumeDescription.snapshots",
     "source_service_revisions",
     "failures",
     "tasks",
@@ -98,7 +103,12 @@ const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
-const SECRET: [&str; 25] = [
+const SECRET: [&str; 30] = [
+    "roadstead.agent.v1.VolumeJobSpec",
+    "roadstead.agent.v1.RepositoryAccess",
+    "roadstead.agent.v1.BucketAccess",
+    "roadstead.agent.v1.TransferRequest",
+    "roadstead.console.v1.SnapshotRepository",
     "roadstead.console.v1.PutChannelRequest",
     "roadstead.console.v1.PutChannelResponse",
     "roadstead.console.v1.PutLogDestinationRequest",

@@ -6,7 +6,7 @@
 use prost_build::{Method, Service, ServiceGenerator};
 
 /// Services between the roles, which implement tonic's server traits. The operation table serves all others.
-const INTERNAL: [&str; 10] = [
+const INTERNAL: [&str; 11] = [
     "AgentSession",
     "AuditCopies",
     "BlobCopies",
@@ -17,6 +17,7 @@ const INTERNAL: [&str; 10] = [
     "Maintenance",
     "MetricCopies",
     "Raft",
+    "VolumePeer",
 ];
 
 pub(crate) struct Services {

@@ -18,6 +18,11 @@ macro_rules! shows_only {
 
 shows_only! {
     crate::acm::ImportCertificateRequest { certificate_arn }
+    crate::agent::VolumeJobSpec { id }
+    crate::agent::RepositoryAccess { directory }
+    crate::agent::BucketAccess { url }
+    crate::agent::TransferRequest { job }
+    crate::console::SnapshotRepository { path }
     crate::secretsmanager::CreateSecretRequest { name }
     crate::secretsmanager::PutSecretValueRequest { secret_id, client_request_token }
     crate::secretsmanager::GetSecretValueResponse { arn, version_id }

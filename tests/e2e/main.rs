@@ -60,6 +60,7 @@ mod tasks_reach_each_other;
 mod three_servers_outlive_any_one;
 mod tutorial;
 mod volumes_outlive_deployments;
+mod volumes_survive_their_host;
 mod websockets_of_others;
 
 /// Fails the test if a step takes longer than a minute. `frames` expects this function beside it.

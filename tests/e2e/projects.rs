@@ -8,6 +8,19 @@ use serde_json::json;
 
 /// Runs a script on the first of `count` hosts. One more host, which has no role, stands for a client on the internet.
 async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
+    let (hosts, mut command) = prepare(&format!("projects/{script}"), count, images).await?;
+    let directory = tempfile::tempdir()?;
+    let status = command.current_dir(&directory).status()?;
+    ensure!(status.success(), "{script}.py: {status}");
+    hosts.finish().await
+}
+
+/// Starts the hosts, and returns the command that runs the script.
+pub(crate) async fn prepare(
+    script: &str,
+    count: u8,
+    images: &[&str],
+) -> anyhow::Result<(Hosts, Command)> {
     let archives = anyhow::Result::<Vec<_>>::from_iter(
         images.iter().map(|name| Ok((name, debian::archive(name)?))),
     )?;
@@ -17,16 +30,19 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
         hosts.start_agent(host).await?;
     }
     hosts.start_load_balancer(0).await?;
-    let described = Vec::from_iter((0..=count.into()).map(|host: usize| json!({"address": hosts[host].address(), "namespace": hosts[host].namespace(), "instance": hosts[host].container_instance_id().ok()})));
-    let directory = tempfile::tempdir()?;
-    let status = Command::new("nsenter")
+    let described = Vec::from_iter((0..=count.into()).map(|host: usize| json!({"address": hosts[host].address(), "namespace": hosts[host].namespace(), "instance": hosts[host].container_instance_id().ok(), "data": hosts[host].data_directory("agent")})));
+    let mut command = Command::new("nsenter");
+    command
         .arg(format!("--net=/run/netns/{}", hosts[0].namespace()))
         .args([
             binaries::python_with_boto3()?,
             "-uB",
-            &format!("{}/e2e/projects/{script}.py", env!("CARGO_MANIFEST_DIR")),
+            &format!("{}/e2e/{script}.py", env!("CARGO_MANIFEST_DIR")),
         ])
-        .current_dir(&directory)
+        .env(
+            "PYTHONPATH",
+            concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/projects"),
+        )
         .env(
             "PATH",
             format!(
@@ -46,10 +62,8 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
             ),
         )
         .env("HOSTS", json!(described).to_string())
-        .env("ARCHIVES", json!(archives).to_string())
-        .status()?;
-    ensure!(status.success(), "{script}.py: {status}");
-    hosts.finish().await
+        .env("ARCHIVES", json!(archives).to_string());
+    Ok((hosts, command))
 }
 
 #[tokio::test]

@@ -158,6 +158,14 @@ impl<R: Runtime> Engine<R> {
         let taken = Taken::by(self.tasks.values()).and(places);
         let names = Names::of(&self.tasks);
         let task = self.tasks.get_mut(id)?;
+        // The task's volumes may have failed over while this host was down.
+        if !self.is_synchronised
+            && !task.definition.volume_generations.is_empty()
+            && !task.containers[container].restarts
+        {
+            self.pause(action.clone());
+            return None;
+        }
         if let Some(reason) = self.volumes.conflict(task) {
             if task.containers[container].reason != reason {
                 warn!(task = %id, reason, "a task is waiting");

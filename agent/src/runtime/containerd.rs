@@ -12,6 +12,7 @@ mod device;
 mod efs;
 mod exec;
 mod files;
+mod freezer;
 mod image;
 mod launch;
 mod lease;
@@ -51,6 +52,7 @@ use crate::usage::Usage;
 use cgroup::Cgroups;
 pub use client::ContainerdError;
 use client::{Client, answer};
+pub(crate) use freezer::Freezer;
 use image::Registries;
 pub use image::{ImageError, Images, StoredImage};
 pub(crate) use image::{complete_name, is_registry};
@@ -70,6 +72,7 @@ pub struct Containerd {
     images: Arc<Images>,
     network: Arc<Network>,
     cgroups: Cgroups,
+    pub(crate) freezer: Arc<Freezer>,
     /// Absent if the kernel cannot enforce one.
     process_limit: Option<u32>,
     shims: Shims,
@@ -107,6 +110,7 @@ impl Containerd {
             own: (config.containerd == config::Containerd::Own).then(|| Own::of(config)),
             images: Arc::new(images),
             network,
+            freezer: Arc::new(cgroups.freezer()),
             cgroups,
             process_limit,
             shims: Shims::new(&socket(config), &config.name),
@@ -312,14 +316,27 @@ impl Runtime for Containerd {
         probe: &Probe,
         timeout: Duration,
     ) -> Result<ProbeResult, RuntimeError> {
-        match probe {
+        // A health check that overlaps a pause says nothing about the container.
+        let (started, paused) = (Instant::now(), || {
+            RuntimeError::Unavailable("the task is paused".into())
+        });
+        if self.freezer.was_paused_since(id.task(), started) {
+            return Err(paused());
+        }
+        let result = match probe {
             Probe::Running => Ok(ProbeResult::Passed),
             Probe::Command(command) => self.run_probe(id, command, timeout).await,
             Probe::Http { .. } | Probe::Tcp { .. } | Probe::Grpc { .. } => {
                 let namespace = namespace.map(|id| self.network.path(id));
                 Ok(probe::ask_port(probe, namespace, timeout).await)
             }
+        };
+        if !matches!(result, Ok(ProbeResult::Passed))
+            && self.freezer.was_paused_since(id.task(), started)
+        {
+            return Err(paused());
         }
+        result
     }
 
     async fn exec(
@@ -384,6 +401,7 @@ impl Runtime for Containerd {
             })?;
         }
         self.cgroups.remove(task);
+        self.freezer.forget(task);
         Ok(())
     }
 }

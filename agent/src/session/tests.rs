@@ -26,6 +26,7 @@ fn session(directory: &std::path::Path) -> Session {
         streams: mpsc::channel(1).0,
         usage: mpsc::channel(1).0,
         revision: 0,
+        volume_jobs: Default::default(),
         network: None,
         registry: None,
     }
@@ -40,6 +41,7 @@ fn set(control_plane_id: &str, revision: u64) -> DesiredTasks {
         removed_volumes: Vec::new(),
         namesake_volumes: Vec::new(),
         images: None,
+        volumes: None,
     }
 }
 

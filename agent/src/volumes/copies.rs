@@ -19,19 +19,30 @@ const MEASURING_TIMEOUT: Duration = Duration::from_secs(2);
 impl Volumes {
     /// Explains why a task must not start: it would get an empty volume, although this host has data under that name.
     pub(crate) fn conflict(&self, task: &Task) -> Option<String> {
-        task.definition.volume_generations.iter().find_map(|(name, generation)| {
-            if self.shared(name, *generation).exists() {
-                return None;
-            }
-            let namesakes = self.namesakes.borrow();
-            let is_another_volume = |copy: u64| namesakes.iter().any(|one| one.name == *name && one.generation == copy);
-            let mut copies = self.generations(name);
-            let (other, _) = copies.find(|(copy, path)| !is_another_volume(*copy) && has_files(path))?;
-            Some(format!(
-                "volume {name} would be empty, but this host has its data in copy {other}. Compare the copies with \
-                 `ctl volume copies`, then run `ctl volume use {name} {other}` or delete that copy"
-            ))
-        })
+        task.definition
+            .volume_generations
+            .iter()
+            .find_map(|(name, generation)| self.misplaced_data(name, *generation))
+    }
+
+    /// Explains where a volume's data is, if its directory does not exist but another copy does.
+    pub(crate) fn misplaced_data(&self, name: &str, generation: u64) -> Option<String> {
+        if self.shared(name, generation).exists() {
+            return None;
+        }
+        let namesakes = self.namesakes.borrow();
+        let is_another_volume = |copy: u64| {
+            namesakes
+                .iter()
+                .any(|volume| volume.name == name && volume.generation == copy)
+        };
+        let (other, _) = self
+            .generations(name)
+            .find(|(copy, path)| !is_another_volume(*copy) && has_files(path))?;
+        Some(format!(
+            "volume {name} would be empty, but this host has its data in copy {other}. Compare the copies with \
+             `ctl volume copies`, then run `ctl volume use {name} {other}` or delete that copy"
+        ))
     }
 
     /// Measures every copy. It reads directories, so it blocks.

@@ -192,6 +192,7 @@ async fn sets_from_the_past_and_from_strangers_are_refused() {
             removed_volumes: Vec::new(),
             namesake_volumes: Vec::new(),
             images: None,
+            volumes: None,
         };
         instance.control_plane.send(Instruction::Desired(set));
     };

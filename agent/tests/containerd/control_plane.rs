@@ -10,9 +10,10 @@ use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_server::{AgentSession, AgentSessionServer};
 use roadstead_client::proto::agent::{
     AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, DesiredTask, DesiredTasks,
-    KeepLogsRequest, KeepLogsResponse, ListNeededImagesRequest, ListNeededImagesResponse, LogPush,
-    ObservedTask, OpenLogs, PushLogsResponse, Register, ReportUsageRequest, ReportUsageResponse,
-    TaskReport, VolumeGeneration,
+    GetVolumeJobRequest, KeepLogsRequest, KeepLogsResponse, ListNeededImagesRequest,
+    ListNeededImagesResponse, LogPush, ObservedTask, OpenLogs, PushLogsResponse, Register,
+    RenewLeasesRequest, RenewLeasesResponse, ReportUsageRequest, ReportUsageResponse, TaskReport,
+    VolumeGeneration, VolumeJobSpec,
 };
 use roadstead_client::proto::stream::{ToAgent, ToClient};
 use tokio::net::UnixListener;
@@ -45,6 +46,7 @@ impl ControlPlane {
                 removed_volumes: Vec::new(),
                 namesake_volumes: Vec::new(),
                 images: None,
+                volumes: None,
             }),
             report: watch::Sender::new(TaskReport::default()),
             registered: Mutex::new(None),
@@ -228,6 +230,20 @@ impl AgentSession for Service {
         _request: Request<ContainerRequest>,
     ) -> Result<Response<ContainerResponse>, Status> {
         Err(Status::unimplemented("containers ask nothing here"))
+    }
+
+    async fn get_volume_job(
+        &self,
+        _request: Request<GetVolumeJobRequest>,
+    ) -> Result<Response<VolumeJobSpec>, Status> {
+        Err(Status::not_found("this control plane assigns no jobs"))
+    }
+
+    async fn renew_leases(
+        &self,
+        _request: Request<RenewLeasesRequest>,
+    ) -> Result<Response<RenewLeasesResponse>, Status> {
+        Ok(Response::new(RenewLeasesResponse::default()))
     }
 
     async fn list_needed_images(

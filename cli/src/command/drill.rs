@@ -3,6 +3,7 @@
 //! Every fault ends by itself, so a drill that is interrupted leaves nothing broken.
 
 mod plan;
+mod restore;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,9 +40,10 @@ Killing a task or disconnecting a host fails the requests that are in flight the
 
 Examples:
   ctl drill --dry-run
+  ctl drill restore --volume shop-data
   ctl drill task leader --service web --max-failed-requests 10")]
 pub(crate) struct Drill {
-    /// Faults to inject, in order [default: all four].
+    /// Faults to inject, in order [default: all except restore].
     #[arg(value_enum, value_name = "FAULT")]
     faults: Vec<Fault>,
     /// Service whose task is killed.
@@ -49,6 +51,9 @@ pub(crate) struct Drill {
     /// Defaults to the first service with at least two tasks.
     #[arg(long)]
     service: Option<String>,
+    /// Volume that `restore` tests [default: all volumes of the cluster].
+    #[arg(long, conflicts_with_all = ["service", "limit", "max_failed_requests"])]
+    volume: Option<String>,
     /// Maximum time for the cluster to recover from each fault.
     #[arg(long, default_value = "2m", value_name = "DURATION")]
     limit: String,
@@ -66,6 +71,12 @@ pub(crate) struct Drill {
 }
 
 pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Error> {
+    if drill.faults.contains(&Fault::Restore) || drill.volume.is_some() {
+        if drill.faults.iter().any(|fault| *fault != Fault::Restore) || drill.service.is_some() {
+            return Err(Error::Unfit("`restore` and --volume cannot be combined with other faults or --service; run them separately".to_owned()));
+        }
+        return Box::pin(restore::run(connection, drill.volume, drill.dry_run)).await;
+    }
     let limit = config::duration("limit", &drill.limit)?;
     let faults = if drill.faults.is_empty() {
         Fault::ALL.to_vec()
@@ -112,16 +123,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
             drill.max_failed_requests,
         ))
         .await?;
-        let request = RecordDrillRequest {
-            receipt: Some(receipt.clone()),
-        };
-        let kept = connection
-            .call(async |to| DrillsClient::new(to).record_drill(request.clone()).await)
-            .await;
-        receipts.push(
-            kept.inspect_err(|error| eprintln!("warning: cannot save the drill result: {error}"))
-                .unwrap_or(receipt),
-        );
+        receipts.push(record(connection, receipt).await);
         if receipts.iter().any(|receipt| !receipt.survived()) {
             break;
         }
@@ -137,6 +139,22 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
         ))),
         None => Ok(()),
     }
+}
+
+async fn record(connection: &Connection, receipt: DrillReceipt) -> DrillReceipt {
+    let request = RecordDrillRequest {
+        receipt: Some(receipt.clone()),
+    };
+    let saved = connection
+        .call(async |channel| {
+            DrillsClient::new(channel)
+                .record_drill(request.clone())
+                .await
+        })
+        .await;
+    saved
+        .inspect_err(|error| eprintln!("warning: cannot save the drill result: {error}"))
+        .unwrap_or(receipt)
 }
 
 /// Returns the roles and a task that may be killed, unless something is not well.

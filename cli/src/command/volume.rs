@@ -1,12 +1,19 @@
 //! `ctl volume`
 
 mod backup;
+mod bucket;
+mod configure;
 mod copies;
 mod free;
+pub(super) mod job;
+mod relocate;
 pub(super) mod restore;
+mod snapshot;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{ListVolumesRequest, RemoveVolumeRequest};
+use roadstead_client::proto::console::{
+    ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, VolumeRequest,
+};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -14,11 +21,31 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// List shared volumes, with their hosts and the tasks that use them.
+    /// List shared volumes, with their hosts, their tasks and the age of their newest off-host snapshot.
     List,
+    /// Take a snapshot of a volume while its tasks run.
+    ///
+    /// A manual snapshot is kept until you delete it.
+    Snapshot(Name),
+    /// List a volume's snapshots.
+    Snapshots(Name),
+    /// Show or change a volume's snapshot and failover settings.
+    Configure(configure::Configure),
+    /// Move a volume and its tasks to another host.
+    Move(relocate::Move),
+    /// Start a volume's tasks from a snapshot after its host is lost.
+    Failover(relocate::Failover),
+    /// Cancel a volume's running snapshot, move, restore or failover.
+    ///
+    /// The volume keeps its files and its host.
+    Cancel(Name),
+    /// Show or set the S3 bucket that stores new snapshots of all clusters.
+    Bucket(bucket::Bucket),
+    /// Print the locations and passwords with which restic reads a volume's snapshots.
+    Repositories(Name),
     /// List the copies of volumes that hosts have on disk, with their size and age.
     ///
-    /// A volume can have more than one copy after you restore the control plane from a backup.
+    /// A volume can have more than one copy after a failover, a snapshot restore, or a restore of the control plane.
     Copies,
     /// Make a volume use another of its copies.
     ///
@@ -32,9 +59,9 @@ pub(crate) enum Command {
     },
     /// Back up a volume to a tar archive.
     Backup(backup::Backup),
-    /// Replace a volume's files with the contents of a tar archive.
+    /// Replace a volume's files with a snapshot or a tar archive.
     Restore(restore::Restore),
-    /// Permanently delete a volume and all its files.
+    /// Permanently delete a volume with all its files and snapshots.
     ///
     /// The volume must not be in use by any task.
     #[command(after_help = "Examples:\n  ctl volume delete shop-data")]
@@ -46,22 +73,62 @@ pub(crate) enum Command {
         /// Delete only this unused copy, from `ctl volume copies`.
         #[arg(long, value_name = "ID")]
         copy: Option<String>,
+        /// Delete only this snapshot, from `ctl volume snapshots`.
+        #[arg(long, value_name = "ID", conflicts_with = "copy")]
+        snapshot: Option<String>,
     },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Name {
+    /// Name of the volume.
+    #[arg(value_name = "VOLUME")]
+    name: String,
+}
+
+impl Name {
+    fn request(&self, connection: &Connection) -> VolumeRequest {
+        VolumeRequest {
+            cluster: connection.cluster.clone(),
+            name: Some(self.name.clone()),
+        }
+    }
+}
+
+pub(super) async fn list(connection: &Connection) -> Result<ListVolumesResponse, Error> {
+    let request = ListVolumesRequest {
+        cluster: connection.cluster.clone(),
+    };
+    connection
+        .console(async |mut console| console.list_volumes(request.clone()).await)
+        .await
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::List => {
-            let request = ListVolumesRequest {
-                cluster: connection.cluster.clone(),
-            };
-            let response = connection
-                .console(async |mut console| console.list_volumes(request.clone()).await)
-                .await?;
+            let response = list(connection).await?;
             connection.show(&response, |response| {
                 output::volume::volumes(&response.volumes)
-            })
+            })?;
+            for volume in &response.volumes {
+                output::volume::warn(volume.name(), volume.protection.as_ref());
+            }
+            Ok(())
         }
+        Command::Snapshot(volume) => snapshot::take(connection, &volume).await,
+        Command::Snapshots(volume) => snapshot::list(connection, &volume).await,
+        Command::Repositories(volume) => snapshot::repositories(connection, &volume).await,
+        Command::Delete {
+            name,
+            snapshot: Some(id),
+            ..
+        } => snapshot::delete(connection, name, id).await,
+        Command::Configure(settings) => configure::run(connection, settings).await,
+        Command::Move(arguments) => relocate::move_volume(connection, arguments).await,
+        Command::Failover(arguments) => relocate::fail_over(connection, arguments).await,
+        Command::Cancel(volume) => job::cancel(connection, &volume).await,
+        Command::Bucket(arguments) => bucket::run(connection, arguments).await,
         Command::Backup(backup) => backup::run(connection, backup).await,
         Command::Restore(restore) => restore::run(connection, restore).await,
         Command::Copies => copies::list(connection).await,
@@ -69,8 +136,9 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Delete {
             name,
             copy: Some(copy),
+            ..
         } => copies::delete(connection, name, copy).await,
-        Command::Delete { name, copy: None } => {
+        Command::Delete { name, .. } => {
             let request = RemoveVolumeRequest {
                 cluster: connection.cluster.clone(),
                 name: Some(name.clone()),

@@ -82,6 +82,9 @@ pub(crate) fn problems(problems: &[Problem]) -> String {
 pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
     let rows = receipts.iter().map(|receipt| {
         let result = match &receipt.trouble {
+            None if receipt.fault() == "restore" => {
+                format!("restored and verified in {:.1} s", receipt.seconds())
+            }
             None => format!("survived, healthy after {:.1} s", receipt.seconds()),
             Some(trouble) => format!("NOT SURVIVED: {trouble}"),
         };

@@ -1,8 +1,12 @@
 //! Volumes, for people.
 
-use roadstead_client::proto::console::{Volume, VolumeCopy};
+use roadstead_client::proto::console::{
+    Volume, VolumeCopy, VolumeJob, VolumeProtection, VolumeSnapshot,
+};
 
 use super::grid::{grid, short, text, time};
+use super::registry::size;
+use super::terminal::plain;
 
 /// Returns one row for each volume.
 pub(crate) fn volumes(volumes: &[Volume]) -> String {
@@ -21,15 +25,123 @@ pub(crate) fn volumes(volumes: &[Volume]) -> String {
             } else {
                 tasks
             },
+            volume
+                .protection
+                .as_ref()
+                .map_or_else(|| "-".to_owned(), off_host_copy),
         ]
     });
-    grid(["VOLUME", "HOST", "INSTANCE", "CREATED", "TASKS"], rows)
+    grid(
+        [
+            "VOLUME",
+            "HOST",
+            "INSTANCE",
+            "CREATED",
+            "TASKS",
+            "OFF-HOST COPY",
+        ],
+        rows,
+    )
+}
+
+fn off_host_copy(protection: &VolumeProtection) -> String {
+    match (
+        &protection.newest_off_host_snapshot,
+        protection.snapshot_every_seconds,
+    ) {
+        (Some(snapshot), _) => plain(&format!("{} old, {}", age(snapshot), snapshot.location())),
+        (None, Some(_)) => "none yet".to_owned(),
+        (None, None) => "none".to_owned(),
+    }
+}
+
+fn age(snapshot: &VolumeSnapshot) -> String {
+    roadstead_core::volumes::age(std::time::Duration::from_secs(snapshot.age_seconds()))
+}
+
+/// Prints a volume's problem, or why it has no snapshots.
+pub(crate) fn warn(volume: &str, protection: Option<&VolumeProtection>) {
+    if let Some(protection) = protection.filter(|protection| protection.reason.is_some()) {
+        let level = if ["down", "degraded"].contains(&protection.health()) {
+            "warning"
+        } else {
+            "note"
+        };
+        eprintln!("{level}: volume {volume}: {}", plain(protection.reason()));
+    }
+}
+
+pub(crate) fn snapshots(snapshots: &[VolumeSnapshot]) -> String {
+    let rows = snapshots.iter().map(|snapshot| {
+        [
+            format!("{:.8}", snapshot.id()),
+            snapshot.volume().to_owned(),
+            time(snapshot.taken_at),
+            size(snapshot.size_bytes()),
+            size(snapshot.added_bytes()),
+            text(
+                snapshot
+                    .pause_ms
+                    .map(|pause| format!("{pause} ms"))
+                    .as_ref(),
+            ),
+            format!(
+                "{}{}",
+                if snapshot.manual() {
+                    "manual"
+                } else {
+                    "scheduled"
+                },
+                if snapshot.damaged() { ", DAMAGED" } else { "" }
+            ),
+            plain(snapshot.location()),
+        ]
+    });
+    grid(
+        [
+            "SNAPSHOT", "VOLUME", "TAKEN", "SIZE", "ADDED", "PAUSE", "TYPE", "LOCATION",
+        ],
+        rows,
+    )
+}
+
+/// Describes what a job will do.
+pub(crate) fn plan(job: &VolumeJob) -> String {
+    let (volumes, from, to) = (job.volumes.join(", "), job.from_host(), job.to_host());
+    let mut lines = vec![match job.kind() {
+        "move" => format!("Move volume {volumes} from host {from} to host {to}."),
+        "failover" => format!(
+            "Fail volume {volumes} over from host {from} to host {to}. Make sure that {from} is off."
+        ),
+        "drill" => format!("Restore volume {volumes} to a temporary directory on host {to}."),
+        _ => format!("Restore volume {volumes} on host {to}."),
+    }];
+    lines.extend(job.snapshots.iter().map(|snapshot| {
+        format!(
+            "Snapshot {:.8} of {} is {} old ({}).",
+            snapshot.id(),
+            snapshot.volume(),
+            age(snapshot),
+            time(snapshot.taken_at)
+        )
+    }));
+    if job.kind() == "failover" {
+        lines.push(format!(
+            "Later writes will be missing. They stay on {from}, in case it returns."
+        ));
+    }
+    lines.extend(
+        job.services
+            .iter()
+            .map(|service| format!("Service {service} restarts.")),
+    );
+    Vec::from_iter(lines.iter().map(|line| plain(line))).join("\n")
 }
 
 /// Returns one row for each copy.
 pub(crate) fn copies(copies: &[VolumeCopy]) -> String {
     let rows = copies.iter().map(|copy| {
-        let size = super::registry::size(copy.size_bytes().unsigned_abs());
+        let size = size(copy.size_bytes().unsigned_abs());
         [
             text(copy.name.as_ref()),
             text(copy.copy.as_ref()),

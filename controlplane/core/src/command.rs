@@ -41,7 +41,7 @@ use crate::state::target_group::TargetGroupSpec;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
 use crate::state::task_definition::NewTaskDefinition;
 use crate::state::trust::TrustChange;
-use crate::state::volume::VolumeFiles;
+use crate::state::volume::{VolumeChange, VolumeFiles};
 
 pub use crate::state::task::TaskStateChange;
 
@@ -337,6 +337,10 @@ pub enum Command {
     },
 
     // Volumes
+    ChangeVolumes {
+        change: VolumeChange,
+        at: Timestamp,
+    },
     /// Gives a volume other files, which are on their host already.
     RestoreVolume {
         id: VolumeId,

@@ -23,6 +23,7 @@ mod pass;
 pub mod prefetch;
 pub(crate) mod provisioning;
 mod rebalance;
+mod replicas;
 mod resting;
 mod sides;
 pub(crate) mod steps;
@@ -155,6 +156,9 @@ fn start_and_stop(
     pass: &Pass<'_>,
     outside: &mut impl Outside,
 ) -> (Vec<Command>, Option<String>) {
+    if pass.is_numbered {
+        return replicas::start_and_stop(scratch, pass, outside);
+    }
     let (mut commands, mut unplaced, mut problem) = (Vec::new(), 0, None);
     let mut waiting = None;
     for start in pass.may_start() {
@@ -190,6 +194,10 @@ fn place(
         return (Vec::new(), None);
     };
     let demand = Demand::of_service(state, service, deployment.id, definition);
+    // An older revision with numbered replicas cannot stand in for one without.
+    if state.locked_volume(&demand.volumes).is_some() || definition.content.has_replica_volumes() {
+        return (Vec::new(), None);
+    }
     let mut places = scratch.places(&demand);
     let mut tasks = Vec::new();
     for _ in 0..count {

@@ -59,6 +59,11 @@ pub enum Event {
     VolumeRemoved(VolumeId),
     VolumeRestored(VolumeId),
     VolumeFilesDiscarded(VolumeFiles),
+    VolumeConfigured(VolumeId),
+    /// With the kind of job.
+    VolumeJobStarted(String, VolumeId),
+    VolumeJobChanged(VolumeId),
+    SnapshotDeleted(VolumeId, String),
     SecretChanged(SecretName),
     ParameterChanged(ParameterName),
     EnvironmentFileChanged(String),

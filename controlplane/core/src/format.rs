@@ -113,6 +113,10 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                 "efsVolumeConfiguration",
             ),
             (definition.gpus() > 0, "GPUs"),
+            (
+                definition.has_volume_settings(),
+                "Roadstead's volume labels",
+            ),
             (definition.has_extensions(), "Roadstead's extensions"),
             (definition.log_router().is_some(), "FireLens"),
         ])
@@ -169,6 +173,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
             command,
             Command::ReportInstanceCondition { .. }
                 | Command::UseVolumeCopy { .. }
+                | Command::ChangeVolumes { .. }
                 | Command::SetSleeping { .. }
                 | Command::AvoidArchitecture { .. }
                 | Command::ChangeSetting(_)

@@ -8,6 +8,7 @@ mod instance;
 mod jobs;
 mod service;
 mod task;
+mod volume;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +23,7 @@ pub use service::running_tasks;
 pub(crate) use jobs::{BACKUPS, has_failed_job, run_report};
 pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containers, run_reports};
 pub use task::row as task;
+pub use volume::row as volume;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.
 pub const RECENT: Duration = Duration::from_mins(10);
@@ -54,6 +56,7 @@ pub enum Kind {
     Alarm,
     Schedule,
     Backup,
+    Volume,
     /// A part of it, such as the registry.
     ControlPlane,
 }
@@ -71,6 +74,7 @@ impl Kind {
             Self::Alarm => "alarm",
             Self::Schedule => "schedule",
             Self::Backup => "backup",
+            Self::Volume => "volume",
             Self::ControlPlane => "control plane",
         }
     }
@@ -191,6 +195,12 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     let mut failures = BTreeMap::new();
     let mut rows = control_plane::rows(state, observed, now);
     rows.extend(jobs::rows(state));
+    rows.extend(
+        state
+            .volumes
+            .iter()
+            .map(|(id, stored)| volume(state, id, stored, now)),
+    );
     for one in state.tasks.values() {
         let failed_at = task::failed_at(one);
         if one.service.is_none() {

@@ -36,6 +36,7 @@ pub mod state;
 pub mod targets;
 pub mod time;
 pub mod verdict;
+pub mod volumes;
 pub mod weights;
 pub mod wildcard;
 pub mod wording;

@@ -189,7 +189,7 @@ impl<'a> Demand<'a> {
             kind: Kind::Deployment(&service.id, deployment),
             needed: definition.reservation(),
             required: service.requirements(deployment, definition),
-            volumes: definition.shared_volumes(cluster),
+            volumes: definition.shared_volumes(cluster, None),
             strategy: &service.spec.placement_strategy,
             capacity: capacity::groups(
                 state,
@@ -207,7 +207,10 @@ impl<'a> Demand<'a> {
     pub(crate) fn of_task(state: &'a ClusterState, task: &'a Task) -> Option<Self> {
         let definition = state.task_definitions.get(&task.task_definition)?;
         if let Some((service, of)) = state.service_of(task).zip(task.service.as_ref()) {
-            return Some(Self::of_service(state, service, of.deployment, definition));
+            return Some(Self {
+                volumes: state.volumes_of(task),
+                ..Self::of_service(state, service, of.deployment, definition)
+            });
         }
         let placement = task.settings.placement.as_deref();
         Some(Self {
@@ -218,7 +221,7 @@ impl<'a> Demand<'a> {
                 ..task.reserved.clone()
             },
             required: definition.requirements(),
-            volumes: definition.shared_volumes(&task.cluster),
+            volumes: state.volumes_of(task),
             strategy: placement.map_or(&[], |rules| rules.strategy.as_slice()),
             capacity: placement
                 .into_iter()

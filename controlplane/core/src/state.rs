@@ -115,6 +115,8 @@ pub struct ClusterState {
     #[serde(default)]
     pub removed_volumes: OrdMap<VolumeFiles, Timestamp>,
     #[serde(default)]
+    pub storage: Arc<volume::Storage>,
+    #[serde(default)]
     pub secrets: OrdMap<SecretName, Arc<Secret>>,
     #[serde(default)]
     pub parameters: OrdMap<ParameterName, Arc<Parameter>>,

@@ -23,6 +23,7 @@ pub(crate) mod target_group;
 pub(crate) mod task;
 pub(crate) mod task_definition;
 pub(crate) mod transform;
+pub(crate) mod volume;
 pub(crate) mod web_acl;
 
 pub(crate) use roadstead_core::rejection::named;

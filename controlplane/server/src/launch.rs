@@ -194,7 +194,7 @@ impl Wanted {
                 .sized(self.settings.size, &self.overrides)
                 .reservation(),
             required: definition.requirements(),
-            volumes: definition.shared_volumes(&self.cluster),
+            volumes: definition.shared_volumes(&self.cluster, None),
             strategy: &self.strategy,
             subnets: &self.settings.subnets,
             constraints: definition.constraints_with(&self.constraints),

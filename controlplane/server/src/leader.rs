@@ -18,6 +18,10 @@ use crate::raft::log::{Leadership, Log};
 pub(crate) struct Reign {
     pub(crate) presence: Presence,
     pub(crate) network: network::Sessions,
+    /// The latest report of each running volume job.
+    pub(crate) volume_jobs: parking_lot::Mutex<
+        std::collections::BTreeMap<u64, roadstead_proto::agent::VolumeJobReport>,
+    >,
     /// Cancelled when another server leads: sessions end and find it.
     pub(crate) ended: CancellationToken,
 }

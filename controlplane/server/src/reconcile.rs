@@ -123,6 +123,22 @@ fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
     );
+    start(
+        "volume-schedule",
+        Wakes::Seldom,
+        Box::new(|state, _| {
+            roadstead_core::volumes::start_due_jobs(
+                state,
+                crate::clock::now(),
+                &mut crate::id::volume_generation,
+            )
+        }),
+    );
+    start(
+        "volume-jobs",
+        Wakes::WithChanges,
+        Box::new(|state, _| roadstead_core::volumes::advance_jobs(state, crate::clock::now())),
+    );
     let mut links = Judge::default();
     start(
         "network",

@@ -124,6 +124,24 @@ impl Sealing {
         Ok(hmac::sign(&key, purpose).as_ref().to_vec())
     }
 
+    /// Derives a password from the named key, or else from the current one.
+    pub(crate) async fn password(
+        &self,
+        fingerprint: Option<&str>,
+        purpose: &str,
+    ) -> Result<String, SealingError> {
+        let key = match fingerprint {
+            Some(fingerprint) => self.named(fingerprint).await?,
+            None => self.key_to_seal().await?,
+        };
+        Ok(self
+            .derive(key.fingerprint(), purpose.as_bytes())
+            .await?
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect())
+    }
+
     /// Returns a key itself, for a backup.
     pub(crate) async fn export(&self, fingerprint: &str) -> Result<Vec<u8>, SealingError> {
         Ok(self.named(fingerprint).await?.bytes().to_vec())

@@ -5,6 +5,7 @@ mod agent;
 mod agent_convert;
 pub(crate) mod agent_file_systems;
 mod agent_secrets;
+pub(crate) mod agent_volumes;
 mod load_balancer;
 mod load_balancer_certificates;
 mod load_balancer_convert;

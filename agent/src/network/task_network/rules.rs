@@ -40,11 +40,33 @@ pub(super) fn table(
         bridge_subnet,
     );
     super::virtual_addresses::add(&mut table, &view.virtual_addresses);
+    fence(&mut table, &view.fenced);
     security_groups::add(&mut table, view, topology.own, bridge_subnet);
     if let Some(access) = &view.host_ports {
         host_ports::add(&mut table, access, [&tasks, bridge], dynamic_ports);
     }
     table
+}
+
+/// Resets existing connections too, so that their clients reconnect to the new task.
+fn fence(table: &mut Table, endpoints: &[roadstead_client::proto::agent::FencedEndpoint]) {
+    let rules = String::from_iter(endpoints.iter().map(|endpoint| {
+        let address = Ipv4Addr::from_bits(endpoint.address);
+        let port = endpoint.port.map_or_else(String::new, |port| format!("th dport {port}"));
+        format!("ip daddr {address} meta l4proto tcp {port} reject with tcp reset\nip daddr {address} meta l4proto udp {port} drop\n")
+    }));
+    if !rules.is_empty() {
+        table.chain(
+            "fenced",
+            "type filter hook forward priority filter - 3;",
+            &rules,
+        );
+        table.chain(
+            "fenced_for_host",
+            "type filter hook output priority filter - 3;",
+            &rules,
+        );
+    }
 }
 
 fn filter(table: &mut Table, topology: &Topology, tasks: &str, bridge: &str) {

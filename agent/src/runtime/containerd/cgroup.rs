@@ -48,6 +48,10 @@ impl Cgroups {
         }
     }
 
+    pub(super) fn freezer(&self) -> super::Freezer {
+        super::Freezer::new(&self.root, &self.parent, self.unified)
+    }
+
     /// Tells whether this machine has version 2.
     #[must_use]
     pub(super) fn is_unified(&self) -> bool {

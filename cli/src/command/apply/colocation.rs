@@ -226,7 +226,7 @@ pub(super) async fn pin(
         definition.placement_constraints.extend(
             chosen
                 .get(definition.family())
-                .map(|host| constraint(&format!("attribute:roadstead.instance-id == '{host}'"))),
+                .map(|host| constraint(&roadstead_core::document::project::host_pin(host))),
         );
     }
     // The explicit host replaces the automatic pin, which would keep a service from following its group.

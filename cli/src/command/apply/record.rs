@@ -12,6 +12,9 @@ use super::view;
 use crate::connection::Connection;
 use crate::error::Error;
 
+/// The server has not validated the desired count yet.
+const MAX_RECORDED_REPLICAS: i32 = 5000;
+
 const RECORDED_KINDS: [&str; 9] = [
     "schedule",
     "scaling alarm",
@@ -160,19 +163,34 @@ impl Record {
                 self.add(change.kind, alarm.unwrap_or(&change.name));
             }
         }
-        for volume in project
-            .task_definitions
-            .iter()
-            .flat_map(|definition| &definition.volumes)
-        {
-            if project.external_volumes.contains(volume.name()) {
-                self.release("volume", volume.name());
-            } else if volume
-                .docker_volume_configuration
-                .as_ref()
-                .is_some_and(|docker| docker.autoprovision == Some(true))
-            {
-                self.add("volume", volume.name());
+        for definition in &project.task_definitions {
+            let replicas = project
+                .services
+                .iter()
+                .filter(|service| service.task_definition == definition.family)
+                .map(|service| service.desired_count.unwrap_or(1))
+                .max();
+            for volume in &definition.volumes {
+                match volume
+                    .docker_volume_configuration
+                    .as_ref()
+                    .filter(|docker| docker.autoprovision())
+                {
+                    _ if project.external_volumes.contains(volume.name()) => {
+                        self.release("volume", volume.name());
+                    }
+                    Some(docker)
+                        if roadstead_core::state::volume::policy::is_per_replica(
+                            &docker.labels,
+                        ) =>
+                    {
+                        (0..replicas.unwrap_or(0).min(MAX_RECORDED_REPLICAS)).for_each(|replica| {
+                            self.add("volume", &format!("{}-{replica}", volume.name()));
+                        });
+                    }
+                    Some(_) => self.add("volume", volume.name()),
+                    None => {}
+                }
             }
         }
     }

@@ -24,6 +24,8 @@ pub(super) enum Fault {
     Leader,
     /// Drop all packets on an agent's host for 10 seconds.
     Network,
+    /// Restore each volume's newest snapshot to a temporary directory, and verify every chunk. No task is disturbed.
+    Restore,
 }
 
 impl Fault {
@@ -35,6 +37,7 @@ impl Fault {
             Self::Agent => "agent",
             Self::Leader => "leader",
             Self::Network => "network",
+            Self::Restore => "restore",
         }
     }
 }
@@ -102,6 +105,7 @@ pub(super) fn step(
                 ..step(agent, format!("kill {target}"), kill, Duration::ZERO)
             })
         }
+        Fault::Restore => Err("it runs on its own, as `ctl drill restore`".to_owned()),
         Fault::Agent => Ok(crash(
             of("agent")
                 .max_by_key(|role| has_victim(role))

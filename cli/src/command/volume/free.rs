@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use roadstead_client::proto::console::ListVolumesRequest;
 use roadstead_client::proto::ecs::{DescribeServicesRequest, DescribeTasksRequest, Task};
 
 use crate::connection::Connection;
@@ -42,14 +41,8 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
     }
 }
 
-async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<Task>, Error> {
-    let request = ListVolumesRequest {
-        cluster: connection.cluster.clone(),
-    };
-    let listed = connection
-        .console(async |mut console| console.list_volumes(request.clone()).await)
-        .await?;
-    let mut volumes = listed.volumes.into_iter();
+pub(super) async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<Task>, Error> {
+    let mut volumes = super::list(connection).await?.volumes.into_iter();
     let found = volumes.find(|one| one.name.as_deref() == Some(volume));
     let tasks = found.map(|one| one.task_arns).unwrap_or_default();
     if tasks.is_empty() {

@@ -5,11 +5,12 @@ use std::io::{self, BufRead, BufReader, Read, Write as _};
 use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
+use roadstead_client::proto::console::StartVolumeJobRequest;
 use roadstead_client::proto::stream::WriteVolume;
 use roadstead_client::proto::stream::purpose::Purpose;
 use serde::Serialize;
 
-use super::free;
+use super::{free, job};
 use crate::command::short_id;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -18,11 +19,17 @@ use crate::stream::{self, CHUNK, archive};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-No task may use the volume during a restore. The existing files are replaced only after the whole
-archive has arrived, so the host needs space for both. Paths in the archive must be relative to the
-volume's root, as `tar -C DIRECTORY -c .` writes them.
+A snapshot is restored while the tasks run. They then restart with its files, and the replaced files are kept: see
+`ctl volume copies`.
+
+To restore an archive, first stop all tasks that use the volume. The existing files are replaced only after the whole
+archive has arrived. Paths must be relative to the volume's root, as `tar -C DIRECTORY -c .` writes them.
+
+In both cases, the host needs space for the old and the new files.
 
 Examples:
+  ctl volume restore shop-data --snapshot 3f9a1c2e
+  ctl volume restore shop-data --snapshot latest --as shop-data-test
   ctl service update shop-db --desired-count 0
   ctl volume restore shop-data shop-data.tar.gz
   ctl service update shop-db --desired-count 1")]
@@ -31,11 +38,20 @@ pub(crate) struct Restore {
     #[arg(value_name = "VOLUME")]
     name: String,
     /// Tar archive to read, optionally gzip-compressed (`-` for standard input).
-    file: String,
+    #[arg(required_unless_present = "snapshot", conflicts_with_all = ["snapshot", "new_name", "yes"])]
+    file: Option<String>,
+    /// Snapshot to restore: an ID from `ctl volume snapshots`, or `latest`.
+    #[arg(long, value_name = "ID")]
+    snapshot: Option<String>,
+    /// Restore the snapshot as a new volume with this name.
+    #[arg(long = "as", value_name = "NAME")]
+    new_name: Option<String>,
+    /// Do not ask for confirmation before restoring a snapshot in place.
+    #[arg(long)]
+    yes: bool,
     /// Container instance to store the volume on (ID, ID prefix or ARN).
     ///
-    /// Use this flag to move a volume to another host. It is required for a new volume if the cluster has several
-    /// instances.
+    /// It is required to create a volume from an archive if the cluster has several instances.
     #[arg(long)]
     instance: Option<String>,
 }
@@ -53,7 +69,19 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
         name,
         file,
         instance,
+        snapshot,
+        new_name,
+        yes,
     } = restore;
+    let Some(file) = file else {
+        let request = StartVolumeJobRequest {
+            snapshot,
+            new_name,
+            host: instance,
+            ..job::request(connection, &name, "restore")
+        };
+        return super::snapshot::restore(connection, request, yes).await;
+    };
     send(
         connection,
         name,

@@ -25,7 +25,7 @@ pub(super) struct Member<'a> {
     /// Of the primary deployment.
     pub(super) newest: bool,
     /// On an instance that is draining or gone.
-    drains: bool,
+    pub(super) drains: bool,
     /// Of the primary deployment, on an instance that is not draining.
     pub(super) at_home: bool,
     /// Its service must leave it alone. A host that is drained goes all the same, and so does a service that is deleted.
@@ -67,7 +67,9 @@ pub(super) struct Pass<'a> {
     pub(super) incumbent: Option<&'a Deployment>,
     /// Tasks that were asked to stop and have not yet; not those on a host that is out of reach, which
     /// may never tell.
-    leaving: usize,
+    pub(super) leaving: usize,
+    /// Whether each replica has a number and its own volumes.
+    pub(super) is_numbered: bool,
     /// Tasks that shall run and are no members: those of the service's other side.
     others: usize,
     /// Whether a new task waits until the old one is gone: both would write to one volume or host path.
@@ -94,6 +96,7 @@ impl<'a> Pass<'a> {
         let draining = |task: &Task| {
             let instance = state.container_instances.get(&task.container_instance);
             instance.is_none_or(|instance| instance.status != InstanceStatus::Active)
+                && !crate::volumes::will_move(state, task, now)
         };
         let spec = &service.spec;
         let (floor, ceiling) = floor_and_ceiling(spec.desired_count, spec.deployment_configuration);
@@ -136,17 +139,20 @@ impl<'a> Pass<'a> {
         }
         super::rebalance::mark_moves(&mut members);
         let desired = service.spec.desired_count as usize;
-        // A daemon is replaced in its own place, so one instance at a time may always be without it.
-        let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some())));
+        let definition = state.task_definitions.get(&spec.task_definition);
+        let is_numbered =
+            definition.is_some_and(|definition| definition.content.has_replica_volumes());
+        // Daemons and numbered replicas are replaced in place, so one at a time may always be missing.
+        let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some() || is_numbered)));
         let healthy = members.iter().filter(|one| one.healthy());
         let ready_at = healthy.filter_map(|one| service.ready_at(one.task)).min();
         let trial_ends = ready_at.filter(|at| now < *at);
-        let definition = state.task_definitions.get(&spec.task_definition);
         let writes = definition.is_some_and(|one| {
             one.content.writes_to_shared_volume() || one.content.writable_host_path().is_some()
         });
         Self {
             awaits_images: awaits_images.is_some(),
+            is_numbered,
             alone: writes && ceiling <= desired,
             on_trial: trial_ends.is_some(),
             incumbent: incumbent(state, service).filter(|_| !progress.keeps_old_tasks()),
@@ -166,8 +172,12 @@ impl<'a> Pass<'a> {
 
     /// Returns how long a pass that had nothing to do may rest.
     pub(super) fn rest(&self) -> Rest {
-        if !self.may_start().is_empty() || self.is_stranded() {
-            // It waits for room, which others may make.
+        let waits_for_room = if self.is_numbered {
+            super::replicas::missing(self).next().is_some()
+        } else {
+            !self.may_start().is_empty() || self.is_stranded()
+        };
+        if waits_for_room {
             return Rest::No;
         }
         self.until.map_or(Rest::UntilChange, Rest::Until)
@@ -228,7 +238,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Returns whether the newest deployment was given up: it starts nothing more.
-    fn failed(&self) -> bool {
+    pub(super) fn failed(&self) -> bool {
         self.service.primary().rollout_state == RolloutState::Failed
     }
 

@@ -41,6 +41,21 @@ pub(crate) fn reconcile(
                 continue;
             };
             let demand = Demand::of_service(state, service, deployment.id, definition);
+            // A replica whose volume exists cannot use a new host.
+            let is_new = |replica: &u32| {
+                !definition
+                    .shared_volumes(&service.id.cluster, Some(*replica))
+                    .iter()
+                    .any(|id| state.volumes.contains_key(id))
+            };
+            let count = if definition.content.has_replica_volumes() {
+                (0..service.spec.desired_count)
+                    .filter(is_new)
+                    .take(count)
+                    .count()
+            } else {
+                count
+            };
             if !can_wait(state, &demand) {
                 continue;
             }

@@ -150,6 +150,12 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     .collect()
 }
 
+/// Returns the placement expression that keeps a task on one container instance.
+#[must_use]
+pub fn host_pin(instance: &str) -> String {
+    format!("attribute:roadstead.instance-id == '{instance}'")
+}
+
 /// Returns a project whose bind mounts or volumes are on this host.
 pub(crate) fn with_data_on(state: &ClusterState, host: &ContainerInstanceId) -> Option<String> {
     let mut mentioning = state

@@ -150,6 +150,9 @@ pub(super) fn stored_data(state: &ClusterState, host: &ContainerInstanceId) -> O
     {
         return Some(format!("it has volume {}", id.name));
     }
+    if let Some(volume) = state.volumes_protected_by(host).next() {
+        return Some(format!("it has the snapshots of volume {}", volume.name));
+    }
     if let Some(project) = crate::document::project::with_data_on(state, host) {
         return Some(format!("it has files of project {project}"));
     }

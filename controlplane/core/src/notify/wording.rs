@@ -48,6 +48,7 @@ fn alert(row: &Row) -> Alert {
         Kind::Service => (format!("Service {name}{place} is {health}"), format!("Run `ctl why {name}{flag}` and `ctl logs {name}{flag} --since 15m`.")),
         Kind::Schedule => (format!("Scheduled job {name}{place} failed"), format!("Fix the cause, then repeat the job with `ctl schedule run {name}{flag}`.")),
         Kind::Backup => ("The scheduled backup failed".to_owned(), "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned()),
+        Kind::Volume => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
         Kind::Alarm => (format!("Alarm {name} is firing"), "Run `ctl alarm list`.".to_owned()),
         Kind::Certificate => (format!("The certificate for {name} needs attention ({})", row.detail), "Run `ctl certificate list`.".to_owned()),
         Kind::Instance if row.health == Health::Down => (format!("Host {name} is down"), format!("Check its power, network and agent. If it is lost, run `ctl instance deregister --force {:.8}{flag}`.", row.id)),

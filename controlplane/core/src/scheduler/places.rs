@@ -219,6 +219,18 @@ impl<'p, 'a> Places<'p, 'a> {
         self.scratch.state.services.get(service)?.pinned_to.as_ref()
     }
 
+    /// `ctl up` pins services that share files to one host. That pin ends when their volumes leave the host.
+    fn pins_to_former_host(&self, expression: &str) -> bool {
+        let volumes = self
+            .demand
+            .volumes
+            .iter()
+            .filter_map(|id| self.scratch.state.volumes.get(id));
+        volumes
+            .flat_map(|volume| &volume.protection.former_hosts)
+            .any(|host| expression == crate::document::project::host_pin(host.as_str()))
+    }
+
     fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Unfit> {
         let placed = self.scratch.placed(instance);
         match constraint {
@@ -229,6 +241,7 @@ impl<'p, 'a> Places<'p, 'a> {
             Constraint::SameInstance => {
                 (*self.pinned_to()? != instance.id).then_some(Unfit::PinnedElsewhere)
             }
+            Constraint::MemberOf(query) if self.pins_to_former_host(query.as_str()) => None,
             Constraint::MemberOf(query) => {
                 let groups = || {
                     let mut groups = groups_on(self.scratch.state, instance);

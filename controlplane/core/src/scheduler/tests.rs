@@ -325,6 +325,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
         let mut state = state(hosts.to_vec());
         if let Some(home) = home {
             let volume = Volume {
+                protection: Arc::default(),
                 container_instance: ContainerInstanceId::new(home),
                 generation: 1,
                 created_at: Timestamp(0),

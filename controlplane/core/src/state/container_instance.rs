@@ -206,6 +206,21 @@ impl ContainerInstance {
 }
 
 impl ClusterState {
+    #[must_use]
+    pub fn is_connected(&self, host: &ContainerInstanceId) -> bool {
+        self.container_instances
+            .get(host)
+            .is_some_and(|host| host.agent_connected)
+    }
+
+    /// Returns a host's name, or its ID if the host is forgotten.
+    #[must_use]
+    pub fn host_name<'a>(&'a self, host: &'a ContainerInstanceId) -> &'a str {
+        self.container_instances
+            .get(host)
+            .map_or(host.as_str(), |host| &host.host_name)
+    }
+
     /// Returns the instances whose agents have something new to hear. What the two states share is not looked at.
     pub fn instances_to_tell_since<'a>(
         &'a self,
@@ -370,10 +385,20 @@ impl ClusterState {
         let volumes: Vec<&str> = volumes.map(|(volume, _)| volume.name.as_str()).collect();
         if !volumes.is_empty() && !force {
             return Err(Rejection::invalid(format!(
-                "The instance has volumes that outlive their tasks: {}. Copy and remove them, or deregister with force.",
+                "The instance has volumes that outlive their tasks: {}. Move them with `ctl volume move`, or deregister with force.",
                 volumes.join(", ")
             )));
         }
+        if let Some(volume) = self
+            .volumes_protected_by(id)
+            .find(|volume| !force && !self.is_connected(&self.volumes[*volume].container_instance))
+        {
+            return Err(Rejection::invalid(format!(
+                "The instance has the newest snapshot of volume {}, whose own host is disconnected. Run `ctl volume failover {0}` first, or deregister with force.",
+                volume.name
+            )));
+        }
+        self.forget_storage_on(id);
         let mut events = vec![Event::ContainerInstanceDeregistered(id.clone())];
         // Out of service first, so that the end of a critical daemon is not taken for its failure.
         self.set_container_instance_status(id, InstanceStatus::Draining)?;

@@ -200,6 +200,7 @@ impl ClusterState {
                 at,
             } => self.use_volume_copy(id, container_instance, generation, at),
             Command::DiscardVolume { volume, at } => Ok(self.discard_files(volume, at)),
+            Command::ChangeVolumes { change, at } => self.change_volumes(change, at),
             Command::RemoveVolume { id, at } => self.remove_volume(&id, at),
 
             Command::CreateLoadBalancer { name, at } => self.create_load_balancer(name, at),

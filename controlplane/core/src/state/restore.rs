@@ -64,6 +64,8 @@ impl ClusterState {
                 Arc::make_mut(instance).desired_version = self.version;
             }
         }
+        // These jobs may have succeeded after the backup. Failing them would delete files that are now the only copy.
+        Arc::make_mut(&mut self.storage).jobs.clear();
         let mut events = vec![Event::RestoreBegun];
         for id in lost_servers {
             events.extend(self.dismiss_server(*id));

@@ -1,6 +1,12 @@
 //! Volumes that outlive their tasks. Each is on one host: a task that has it goes there, so that a database never
 //! begins empty somewhere else.
 
+mod change;
+mod job;
+mod outcome;
+pub mod policy;
+mod repository;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,10 +15,15 @@ use super::ClusterState;
 use crate::document::{self, file_system::FileSystem};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::task::{DesiredStatus, LastStatus, StopCode, Task};
+use crate::state::task::{DesiredStatus, LastStatus, NewTask, StopCode, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Rejection, Timestamp};
+pub use change::{Storage, VolumeChange};
+pub use job::{Job, JobKind, Part, Phase};
+pub use outcome::{Cause, Fence, Listing, Outcome};
+use policy::Protection;
+pub use repository::{Repository, RepositoryId, Snapshot, Store};
 
 /// How long a host that is away may still learn that a volume was removed.
 const REMOVED_FOR_MS: i64 = 30 * 24 * 3600 * 1000;
@@ -23,6 +34,8 @@ pub struct Volume {
     /// Tells it from an earlier one of the same name.
     pub generation: u64,
     pub created_at: Timestamp,
+    #[serde(default, skip_serializing_if = "Protection::is_default")]
+    pub protection: Arc<Protection>,
 }
 
 /// Files on a host that are a volume, were one or are to become one.
@@ -34,19 +47,85 @@ pub struct VolumeFiles {
 }
 
 impl TaskDefinition {
-    /// Returns the volumes that outlive the tasks of this definition in a cluster.
+    /// Returns the volumes that outlive a task of this definition. Per-replica volumes are left out unless `replica` is given.
     #[must_use]
-    pub fn shared_volumes(&self, cluster: &ClusterName) -> Vec<VolumeId> {
-        let names = self.content.shared_volumes();
-        let id = |name: &str| VolumeId {
-            cluster: cluster.clone(),
-            name: name.to_owned(),
-        };
-        names.map(id).collect()
+    pub fn shared_volumes(&self, cluster: &ClusterName, replica: Option<u32>) -> Vec<VolumeId> {
+        let names = self
+            .content
+            .shared_volumes()
+            .filter_map(|name| self.content.volume_name(name, replica));
+        names
+            .map(|name| VolumeId {
+                cluster: cluster.clone(),
+                name,
+            })
+            .collect()
     }
 }
 
 impl ClusterState {
+    #[must_use]
+    pub fn volumes_of(&self, task: &Task) -> Vec<VolumeId> {
+        self.task_definitions
+            .get(&task.task_definition)
+            .map_or_else(Vec::new, |definition| {
+                definition.shared_volumes(&task.cluster, task.settings.replica)
+            })
+    }
+
+    #[must_use]
+    pub fn files_of(&self, id: &VolumeId) -> Option<VolumeFiles> {
+        Some(self.volumes.get(id)?.clone().removed(id))
+    }
+
+    /// Points a volume at other files, and creates it if necessary. It keeps its settings and snapshots.
+    pub(crate) fn replace_files(
+        &mut self,
+        id: &VolumeId,
+        host: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    ) {
+        let is_capable = self
+            .container_instances
+            .get(&host)
+            .is_some_and(|host| host.attribute(crate::volumes::CAPABILITY).is_some());
+        let old = self.volumes.remove(id);
+        let mut protection = old.as_ref().map_or_else(
+            || Protection {
+                is_on_by_default: is_capable,
+                ..Protection::default()
+            },
+            |old| Protection::clone(&old.protection),
+        );
+        // Otherwise an older server may be applying this command, and must reach the same state.
+        if is_capable {
+            protection.former_hosts.extend(
+                old.map(|old| old.container_instance)
+                    .filter(|former| *former != host),
+            );
+            protection
+                .kept_copies
+                .retain(|copy| copy.generation != generation);
+            protection = Protection {
+                changed_at: Some(at),
+                found_empty_at: None,
+                snapshot_failure: None,
+                move_failure: None,
+                ..protection
+            };
+        }
+        self.volumes.insert(
+            id.clone(),
+            Volume {
+                container_instance: host,
+                generation,
+                created_at: at,
+                protection: protection.into(),
+            },
+        );
+    }
+
     /// Returns the first of those volumes that is on another host.
     #[must_use]
     pub fn volume_elsewhere<'a>(
@@ -65,34 +144,51 @@ impl ClusterState {
     pub fn tasks_with_volume(&self, id: &VolumeId) -> impl Iterator<Item = &TaskId> {
         let volume = self.volumes.get(id);
         let tasks = volume.map(|volume| self.live_tasks_on(&volume.container_instance));
-        let has = move |task: &&Arc<super::Task>| {
-            let definition = self.task_definitions.get(&task.task_definition);
-            task.cluster == id.cluster
-                && definition
-                    .is_some_and(|one| one.content.shared_volumes().any(|name| name == id.name))
-        };
+        let has = move |task: &&Arc<super::Task>| self.volumes_of(task).contains(id);
         tasks.into_iter().flatten().filter(has).map(|task| &task.id)
     }
 
-    /// Notes that the volumes of a task that starts are where it is.
+    /// Creates the volumes of a starting task on its host, and applies their labels.
     pub(super) fn place_volumes(
         &mut self,
-        volumes: Vec<VolumeId>,
-        instance: &ContainerInstanceId,
+        task: &NewTask,
+        definition: &TaskDefinition,
         at: Timestamp,
     ) {
-        for id in volumes {
+        for declared in definition.content.shared_volumes() {
+            let Some(name) = definition
+                .content
+                .volume_name(declared, task.settings.replica)
+            else {
+                continue;
+            };
+            let (id, docker) = (
+                VolumeId {
+                    cluster: task.cluster.clone(),
+                    name,
+                },
+                definition.content.docker_volume(declared),
+            );
             // A second cluster must not get an empty copy of a local file system. Its task fails instead.
             let is_taken = document::is_there::<FileSystem>(self, &id.name)
                 && self.volumes.keys().any(|other| other.name == id.name);
             if !is_taken && !self.volumes.contains_key(&id) {
-                let volume = Volume {
-                    container_instance: instance.clone(),
-                    generation: self.version,
-                    created_at: at,
-                };
-                self.volumes.insert(id, volume);
+                self.replace_files(&id, task.container_instance.clone(), self.version, at);
             }
+            let Some(docker) = docker else { continue };
+            let (family, settings) = (&definition.id.family, policy::from_labels(&docker.labels));
+            self.change_protection(&id, |protection| {
+                protection.is_on_by_default &= !docker.driver_opts.contains_key("device");
+                // A task of another family, such as a migration, need not repeat the labels.
+                if !settings.is_empty()
+                    || protection
+                        .labels
+                        .as_ref()
+                        .is_some_and(|(owner, _)| owner == family)
+                {
+                    protection.labels = Some((family.clone(), settings));
+                }
+            });
         }
     }
 
@@ -120,7 +216,13 @@ impl ClusterState {
         let Some(volume) = self.volumes.remove(id) else {
             return Err(unknown(id));
         };
+        for copy in &volume.protection.kept_copies {
+            self.discard_files(copy.clone(), at);
+        }
         self.discard(volume.removed(id), at);
+        self.change_repositories(id, |repository| {
+            (repository.is_deleted, repository.needs_prune) = (true, true);
+        });
         Ok(vec![Event::VolumeRemoved(id.clone())])
     }
 
@@ -135,14 +237,10 @@ impl ClusterState {
         id.check()?;
         self.unused(&id)?;
         self.check_volume_host(&id, &container_instance)?;
-        let restored = Volume {
-            container_instance,
-            generation,
-            created_at: at,
-        };
-        if let Some(replaced) = self.volumes.insert(id.clone(), restored) {
-            self.discard(replaced.removed(&id), at);
+        if let Some(replaced) = self.files_of(&id) {
+            self.discard(replaced, at);
         }
+        self.replace_files(&id, container_instance, generation, at);
         Ok(vec![Event::VolumeRestored(id)])
     }
 
@@ -166,14 +264,15 @@ impl ClusterState {
         }
         let reason = format!("Volume {} was switched to another copy", id.name);
         let mut events = self.stop_tasks(&waiting, StopCode::UserInitiated, &reason, at)?;
-        let volume = Volume {
-            container_instance,
+        self.removed_volumes.remove(&VolumeFiles {
+            container_instance: container_instance.clone(),
+            name: id.name.clone(),
             generation,
-            created_at: at,
-        };
-        self.removed_volumes.remove(&volume.clone().removed(&id));
-        self.touch_instance(&volume.container_instance);
-        self.volumes.insert(id.clone(), volume);
+        });
+        self.touch_instance(&container_instance);
+        let previous = self.files_of(&id);
+        self.change_protection(&id, |protection| protection.kept_copies.extend(previous));
+        self.replace_files(&id, container_instance, generation, at);
         events.push(Event::VolumeRestored(id));
         Ok(events)
     }
@@ -247,7 +346,7 @@ impl ClusterState {
                 && volume.generation == files.generation
                 && volume.container_instance == files.container_instance
         };
-        if self.volumes.iter().any(is_volume) {
+        if self.volumes.iter().any(is_volume) || self.storage.jobs.contains_key(&files.generation) {
             return Vec::new();
         }
         self.discard(files.clone(), at);

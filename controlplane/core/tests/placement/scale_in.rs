@@ -10,6 +10,7 @@ use crate::fleet::{cluster, service};
 
 fn add_volume(cloud: &mut Cloud, host: &str) {
     let volume = Volume {
+        protection: Default::default(),
         container_instance: ContainerInstanceId::new(host),
         generation: 1,
         created_at: Timestamp(0),

@@ -27,6 +27,7 @@ pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
 pub(super) mod settings;
+mod volume;
 
 use crate::api::table::Sections;
 
@@ -56,4 +57,5 @@ pub(super) static OPERATIONS: &[Sections] = &[
     scaling::OPERATIONS,
     schedule::OPERATIONS,
     settings::OPERATIONS,
+    volume::OPERATIONS,
 ];

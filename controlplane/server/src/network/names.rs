@@ -37,6 +37,7 @@ pub(super) fn of(state: &ClusterState) -> Names {
         add(&mut names.records, &name, addresses(state, &tasks));
         add_aliases(&mut scopes, state, service, &tasks);
     }
+    add_replicas(&mut names, state);
     names.aliases = scopes
         .into_values()
         .flat_map(Namespace::into_scopes)
@@ -69,6 +70,31 @@ pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) ->
 
 pub(super) fn zone(cluster: &ClusterName) -> String {
     format!("{cluster}.internal").to_ascii_lowercase()
+}
+
+/// A replica's name resolves whatever its health, because replicas need each other to become healthy.
+fn add_replicas(names: &mut Names, state: &ClusterState) {
+    let is_numbered = |service: &&std::sync::Arc<Service>| {
+        state
+            .task_definitions
+            .get(&service.spec.task_definition)
+            .is_some_and(|definition| definition.content.has_replica_volumes())
+    };
+    for task in state
+        .services
+        .values()
+        .filter(is_numbered)
+        .flat_map(|service| state.live_tasks_of(&service.id))
+    {
+        // A service with the same name keeps it.
+        if let Some(name) = replica_host(task).filter(|name| !names.records.contains_key(name)) {
+            add(&mut names.records, &name, address(state, task));
+        }
+    }
+}
+
+pub(crate) fn replica_host(task: &Task) -> Option<String> {
+    Some(format!("{}.{}", task.replica_name()?, zone(&task.cluster)).to_ascii_lowercase())
 }
 
 fn addresses(state: &ClusterState, tasks: &[&Task]) -> BTreeSet<Ipv4Addr> {

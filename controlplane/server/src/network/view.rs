@@ -64,9 +64,33 @@ impl<'a> Views<'a> {
             vpcs: self.groups.vpcs(),
             host_ports: self.groups.host_ports(state, host),
             names: Some(names),
+            fenced: fenced(state),
             virtual_addresses,
         }
     }
+}
+
+fn fenced(state: &ClusterState) -> Vec<agent::FencedEndpoint> {
+    let mut endpoints = Vec::new();
+    for fence in state.storage.fences.values() {
+        endpoints.extend(fence.address.map(|address| agent::FencedEndpoint {
+            address: address.into(),
+            port: None,
+        }));
+        let Some(host) = state.container_instances.get(&fence.host) else {
+            continue;
+        };
+        let is_reused = state.container_instances.values().any(|other| {
+            other.id != host.id && other.agent_connected && other.address == host.address
+        });
+        if !is_reused && let Ok(address) = host.address.parse::<std::net::Ipv4Addr>() {
+            endpoints.extend(fence.host_ports.iter().map(|port| agent::FencedEndpoint {
+                address: address.into(),
+                port: Some((*port).into()),
+            }));
+        }
+    }
+    endpoints
 }
 
 fn peer(state: &ClusterState, host: &Member, other: &Member) -> Option<Peer> {

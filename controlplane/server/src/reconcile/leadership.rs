@@ -89,6 +89,7 @@ async fn reign<L: Log>(
     let reign = Arc::new(Reign {
         presence: Presence::new(),
         network: network::Sessions::default(),
+        volume_jobs: parking_lot::Mutex::default(),
         ended: CancellationToken::new(),
     });
     let loops = TaskTracker::new();

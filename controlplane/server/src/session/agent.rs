@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use roadstead_core::Command;
-use roadstead_core::id::ClusterName;
+use roadstead_core::id::{ClusterName, ContainerInstanceId};
 use roadstead_core::state::container_instance::{
     InstanceCondition, InstanceRegistration, RejectedClone, SILENT_BEFORE_MOVING,
 };
@@ -40,6 +40,11 @@ use crate::session::agent_secrets::SecretSources;
 use crate::{clock, network};
 use open::Session;
 
+use super::agent_volumes::{self, VolumeKeys};
+use roadstead_proto::agent::{
+    GetVolumeJobRequest, RenewLeasesRequest, RenewLeasesResponse, VolumeJobSpec,
+};
+
 /// Instructions on their way to one agent.
 const QUEUE: usize = 16;
 
@@ -59,6 +64,7 @@ pub(crate) struct Agents<L = Node> {
     usage: UsageRelay,
     logs: Option<Arc<ContainerLogs>>,
     secrets: Option<Arc<SecretSources>>,
+    volume_keys: Option<VolumeKeys>,
     containers: Option<Arc<dyn ContainerRequests>>,
     stop: CancellationToken,
 }
@@ -78,6 +84,7 @@ impl<L: Log> Agents<L> {
             usage: UsageRelay::default(),
             logs: None,
             secrets: None,
+            volume_keys: None,
             containers: None,
             stop,
         }
@@ -95,6 +102,14 @@ impl<L: Log> Agents<L> {
     pub(crate) fn with_secrets(self, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
         let secrets = Some(Arc::new(SecretSources::new(sealing, roles)));
         Self { secrets, ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_volume_keys(self, keys: VolumeKeys) -> Self {
+        Self {
+            volume_keys: Some(keys),
+            ..self
+        }
     }
 
     /// Lets containers ask by way of their agents.
@@ -132,17 +147,20 @@ impl<L: Log> Agents<L> {
             .and_then(|message| message.message)
         {
             Some(Message::Register(register)) => register,
-            Some(Message::Heartbeat(_) | Message::Report(_)) | None => {
+            Some(Message::Heartbeat(_) | Message::Report(_) | Message::VolumeJobs(_)) | None => {
                 return Err(Status::invalid_argument(
                     "the first message of a session must be `register`",
                 ));
             }
         };
         let report = register.network.take();
-        let withholds_gpus = !register.gpu_ids.is_empty() && self.log.has_member_before_format(12);
-        if withholds_gpus {
-            register.gpu_ids.clear();
-        }
+        let withholds_features = self.log.has_member_before_format(12) && {
+            let has_snapshots = register
+                .attributes
+                .remove(roadstead_core::volumes::CAPABILITY)
+                .is_some();
+            !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
+        };
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
         itself(id.as_str())?;
@@ -166,7 +184,7 @@ impl<L: Log> Agents<L> {
             sent: None,
             views: reign.network.join(&id),
             has_view: false,
-            withholds_gpus,
+            withholds_features,
         };
         if let Some(report) = &report {
             reign.network.note_report(&id, report);
@@ -313,6 +331,45 @@ impl AgentSession for Agents {
         let images = self.log.read().await?.needed_images(&cluster);
         Ok(Response::new(ListNeededImagesResponse {
             images: images.into_iter().collect(),
+        }))
+    }
+
+    async fn get_volume_job(
+        &self,
+        request: Request<GetVolumeJobRequest>,
+    ) -> Result<Response<VolumeJobSpec>, Status> {
+        let GetVolumeJobRequest {
+            container_instance_id,
+            id,
+        } = request.get_ref();
+        caller::itself(&request, Role::Agent)(container_instance_id)?;
+        let keys = self
+            .volume_keys
+            .as_ref()
+            .ok_or_else(|| Status::unimplemented("this server has no keys for volumes"))?;
+        Ok(Response::new(
+            keys.job_spec(
+                &*self.log.read().await?,
+                &ContainerInstanceId::new(container_instance_id),
+                *id,
+            )
+            .await?,
+        ))
+    }
+
+    async fn renew_leases(
+        &self,
+        request: Request<RenewLeasesRequest>,
+    ) -> Result<Response<RenewLeasesResponse>, Status> {
+        let host = &request.get_ref().container_instance_id;
+        caller::itself(&request, Role::Agent)(host)?;
+        let (state, host) = (self.log.read().await?, ContainerInstanceId::new(host));
+        // The delay of a failover starts when the host is marked as disconnected, which is after this read.
+        if !state.is_connected(&host) {
+            return Err(Status::failed_precondition("the agent has no session"));
+        }
+        Ok(Response::new(RenewLeasesResponse {
+            leases: agent_volumes::leases(&state, &host),
         }))
     }
 

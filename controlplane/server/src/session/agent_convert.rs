@@ -87,7 +87,9 @@ pub(super) fn desired_tasks(
     let variables = Variables::on(state, id);
     let tasks = state.live_tasks_on(id).filter_map(|task| {
         let definition = state.task_definitions.get(&task.task_definition)?;
-        Some(desired_task(state, task, definition, variables.as_ref()))
+        let mut desired = desired_task(state, task, definition, variables.as_ref());
+        super::agent_volumes::number_replica(&mut desired, task, definition);
+        Some(desired)
     });
     let removed = state.removed_volumes.keys();
     let removed = removed.filter(|volume| volume.container_instance == *id);
@@ -102,6 +104,7 @@ pub(super) fn desired_tasks(
         servers,
         removed_volumes: removed.collect(),
         namesake_volumes: namesake_volumes(state, id),
+        volumes: Some(super::agent_volumes::desired(state, id)),
         images: Some(crate::registry::desired_images(state, id)),
     }
 }
@@ -168,7 +171,7 @@ fn desired_task(
         }
         container
     });
-    let volumes = definition.shared_volumes(&task.cluster).into_iter();
+    let volumes = state.volumes_of(task).into_iter();
     agent::DesiredTask {
         task_id: task.id.to_string(),
         task_arn: state.arns().task(&task.cluster, &task.id),
@@ -223,7 +226,7 @@ pub(super) fn names_variable(
     named.any(|(name, _)| name == variable)
 }
 
-fn merge(
+pub(super) fn merge(
     container: &mut ecs::ContainerDefinition,
     command: &[String],
     environment: &[(String, String)],

@@ -12,7 +12,7 @@ use object_store::{
     ClientOptions, CredentialProvider, GetOptions, GetRange, ObjectStore, ObjectStoreExt as _,
     RetryConfig,
 };
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _, AsyncWriteExt as _};
 
@@ -28,7 +28,7 @@ const REQUEST_DEADLINE: Duration = Duration::from_mins(5);
 const RETRIES: usize = 3;
 
 /// What opens a bucket.
-#[derive(Clone, PartialEq, Eq, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessKey {
     #[serde(alias = "AccessKeyId")]
@@ -144,6 +144,24 @@ impl Bucket {
             builder: Arc::new(builder),
             prefix,
         })
+    }
+
+    /// Returns the objects below a longer prefix.
+    #[must_use]
+    pub fn below(&self, directory: &str) -> Self {
+        Self {
+            prefix: format!("{}/{directory}", self.prefix),
+            ..self.clone()
+        }
+    }
+
+    /// Writes an object in one request, whose signature covers its content.
+    pub async fn put(&self, name: &str, data: Vec<u8>) -> io::Result<()> {
+        Ok(self
+            .store
+            .put(&self.path(name), data.into())
+            .await
+            .map(drop)?)
     }
 
     /// Writes a blob.

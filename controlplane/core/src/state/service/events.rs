@@ -269,7 +269,7 @@ impl ClusterState {
         );
     }
 
-    pub(super) fn tell(&mut self, id: &ServiceId, message: &str, at: Timestamp) {
+    pub(in crate::state) fn tell(&mut self, id: &ServiceId, message: &str, at: Timestamp) {
         self.tell_as(id, &format!("(service {})", id.service), message, at);
     }
 

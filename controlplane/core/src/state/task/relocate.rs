@@ -45,7 +45,7 @@ impl ClusterState {
     /// Forgets the volumes that were placed together with a task. They have no files yet, and would tie it to the wrong host.
     fn unplace_new_volumes(&mut self, task: &Task, definition: &TaskDefinition) {
         let placed_at = task.settings.placed_at.unwrap_or(task.created_at);
-        for id in definition.shared_volumes(&task.cluster) {
+        for id in definition.shared_volumes(&task.cluster, task.settings.replica) {
             let is_new = self.volumes.get(&id).is_some_and(|volume| {
                 volume.created_at == placed_at
                     && volume.container_instance == task.container_instance
@@ -55,12 +55,7 @@ impl ClusterState {
                 other.container_instance == task.container_instance
                     && (other.task_definition != task.task_definition
                         || other.times.started.is_some())
-                    && self
-                        .task_definitions
-                        .get(&other.task_definition)
-                        .is_some_and(|definition| {
-                            definition.shared_volumes(&other.cluster).contains(&id)
-                        })
+                    && self.volumes_of(other).contains(&id)
             };
             if is_new && !self.tasks.values().any(may_have_written) {
                 self.volumes.remove(&id);

@@ -41,6 +41,9 @@ pub struct TaskSettings {
     /// The task whose place it takes, when rebalancing has started it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TaskId>,
+    /// Its number in a service whose replicas have their own volumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replica: Option<u32>,
     /// Empty stands for the default group.
     pub security_groups: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -104,6 +107,13 @@ impl ClusterState {
 }
 
 impl Task {
+    /// Returns the name that a numbered replica shares with its replacements, such as `db-0`.
+    #[must_use]
+    pub fn replica_name(&self) -> Option<String> {
+        let replica = self.settings.replica?;
+        Some(format!("{}-{replica}", self.service.as_ref()?.name))
+    }
+
     /// Returns what its user sees as the place where it runs.
     #[must_use]
     pub fn launch_type(&self) -> LaunchType {

@@ -45,8 +45,7 @@ impl ClusterState {
             tasks.into_iter().zip(definitions).zip(addresses)
         {
             let mut reserved = new.reservation(&definition);
-            let volumes = definition.shared_volumes(&new.cluster);
-            self.place_volumes(volumes, &new.container_instance, at);
+            self.place_volumes(&new, &definition, at);
             let instance = self
                 .container_instances
                 .get_mut(&new.container_instance)
@@ -121,7 +120,8 @@ impl ClusterState {
                     instance.id
                 )));
             }
-            let volumes = definition.shared_volumes(&new.cluster);
+            let volumes = definition.shared_volumes(&new.cluster, new.settings.replica);
+            self.check_volume_access(new, definition, &volumes)?;
             let taken = volumes.iter().find(|id| {
                 let on = volumes_here.entry((*id).clone()).or_insert(&instance.id);
                 **on != instance.id
@@ -159,6 +159,44 @@ impl ClusterState {
             definitions.push(Arc::clone(definition));
         }
         Ok(definitions)
+    }
+
+    fn check_volume_access(
+        &self,
+        new: &NewTask,
+        definition: &TaskDefinition,
+        volumes: &[VolumeId],
+    ) -> Result<(), Rejection> {
+        if let Some(volume) = self.locked_volume(volumes) {
+            return Err(Rejection::client(format!(
+                "Volume {} is being moved or restored. Try again when that has finished.",
+                volume.name
+            )));
+        }
+        if !definition.content.has_replica_volumes() {
+            return Ok(());
+        }
+        let Some(replica) = new.settings.replica else {
+            return Err(Rejection::client(format!(
+                "Task definition {} has per-replica volumes, so only a service can run it.",
+                definition.id
+            )));
+        };
+        let common = definition.shared_volumes(&new.cluster, None);
+        let is_in_use = volumes
+            .iter()
+            .any(|id| !common.contains(id) && self.tasks_with_volume(id).next().is_some());
+        if is_in_use
+            || new.service_id().is_some_and(|service| {
+                self.live_tasks_of(&service)
+                    .any(|task| task.settings.replica == Some(replica))
+            })
+        {
+            return Err(Rejection::stale(format!(
+                "replica {replica} or its volume already has a task"
+            )));
+        }
+        Ok(())
     }
 
     /// Refuses a task whose instance has got another one of its group meanwhile. Tasks that start together are of one group.

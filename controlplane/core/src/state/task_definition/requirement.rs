@@ -121,6 +121,11 @@ impl TaskDefinition {
             .chain(drivers.map(|driver| capability(driver.capability())))
             .chain(extended.then(|| capability(EXTENSIONS)))
             .chain(content.efs_volumes().map(|_| capability(EFS)))
+            .chain(
+                content
+                    .has_volume_settings()
+                    .then(|| capability(crate::volumes::CAPABILITY)),
+            )
             .chain(architecture)
             .chain(system)
             .collect();

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::validate::{is_name, refuse};
 use super::{ContainerDefinition, EfsVolume, NewTaskDefinition};
 use crate::Rejection;
+use crate::state::volume::policy::{self, PER_REPLICA};
 
 const MOST_VOLUMES: usize = 100;
 
@@ -79,6 +80,44 @@ impl NewTaskDefinition {
         self.single_writer_volumes().chain(file_systems)
     }
 
+    fn docker_volumes(&self) -> impl Iterator<Item = (&str, &DockerVolume)> {
+        self.volumes
+            .iter()
+            .filter_map(|volume| match &volume.source {
+                VolumeSource::Docker(docker) => Some((volume.name.as_str(), docker)),
+                VolumeSource::Task | VolumeSource::HostPath(_) | VolumeSource::Efs(_) => None,
+            })
+    }
+
+    pub(crate) fn docker_volume(&self, name: &str) -> Option<&DockerVolume> {
+        self.docker_volumes()
+            .find(|(other, _)| *other == name)
+            .map(|(_, docker)| docker)
+    }
+
+    pub(crate) fn has_volume_settings(&self) -> bool {
+        self.docker_volumes()
+            .any(|(_, docker)| !policy::from_labels(&docker.labels).is_empty())
+    }
+
+    #[must_use]
+    pub fn has_replica_volumes(&self) -> bool {
+        self.docker_volumes()
+            .any(|(_, docker)| docker.is_per_replica())
+    }
+
+    /// Returns the name that a declared volume has for one task.
+    #[must_use]
+    pub fn volume_name(&self, declared: &str, replica: Option<u32>) -> Option<String> {
+        if self
+            .docker_volume(declared)
+            .is_some_and(DockerVolume::is_per_replica)
+        {
+            return Some(format!("{declared}-{}", replica?));
+        }
+        Some(declared.to_owned())
+    }
+
     /// Returns the shared volumes except EFS file systems, which are meant for concurrent writers.
     fn single_writer_volumes(&self) -> impl Iterator<Item = &str> {
         self.volumes
@@ -99,6 +138,9 @@ impl NewTaskDefinition {
     /// Tells whether a task may write to a volume that another task of the definition has too.
     #[must_use]
     pub fn writes_to_shared_volume(&self) -> bool {
+        if self.has_replica_volumes() {
+            return true;
+        }
         let shared: BTreeSet<&str> = self.single_writer_volumes().collect();
         let containers = self.containers.iter();
         let mut points = containers.flat_map(|container| &container.advanced.mount_points);
@@ -118,7 +160,7 @@ impl NewTaskDefinition {
         self.writable_host_paths().find(|path| may_hold_data(path))
     }
 
-    pub(super) fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
+    pub fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
         let containers = self.containers.iter();
         let points = containers.flat_map(|one| &one.advanced.mount_points);
         let writable = points.filter(|point| point.read_only != Some(true));
@@ -200,6 +242,39 @@ impl NewTaskDefinition {
 }
 
 impl DockerVolume {
+    fn is_per_replica(&self) -> bool {
+        policy::is_per_replica(&self.labels)
+    }
+
+    /// Validates Roadstead's own labels. `apply` does not call this, because older versions accepted any label.
+    pub fn check_labels(&self, name: &str) -> Result<(), Rejection> {
+        let mut settings = policy::from_labels(&self.labels);
+        if !settings.is_empty()
+            && (self.shared != Some(true) || self.driver_opts.contains_key("device"))
+        {
+            return refuse(format!(
+                "The roadstead labels of volume '{name}' need the scope shared, and no device in driverOpts."
+            ));
+        }
+        if settings.remove(PER_REPLICA).is_some_and(|value| {
+            value.to_ascii_lowercase().parse::<bool>().is_err() || name.len() > 240
+        }) {
+            return refuse(format!(
+                "The label roadstead.per-replica of volume '{name}' must be true or false, and the volume's name can have at most 240 characters."
+            ));
+        }
+        settings
+            .iter()
+            .try_for_each(|(setting, value)| policy::check(setting, value))?;
+        policy::Protection {
+            is_on_by_default: true,
+            overrides: settings,
+            ..Default::default()
+        }
+        .policy()
+        .check()
+    }
+
     /// Tells whether every host can mount it.
     fn is_elsewhere(&self) -> bool {
         let options = self.driver_opts.get("o").map_or("", String::as_str);

@@ -16,7 +16,7 @@ operations! {
     }
 }
 
-const FAULTS: [&str; 4] = ["task", "agent", "leader", "network"];
+const FAULTS: [&str; 5] = ["task", "agent", "leader", "network", "restore"];
 
 async fn record(
     api: &Api,

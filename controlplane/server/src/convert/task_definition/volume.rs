@@ -29,7 +29,11 @@ pub(super) fn from_proto(volume: ecs::Volume) -> Result<Volume, Rejection> {
     let source = match (path, docker_volume_configuration) {
         (None, None) => VolumeSource::Task,
         (Some(path), None) => VolumeSource::HostPath(path),
-        (None, Some(docker)) => VolumeSource::Docker(docker_from_proto(docker)?),
+        (None, Some(docker)) => {
+            let docker = docker_from_proto(docker)?;
+            docker.check_labels(&name)?;
+            VolumeSource::Docker(docker)
+        }
         (Some(_), Some(_)) => {
             return Err(Rejection::client(format!(
                 "Volume '{name}' has both 'host' and 'dockerVolumeConfiguration'; leave one out."

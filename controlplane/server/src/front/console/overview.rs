@@ -123,7 +123,9 @@ pub(super) fn require(tab: &Tab, kind: Kind, cluster: Option<&ClusterName>, id: 
         Kind::Instance => ("ecs:DescribeContainerInstances", "containerInstances"),
         Kind::Certificate => ("acm:DescribeCertificate", "CertificateArn"),
         Kind::Alarm => ("cloudwatch:DescribeAlarms", "AlarmNames"),
-        Kind::Schedule => return tab.require("ecs:ListTasks", &json!({"cluster": cluster})),
+        Kind::Schedule | Kind::Volume => {
+            return tab.require("ecs:ListTasks", &json!({"cluster": cluster}));
+        }
         Kind::Server | Kind::LoadBalancer | Kind::Backup | Kind::ControlPlane => {
             return tab.require("ecs:ListClusters", &json!({}));
         }

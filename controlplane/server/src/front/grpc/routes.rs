@@ -68,6 +68,10 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
     let agents = Agents::new(node, &services.reigns, &services.log_relay, stop.clone())
         .answering_by(Arc::<Api>::clone(&api))
         .with_logs(&services.logs)
+        .with_volume_keys(crate::session::agent_volumes::VolumeKeys {
+            sealing: Arc::clone(&services.sealing),
+            registry: Arc::clone(registry),
+        })
         .with_clients(&services.streams, &services.metrics.usage)
         .with_secrets(&services.sealing, &services.aws_roles);
     let load_balancers =

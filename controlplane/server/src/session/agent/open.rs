@@ -21,6 +21,8 @@ use crate::raft::log::{Endpoints, Log};
 use crate::session::{agent_convert, agent_secrets};
 use crate::{actions, clock};
 
+use crate::session::agent_volumes;
+
 pub(super) struct Session<L> {
     pub(super) log: Arc<L>,
     pub(super) reign: Arc<Reign>,
@@ -32,8 +34,8 @@ pub(super) struct Session<L> {
     pub(super) sent: Option<(u64, Endpoints)>,
     pub(super) views: ViewReceiver,
     pub(super) has_view: bool,
-    /// Whether the host was registered without its GPUs, because an older server would drop them.
-    pub(super) withholds_gpus: bool,
+    /// Whether the host was registered without its GPUs and volume snapshots, which an older server does not know.
+    pub(super) withholds_features: bool,
 }
 
 impl<L: Log> Session<L> {
@@ -123,10 +125,13 @@ impl<L: Log> Session<L> {
         self.reign.presence.agent_heard(&self.id);
         match message.message {
             Some(Message::Report(report)) => self.report(report).await,
+            Some(Message::VolumeJobs(reports)) => {
+                Box::pin(self.report_volume_jobs(reports.jobs)).await
+            }
             Some(Message::Heartbeat(heartbeat)) => {
-                if self.withholds_gpus && !self.log.has_member_before_format(12) {
+                if self.withholds_features && !self.log.has_member_before_format(12) {
                     return Err(Status::aborted(
-                        "all servers now support GPUs, so the agent must register again",
+                        "all servers are upgraded, so the agent must register again",
                     ));
                 }
                 if heartbeat.leaving {
@@ -194,7 +199,37 @@ impl<L: Log> Session<L> {
         }
     }
 
+    async fn report_volume_jobs(
+        &self,
+        reports: Vec<roadstead_proto::agent::VolumeJobReport>,
+    ) -> Result<(), Status> {
+        let state = self.log.newest();
+        self.reign
+            .volume_jobs
+            .lock()
+            .retain(|id, _| state.storage.jobs.contains_key(id));
+        for report in reports {
+            let Some(job) = state
+                .storage
+                .jobs
+                .get(&report.id)
+                .filter(|job| job.host == self.id)
+            else {
+                continue;
+            };
+            match agent_volumes::reported_change(job, &report) {
+                // The agent repeats its report until the job has left its list.
+                Some(change) => drop(self.write(change.at(clock::now())).await),
+                None => drop(self.reign.volume_jobs.lock().insert(report.id, report)),
+            }
+        }
+        Ok(())
+    }
+
     async fn report(&mut self, report: TaskReport) -> Result<(), Status> {
+        for change in agent_volumes::lifted_fences(&self.log.newest(), &self.id, &report) {
+            Box::pin(self.write(change.at(clock::now()))).await?;
+        }
         let mut changes = Vec::new();
         for observed in report.tasks {
             let change = agent_convert::task_state_change(&self.id, observed)?;

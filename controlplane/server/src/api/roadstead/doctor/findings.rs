@@ -157,6 +157,7 @@ pub(super) fn from_health(row: Row) -> Option<Finding> {
         Kind::Task | Kind::Backup => return None,
         Kind::Schedule => format!("Run `ctl schedule describe {}{cluster}`.", row.name),
         Kind::Service | Kind::Instance => format!("Run `ctl why {}{cluster}`.", row.name),
+        Kind::Volume => format!("Run `ctl volume snapshots {}{cluster}`.", row.name),
         Kind::Alarm => format!("Run `ctl alarm describe {}`.", row.name),
         Kind::Certificate => "Run `ctl certificate list`.".to_owned(),
         Kind::Server | Kind::LoadBalancer | Kind::ControlPlane => {

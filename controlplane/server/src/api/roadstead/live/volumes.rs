@@ -31,6 +31,7 @@ pub(super) async fn list(
             )),
             host_name: instance.map(|instance| instance.host_name.clone()),
             created_at: Some(seconds(volume.created_at)),
+            protection: Some(crate::convert::volume::protection(&state, id, volume)),
             task_arns: tasks.map(|task| arns.task(&cluster, task)).collect(),
         }
     });

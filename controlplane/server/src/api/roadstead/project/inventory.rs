@@ -133,10 +133,17 @@ impl Inventory<'_> {
             Kind::Volume => {
                 let mounts = |id| {
                     state.task_definitions.get(id).is_some_and(|definition| {
-                        definition
-                            .content
-                            .shared_volumes()
-                            .any(|volume| volume == name)
+                        definition.content.shared_volumes().any(|volume| {
+                            definition
+                                .content
+                                .volume_name(
+                                    volume,
+                                    name.rsplit('-')
+                                        .next()
+                                        .and_then(|replica| replica.parse().ok()),
+                                )
+                                .is_some_and(|volume| volume == *name)
+                        })
                     })
                 };
                 services

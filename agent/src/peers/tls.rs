@@ -17,10 +17,11 @@ use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 const AGENT_NAME: &str = "agent.roadstead";
 /// A firewall may drop what goes to a neighbour.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
+const KEEPALIVE: Duration = Duration::from_secs(10);
 
 pub(super) type Failure = Box<dyn Error + Send + Sync>;
 
-pub(super) async fn connect(
+pub(crate) async fn connect(
     neighbour: &str,
     credentials: &Credentials,
 ) -> Result<Channel, Failure> {
@@ -36,8 +37,10 @@ pub(super) async fn connect(
     let tls = ClientTlsConfig::new()
         .domain_name(AGENT_NAME)
         .identity(credentials.identity());
-    let endpoint =
-        Endpoint::from_shared(format!("https://{neighbour}"))?.connect_timeout(CONNECT_DEADLINE);
+    let endpoint = Endpoint::from_shared(format!("https://{neighbour}"))?
+        .connect_timeout(CONNECT_DEADLINE)
+        .http2_keep_alive_interval(KEEPALIVE)
+        .keep_alive_timeout(2 * KEEPALIVE);
     Ok(endpoint
         .tls_config_with_verifier(tls, Arc::new(Agent(verifier)))?
         .connect()

@@ -1,0 +1,259 @@
+//! Takes a crash-consistent snapshot, with as little work as possible while the writers are paused.
+//!
+//! 1. `store_quiet_files` stores the files that do not change while they are read. The others are *busy*.
+//! 2. `prepare_pause` copies the busy files to a local draft. With reflinks, it only flushes them.
+//! 3. `freeze`, during the pause, lists the directory and brings the draft up to date.
+//! 4. `finish` stores the draft's files and the listing.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use fastcdc::v2020::FastCDC;
+use parking_lot::Mutex;
+
+use crate::draft::Draft;
+use crate::mirror::{Mirror, converge, foreign_writer};
+use crate::restic::{BlobKind, Id, Repository, tree};
+use crate::source::{Entry, FileId, Source, Stamp, at_most, next_data, read_padded, regular_files};
+use crate::work::{Progress, cannot, parallel, unless_damaged};
+
+const MIN_CHUNK: usize = 256 << 10;
+const AVERAGE_CHUNK: usize = 512 << 10;
+const MAX_CHUNK: usize = 1 << 20;
+
+#[derive(Debug)]
+pub struct Capture<'a> {
+    source: Source,
+    repository: &'a Repository,
+    progress: &'a Progress,
+    /// The files whose chunks are in the repository.
+    stored: HashMap<FileId, (Stamp, Vec<Id>)>,
+    draft: Draft,
+    /// `None` if the file system has reflinks.
+    mirror: Option<Mirror>,
+    listing: Vec<Entry>,
+}
+
+impl<'a> Capture<'a> {
+    /// `scratch` is a new directory on the same file system.
+    pub fn new(
+        directory: &Path,
+        scratch: &Path,
+        repository: &'a Repository,
+        progress: &'a Progress,
+    ) -> io::Result<Self> {
+        let draft = Draft::create(scratch.to_owned())?;
+        let (original, clone) = (
+            File::create_new(scratch.join("original"))?,
+            File::create_new(scratch.join("clone"))?,
+        );
+        let mut stored = HashMap::new();
+        if let Some(parent) = repository
+            .snapshots()?
+            .iter()
+            .rfind(|snapshot| !snapshot.is_damaged)
+        {
+            // Files in a damaged part of the previous snapshot are read again.
+            unless_damaged(tree::walk(repository, parent.id, &mut |entry, chunks| {
+                if entry.is_settled
+                    && chunks
+                        .iter()
+                        .all(|chunk| repository.contains(BlobKind::Data, *chunk))
+                {
+                    stored.insert(entry.id, (entry.stamp, chunks));
+                }
+            }))?;
+        }
+        Ok(Self {
+            source: Source::open(directory)?,
+            mirror: rustix::fs::ioctl_ficlone(clone, original)
+                .is_err()
+                .then(Mirror::default),
+            listing: Vec::new(),
+            repository,
+            progress,
+            stored,
+            draft,
+        })
+    }
+
+    pub fn uses_reflinks(&self) -> bool {
+        self.mirror.is_none()
+    }
+
+    pub fn store_quiet_files(&mut self) -> io::Result<()> {
+        self.source.observe()?;
+        let listing = self.source.list()?;
+        let mut files = self.unstored(&listing);
+        files.retain(|entry| entry.is_settled);
+        let stored = self.store(
+            files,
+            &|entry| self.source.open_file(entry),
+            &|entry, file| Ok(Stamp::from_metadata(&file.metadata()?) == entry.stamp),
+        )?;
+        self.stored.extend(stored);
+        Ok(())
+    }
+
+    /// Returns an estimate of the time that [`Self::freeze`] will take.
+    pub fn prepare_pause(&mut self) -> io::Result<Duration> {
+        self.source.observe()?;
+        if self.uses_reflinks() {
+            // Cloning a file waits for its dirty pages. The flush includes other volumes, so its duration predicts nothing.
+            return converge(|| self.source.flush()).map(|_| Duration::ZERO);
+        }
+        converge(|| {
+            self.source.observe()?;
+            self.update_draft().map(drop)
+        })
+    }
+
+    /// Records the directory's state. Nothing may write to it meanwhile.
+    pub fn freeze(&mut self) -> io::Result<()> {
+        if self.update_draft()? {
+            Ok(())
+        } else {
+            Err(foreign_writer())
+        }
+    }
+
+    /// Stores the frozen state, and returns the snapshot's ID.
+    pub fn finish(mut self, taken_at_ms: i64, host: &str, volume: &str) -> io::Result<Id> {
+        self.mirror = None;
+        let open = |entry: &Entry| {
+            let file = File::open(self.draft.path(entry.id))?;
+            // Frees the space, and ends copy-on-write for the original, as soon as this file is stored.
+            std::fs::remove_file(self.draft.path(entry.id))?;
+            Ok(Some(file))
+        };
+        let stored = self.store(self.unstored(&self.listing), &open, &|_, _| Ok(true))?;
+        self.stored.extend(stored);
+        let root = tree::save(self.repository, &self.listing, &|file| {
+            self.stored[&file].1.clone()
+        })?;
+        self.progress.check()?;
+        let bytes = regular_files(&self.listing)
+            .fold(0_u64, |sum, entry| sum.saturating_add(entry.stamp.size));
+        self.repository
+            .add_snapshot(root, taken_at_ms, bytes, host, volume)
+    }
+
+    fn unstored<'l>(&self, listing: &'l [Entry]) -> Vec<&'l Entry> {
+        regular_files(listing)
+            .filter(|entry| {
+                self.stored
+                    .get(&entry.id)
+                    .is_none_or(|(stamp, _)| *stamp != entry.stamp)
+            })
+            .collect()
+    }
+
+    /// Returns false if a file disappeared meanwhile.
+    fn update_draft(&mut self) -> io::Result<bool> {
+        self.listing = Vec::new();
+        self.listing = self.source.list()?;
+        let busy = self.unstored(&self.listing);
+        if let Some(mirror) = &mut self.mirror {
+            return mirror.pass(&self.source, busy, &self.draft, self.progress);
+        }
+        parallel(busy, |queue| {
+            for entry in queue {
+                self.progress.check()?;
+                let original = self.source.open_file(entry)?.ok_or_else(foreign_writer)?;
+                clone(&original, &self.draft.path(entry.id))
+                    .map_err(cannot("clone", entry.path()))?;
+            }
+            Ok(())
+        })?;
+        Ok(true)
+    }
+
+    fn store(
+        &self,
+        files: Vec<&Entry>,
+        open: &(dyn Fn(&Entry) -> io::Result<Option<File>> + Sync),
+        is_unchanged: &(dyn Fn(&Entry, &File) -> io::Result<bool> + Sync),
+    ) -> io::Result<HashMap<FileId, (Stamp, Vec<Id>)>> {
+        self.progress.start(
+            files
+                .iter()
+                .fold(0, |sum, entry| sum.saturating_add(entry.stamp.size)),
+        );
+        let stored = Mutex::new(HashMap::new());
+        parallel(files, |queue| {
+            let mut buffer = vec![0; MAX_CHUNK];
+            for entry in queue {
+                if let Some(file) = open(entry)?
+                    && let Some(chunks) =
+                        self.store_file(entry, &file, &mut buffer, &|| is_unchanged(entry, &file))?
+                {
+                    stored.lock().insert(entry.id, (entry.stamp, chunks));
+                }
+            }
+            Ok(())
+        })?;
+        Ok(stored.into_inner())
+    }
+
+    /// Returns a file's chunks, or `None` as soon as the file changes.
+    fn store_file(
+        &self,
+        entry: &Entry,
+        file: &File,
+        buffer: &mut [u8],
+        is_unchanged: &dyn Fn() -> io::Result<bool>,
+    ) -> io::Result<Option<Vec<Id>>> {
+        let (mut chunks, mut offset, mut buffered, mut hole_chunk) = (Vec::new(), 0, 0, None);
+        while offset < entry.stamp.size {
+            let window = at_most(MAX_CHUNK, entry.stamp.size - offset);
+            let is_hole =
+                window == MAX_CHUNK && next_data(file, offset)? >= offset + MAX_CHUNK as u64;
+            let (chunk, length) = if let Some(chunk) = hole_chunk.filter(|_| is_hole) {
+                (chunk, window)
+            } else {
+                read_padded(
+                    file,
+                    &mut buffer[buffered..window],
+                    offset + buffered as u64,
+                )
+                .map_err(cannot("read", entry.path()))?;
+                let length = if is_hole {
+                    window
+                } else {
+                    FastCDC::new(&buffer[..window], MIN_CHUNK, AVERAGE_CHUNK, MAX_CHUNK)
+                        .cut(0, window)
+                        .1
+                };
+                (
+                    self.repository
+                        .add_blob(BlobKind::Data, &buffer[..length])?,
+                    length,
+                )
+            };
+            if !is_unchanged()? {
+                return Ok(None);
+            }
+            if is_hole {
+                hole_chunk = Some(chunk);
+            }
+            chunks.push(chunk);
+            buffer.copy_within(length..window, 0);
+            (offset, buffered) = (offset + length as u64, window - length);
+            self.progress.advance(length)?;
+        }
+        Ok(Some(chunks))
+    }
+}
+
+fn clone(original: &File, path: &Path) -> io::Result<()> {
+    use rustix::fs::{IFlags, ioctl_ficlone, ioctl_getflags, ioctl_setflags};
+    let copy = File::create(path)?;
+    // Databases on btrfs often disable copy-on-write, and such a file can be cloned only to another such file.
+    if ioctl_getflags(original).is_ok_and(|flags| flags.contains(IFlags::NOCOW)) {
+        ioctl_setflags(&copy, IFlags::NOCOW)?;
+    }
+    Ok(ioctl_ficlone(copy, original)?)
+}

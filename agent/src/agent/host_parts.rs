@@ -1,0 +1,70 @@
+//! The parts that an agent has only on a real host, and the wiring of the volume services that need them.
+
+use std::sync::Arc;
+
+use roadstead_client::proto::agent::blobs_server::BlobsServer;
+use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
+use tonic::service::interceptor::InterceptedService;
+
+use crate::cluster_registry::ClusterRegistry;
+use crate::fencing::Fencing;
+use crate::network::Network;
+use crate::runtime::containerd::Containerd;
+use crate::session::Session;
+use crate::{Config, peers, volume_jobs};
+
+pub(super) struct HostParts {
+    pub containerd: Arc<Containerd>,
+    pub network: Arc<Network>,
+    pub registry: Arc<ClusterRegistry>,
+    pub listener: Arc<peers::Listener>,
+}
+
+impl HostParts {
+    pub(super) fn start_volume_services(
+        self,
+        config: &Config,
+        session: &mut Session,
+        stop: &CancellationToken,
+    ) {
+        let reach = if session.control_plane.credentials().is_some() {
+            "peer"
+        } else {
+            "local"
+        };
+        session
+            .register
+            .attributes
+            .insert(volume_jobs::CAPABILITY.to_owned(), reach.to_owned());
+        let host = Arc::new(volume_jobs::Host {
+            containerd: self.containerd,
+            control_plane: session.control_plane.clone(),
+            container_instance_id: session.register.container_instance_id.clone(),
+            name: session.register.host_name.clone(),
+            volumes: session.volumes.clone(),
+            aws: roadstead_aws::Client::new(config.aws.clone()),
+            tasks: session.desired.subscribe(),
+            channels: session.volume_jobs.clone(),
+            runtime: tokio::runtime::Handle::current(),
+        });
+        let jobs = volume_jobs::Supervisor::new(&host);
+        let blobs = BlobsServer::from_arc(Arc::clone(&self.registry.neighbours));
+        self.listener.set_routes(
+            Routes::new(InterceptedService::new(blobs, peers::require_agent)).add_service(
+                InterceptedService::new(jobs.peer_service(), peers::require_agent),
+            ),
+        );
+        let (fencing, desired) = (
+            Fencing::load(config.run_dir().join("leases.json")),
+            host.channels.desired.subscribe(),
+        );
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+            tokio::join!(
+                jobs.run(&self.listener),
+                fencing.enforce(&host.containerd.freezer, desired),
+                fencing.renew(&host.control_plane, &host.container_instance_id)
+            );
+        }));
+    }
+}

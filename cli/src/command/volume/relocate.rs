@@ -1,0 +1,103 @@
+//! `ctl volume move` and `ctl volume failover`
+
+use roadstead_client::proto::console::StartVolumeJobRequest;
+
+use super::{Name, job};
+use crate::command::confirm;
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::terminal::plain;
+use crate::output::volume as output;
+
+#[derive(Debug, clap::Args)]
+struct Destination {
+    /// Destination: a host name or address, or a container instance ID [default: a host with room for the tasks].
+    #[arg(long, value_name = "HOST", alias = "instance")]
+    to: Option<String>,
+    /// Print the plan without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+The files are copied while the tasks run. The tasks then stop, the last changes are sent, and the tasks start on the
+new host. Volumes that a task uses together move together. If the move fails, the volume stays where it was.
+
+Ctrl-C does not stop the move. Use `ctl volume cancel`.
+
+Examples:
+  ctl volume move shop-data --to host-2")]
+pub(crate) struct Move {
+    #[command(flatten)]
+    volume: Name,
+    #[command(flatten)]
+    destination: Destination,
+    /// Move even if the tasks also write to host paths, whose files stay behind.
+    #[arg(long)]
+    force: bool,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+The new copy lacks all writes since the snapshot. Power the old host off first if you can: clients that are cut off
+together with it can still reach its task. When that host reconnects, its task is killed and its files are kept.
+
+Examples:
+  ctl volume failover shop-data --dry-run
+  ctl volume failover shop-data --yes")]
+pub(crate) struct Failover {
+    #[command(flatten)]
+    volume: Name,
+    #[command(flatten)]
+    destination: Destination,
+    /// Snapshot to start from [default: the newest intact one].
+    #[arg(long, value_name = "ID")]
+    snapshot: Option<String>,
+    /// Continue even if the old host still responds, or if some of the tasks' data has no snapshot.
+    #[arg(long)]
+    force: bool,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn move_volume(connection: &Connection, arguments: Move) -> Result<(), Error> {
+    let request = StartVolumeJobRequest {
+        force: Some(arguments.force),
+        ..job::request(connection, &arguments.volume.name, "move")
+    };
+    run(connection, request, arguments.destination, true).await
+}
+
+pub(super) async fn fail_over(connection: &Connection, arguments: Failover) -> Result<(), Error> {
+    let request = StartVolumeJobRequest {
+        force: Some(arguments.force),
+        snapshot: arguments.snapshot,
+        ..job::request(connection, &arguments.volume.name, "failover")
+    };
+    run(connection, request, arguments.destination, arguments.yes).await
+}
+
+async fn run(
+    connection: &Connection,
+    mut request: StartVolumeJobRequest,
+    destination: Destination,
+    is_confirmed: bool,
+) -> Result<(), Error> {
+    request.host = destination.to;
+    let planned = job::plan(connection, &mut request).await?;
+    if destination.dry_run {
+        return connection.show(&planned, output::plan);
+    }
+    eprintln!("{}", output::plan(&planned));
+    confirm::ask("Fail over", is_confirmed)?;
+    let job = job::run(connection, &request).await?;
+    connection.show(&job, |job| {
+        plain(&format!(
+            "volume {} is now on host {}",
+            job.volumes.join(", "),
+            job.to_host()
+        ))
+    })
+}

@@ -1,0 +1,181 @@
+//! Starts and stops the tasks of a service whose replicas have their own volumes.
+//!
+//! Replicas are numbered from 0, and a number has at most one task that has not stopped. A rollout replaces one replica at a time, from
+//! the highest number down, and only while all others are healthy. A replica on a silent host is not replaced, because its data is there.
+
+use std::collections::BTreeSet;
+
+use super::pass::{Member, Pass};
+use super::{Fitness, Outside, new_task, stop};
+use crate::Command;
+use crate::scheduler::{Demand, Scratch};
+use crate::state::service::Deployment;
+
+pub(super) fn start_and_stop(
+    scratch: &mut Scratch<'_>,
+    pass: &Pass<'_>,
+    outside: &mut impl Outside,
+) -> (Vec<Command>, Option<String>) {
+    let (state, service) = (pass.state, pass.service);
+    let mut commands = Vec::from_iter(
+        stops(pass)
+            .into_iter()
+            .map(|(member, reason)| stop(reason, vec![member.task.id.clone()], pass.now)),
+    );
+    let mut problem = None;
+    for replica in missing(pass) {
+        let Some(deployment) = revision(pass, replica) else {
+            continue;
+        };
+        let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
+            continue;
+        };
+        let demand = Demand {
+            volumes: definition.shared_volumes(&service.id.cluster, Some(replica)),
+            ..Demand::of_service(state, service, deployment.id, definition)
+        };
+        if pass.members.len() >= pass.ceiling || state.locked_volume(&demand.volumes).is_some() {
+            continue;
+        }
+        let common = definition.shared_volumes(&service.id.cluster, None);
+        if let Some(in_use) = demand
+            .volumes
+            .iter()
+            .filter(|id| !common.contains(id))
+            .find_map(|id| state.unused(id).err())
+        {
+            problem = problem.or(Some(format!(
+                "is unable to start replica {replica}. {}",
+                in_use.message
+            )));
+            continue;
+        }
+        match scratch.places(&demand).take() {
+            Ok(host) => {
+                let mut task = new_task(outside.task_id(), service, deployment, definition, host);
+                task.settings.replica = Some(replica);
+                let mut tasks = vec![task];
+                super::provisioning::adopt(
+                    &mut state.provisioning_tasks(),
+                    deployment.id,
+                    &mut tasks,
+                );
+                commands.push(Command::StartTasks {
+                    tasks,
+                    at: pass.now,
+                });
+                // The placement strategy counts only tasks that are in the state, so the next replica waits for the next pass.
+                break;
+            }
+            Err(nowhere) => problem = problem.or(Some(nowhere.to_string())),
+        }
+    }
+    (commands, problem)
+}
+
+/// Returns the numbers that have no task.
+pub(super) fn missing(pass: &Pass<'_>) -> impl Iterator<Item = u32> + use<> {
+    let taken = BTreeSet::from_iter(
+        pass.state
+            .live_tasks_of(&pass.service.id)
+            .filter_map(|task| task.settings.replica),
+    );
+    (0..pass.service.spec.desired_count).filter(move |replica| !taken.contains(replica))
+}
+
+/// Returns the deployment that starts a replica now. A replica that exits before its turn in a rollout keeps the old revision.
+fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
+    let updated_above = pass
+        .members
+        .iter()
+        .filter(|member| {
+            member.newest && member.healthy() && member.task.settings.replica > Some(replica)
+        })
+        .count();
+    let is_serving = pass
+        .members
+        .iter()
+        .any(|member| !member.newest && member.healthy());
+    let is_early = is_serving && replica as usize + 1 + updated_above < pass.desired;
+    let is_numbered = |deployment: &&Deployment| {
+        pass.state
+            .task_definitions
+            .get(&deployment.task_definition)
+            .is_some_and(|definition| definition.content.has_replica_volumes())
+    };
+    // If the new revision has proved itself, or the old one keeps failing, there is nothing to protect.
+    let is_proven = !pass.on_trial && pass.healthy_home() > 0;
+    let old_is_failing = pass.service.older_starts.pause(pass.now);
+    match pass.incumbent.filter(is_numbered) {
+        Some(old) if pass.failed() || pass.is_held() => (!old_is_failing).then_some(old),
+        Some(old) if is_early && !is_proven && !old_is_failing => Some(old),
+        _ => (!pass.failed()
+            && !pass.is_held()
+            && pass.service.retry_at.is_none_or(|at| at <= pass.now))
+        .then(|| pass.service.primary()),
+    }
+}
+
+fn stops<'p, 'a>(pass: &'p Pass<'a>) -> Vec<(&'p Member<'a>, String)> {
+    let is_surplus = |member: &Member<'_>| {
+        member
+            .task
+            .settings
+            .replica
+            .is_some_and(|replica| replica as usize >= pass.desired)
+            || pass.desired == 0
+    };
+    let is_rolling = !pass.failed() && !pass.is_held() && !pass.awaits_images;
+    let mut stops = Vec::new();
+    let mut outgoing = Vec::new();
+    for member in &pass.members {
+        let is_incumbent = member
+            .task
+            .service
+            .as_ref()
+            .map(|service| service.deployment)
+            == pass.incumbent.map(|old| old.id);
+        match &member.fitness {
+            _ if !is_surplus(member)
+                && !pass.state.is_connected(&member.task.container_instance) => {}
+            Fitness::Unhealthy(reason) | Fitness::Lost(reason) => {
+                stops.push((member, reason.clone()));
+            }
+            Fitness::Healthy | Fitness::Pending if member.protected => {}
+            Fitness::Pending
+                if is_surplus(member)
+                    || member.drains
+                    || is_rolling && !member.newest && !is_incumbent =>
+            {
+                stops.push((member, pass.scaling_reason()));
+            }
+            Fitness::Healthy | Fitness::Pending
+                if is_surplus(member) || member.drains || is_rolling && !member.newest =>
+            {
+                outgoing.push(member);
+            }
+            Fitness::Healthy | Fitness::Pending => {}
+        }
+    }
+    let next = outgoing.into_iter().max_by_key(|member| {
+        (
+            is_surplus(member),
+            member.drains,
+            member.task.settings.replica,
+        )
+    });
+    if let Some(next) = next.filter(|_| stops.is_empty() && pass.leaving == 0) {
+        let healthy_others = pass
+            .members
+            .iter()
+            .filter(|other| other.healthy() && other.task.id != next.task.id)
+            .count();
+        let is_its_turn = is_surplus(next)
+            || !pass.on_trial
+                && (healthy_others + 1 >= pass.desired || healthy_others == 0 && !next.healthy());
+        if is_its_turn && pass.floor_kept_without(&BTreeSet::from([&next.task.id])) {
+            stops.push((next, pass.scaling_reason()));
+        }
+    }
+    stops
+}

@@ -1,0 +1,284 @@
+//! Jobs that agents run on volumes, and their phases.
+//!
+//! ```text
+//! Copying ─► Ready ─► Stopping ─► Finishing ─► Done     a move, or a restore in place
+//! Copying ─► Done                                       every other job
+//! ```
+//!
+//! A job can fail in any phase. A volume changes its files only in the command that ends its job, so a failed job loses nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::VolumeFiles;
+use super::repository::{Repository, RepositoryId, Store};
+use crate::id::{ContainerInstanceId, TaskId, VolumeId};
+use crate::state::task::StopCode;
+use crate::{ClusterState, Rejection, Timestamp};
+
+/// No other task takes the new connections, so a deregistration delay would only extend the downtime.
+const MAX_DRAIN: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Job {
+    /// Also the generation of the files that it creates.
+    pub id: u64,
+    pub kind: JobKind,
+    /// The host whose agent runs it.
+    pub host: ContainerInstanceId,
+    /// Volumes that tasks use together are in one job. The one that was asked for comes first.
+    pub parts: Vec<Part>,
+    pub is_automatic: bool,
+    /// Whether the user has overridden the checks that `--force` overrides.
+    pub is_forced: bool,
+    pub phase: Phase,
+    pub started_at: Timestamp,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JobKind {
+    Snapshot(Store),
+    Prune,
+    Move {
+        to: ContainerInstanceId,
+    },
+    Restore,
+    Failover {
+        from: ContainerInstanceId,
+    },
+    /// Restores a snapshot, and deletes the result.
+    Drill,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    pub volume: VolumeId,
+    /// The volume's files when the job was planned. `None` for a new volume.
+    pub files: Option<VolumeFiles>,
+    pub repository: Option<RepositoryId>,
+    /// The snapshot to restore, or the one that was taken.
+    pub snapshot: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    Copying,
+    /// The agent waits until no task uses the volumes.
+    Ready,
+    /// From here on, no task can start with the volumes.
+    Stopping,
+    Finishing,
+    Done,
+    Failed(String),
+}
+
+impl JobKind {
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Snapshot(_) => "snapshot",
+            Self::Prune => "prune",
+            Self::Move { .. } => "move",
+            Self::Restore => "restore",
+            Self::Failover { .. } => "failover",
+            Self::Drill => "drill",
+        }
+    }
+}
+
+impl Job {
+    #[must_use]
+    pub fn volume(&self) -> &VolumeId {
+        &self.parts[0].volume
+    }
+
+    /// Returns the host that gets the volumes' new files.
+    #[must_use]
+    pub fn destination(&self) -> Option<&ContainerInstanceId> {
+        match &self.kind {
+            JobKind::Move { to } => Some(to),
+            JobKind::Restore | JobKind::Failover { .. } => Some(&self.host),
+            JobKind::Snapshot(_) | JobKind::Prune | JobKind::Drill => None,
+        }
+    }
+
+    #[must_use]
+    pub fn stops_tasks(&self) -> bool {
+        matches!(self.kind, JobKind::Move { .. } | JobKind::Restore)
+            && self.parts.iter().any(|part| part.files.is_some())
+    }
+
+    /// A prune concerns only its repository.
+    #[must_use]
+    pub fn concerns(&self, volume: &VolumeId) -> bool {
+        self.kind != JobKind::Prune && self.parts.iter().any(|part| part.volume == *volume)
+    }
+
+    pub fn repositories(&self) -> impl Iterator<Item = &RepositoryId> {
+        self.parts
+            .iter()
+            .filter_map(|part| part.repository.as_ref())
+    }
+}
+
+impl ClusterState {
+    #[must_use]
+    pub fn job_of(&self, volume: &VolumeId) -> Option<&Job> {
+        self.volume_jobs().find(|job| job.concerns(volume))
+    }
+
+    /// Returns the running jobs.
+    pub fn volume_jobs(&self) -> impl Iterator<Item = &Job> {
+        self.storage.jobs.values().map(AsRef::as_ref)
+    }
+
+    /// Returns a running job that must end before `job` can start.
+    #[must_use]
+    pub fn job_blocking(&self, job: &Job) -> Option<&Job> {
+        self.volume_jobs().find(|other| {
+            other
+                .parts
+                .iter()
+                .any(|part| job.concerns(&part.volume) && other.concerns(&part.volume))
+                || other
+                    .repositories()
+                    .any(|id| job.repositories().any(|own| own == id))
+        })
+    }
+
+    /// Returns the hosts that take part in a job.
+    pub fn hosts_of_job<'a>(
+        &'a self,
+        job: &'a Job,
+    ) -> impl Iterator<Item = &'a ContainerInstanceId> {
+        let stores = job
+            .repositories()
+            .filter_map(|id| self.storage.repositories.get(id)?.store.host());
+        [&job.host]
+            .into_iter()
+            .chain(job.destination())
+            .chain(stores)
+    }
+
+    /// Returns the first of these volumes with which no task may start now.
+    #[must_use]
+    pub fn locked_volume<'a>(&self, volumes: &'a [VolumeId]) -> Option<&'a VolumeId> {
+        volumes.iter().find(|id| {
+            self.job_of(id).is_some_and(|job| {
+                matches!(job.phase, Phase::Stopping | Phase::Finishing)
+                    || !self.volumes.contains_key(*id)
+            })
+        })
+    }
+
+    pub(crate) fn tasks_of_job(&self, job: &Job) -> Vec<TaskId> {
+        let tasks = job
+            .parts
+            .iter()
+            .flat_map(|part| self.tasks_with_volume(&part.volume))
+            .cloned();
+        std::collections::BTreeSet::from_iter(tasks)
+            .into_iter()
+            .collect()
+    }
+
+    /// Explains why a job must not change its volumes any more.
+    pub(crate) fn job_obstacle(&self, job: &Job) -> Option<String> {
+        if let JobKind::Failover { from } = &job.kind
+            && self.is_connected(from)
+        {
+            return Some(format!(
+                "host {} is back, so the volume stays there with its newest data",
+                self.host_name(from)
+            ));
+        }
+        let changed = job
+            .parts
+            .iter()
+            .find(|part| job.concerns(&part.volume) && self.files_of(&part.volume) != part.files);
+        let replaced = changed.map(|part| {
+            format!(
+                "volume {} was replaced or deleted meanwhile",
+                part.volume.name
+            )
+        });
+        replaced.or_else(|| {
+            Some(
+                self.check_volume_host(job.volume(), job.destination()?)
+                    .err()?
+                    .message,
+            )
+        })
+    }
+
+    pub(super) fn start_job(&mut self, job: Job) -> Result<(), Rejection> {
+        if job.parts.is_empty()
+            || self.storage.jobs.contains_key(&job.id)
+            || self.job_blocking(&job).is_some()
+        {
+            return Err(Rejection::stale("another job is using the volume"));
+        }
+        if let Some(obstacle) = self.job_obstacle(&job) {
+            return Err(Rejection::stale(obstacle));
+        }
+        if let JobKind::Snapshot(store) = &job.kind {
+            for id in job.repositories() {
+                Arc::make_mut(&mut self.storage)
+                    .repositories
+                    .entry(id.clone())
+                    .or_insert_with(|| {
+                        Repository::new(id.clone(), store.clone(), job.started_at).into()
+                    });
+            }
+        }
+        self.notify_hosts(&job);
+        Arc::make_mut(&mut self.storage)
+            .jobs
+            .insert(job.id, job.into());
+        Ok(())
+    }
+
+    pub(super) fn advance_job(
+        &mut self,
+        job: &Job,
+        phase: Phase,
+        at: Timestamp,
+    ) -> Result<Vec<crate::Event>, Rejection> {
+        let (tasks, mut events) = (self.tasks_of_job(job), Vec::new());
+        match (&job.phase, &phase) {
+            (Phase::Copying, Phase::Ready) if job.stops_tasks() => {}
+            (Phase::Ready, Phase::Stopping) if self.job_obstacle(job).is_none() => {
+                let reason = format!(
+                    "Stopped for the {} of volume {}",
+                    job.kind.name(),
+                    job.volume().name
+                );
+                events = self.stop_tasks(&tasks, StopCode::UserInitiated, &reason, at)?;
+                for id in &tasks {
+                    let task = Arc::make_mut(&mut self.tasks[id]);
+                    task.draining_until = task.draining_until.min(Some(at.after(MAX_DRAIN)));
+                }
+            }
+            (Phase::Stopping, Phase::Finishing) if tasks.is_empty() => self.notify_hosts(job),
+            _ => return Err(Rejection::stale("the volume job is in another phase")),
+        }
+        Arc::make_mut(&mut self.storage).jobs.insert(
+            job.id,
+            Job {
+                phase,
+                ..job.clone()
+            }
+            .into(),
+        );
+        Ok(events)
+    }
+
+    pub(super) fn notify_hosts(&mut self, job: &Job) {
+        for host in Vec::from_iter(self.hosts_of_job(job).cloned()) {
+            self.touch_instance(&host);
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! The end of a volume job. This is the only place where a job changes a volume's files, and it does so only when no task can use them.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::VolumeFiles;
+use super::job::{Job, JobKind, Part, Phase};
+use super::policy::Failure;
+use super::repository::Snapshot;
+use crate::id::{ContainerInstanceId, TaskId};
+use crate::state::task::StopCode;
+use crate::{ClusterState, Event, Rejection, Timestamp};
+
+/// Clients poll for the result of the job that they started.
+const KEPT_RESULTS: usize = 100;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// A snapshot or a prune has one listing for each part.
+    Succeeded {
+        listings: Vec<Listing>,
+        warnings: Vec<String>,
+    },
+    Failed {
+        message: String,
+        cause: Cause,
+    },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
+    pub snapshots: Vec<Snapshot>,
+    /// The snapshot that the job took. There is none if the volume has no directory.
+    pub created: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    Damage,
+    DiskFull,
+    Cancelled,
+    Other,
+}
+
+/// A task that may still run on a lost host, with files that are no longer its volume. Other hosts block it until its agent has killed it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fence {
+    pub host: ContainerInstanceId,
+    pub address: Option<Ipv4Addr>,
+    pub host_ports: Vec<u16>,
+}
+
+impl ClusterState {
+    pub(super) fn end_job(
+        &mut self,
+        mut job: Job,
+        outcome: Outcome,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let outcome = match (outcome, self.job_obstacle(&job)) {
+            (Outcome::Succeeded { .. }, Some(message)) => Outcome::Failed {
+                message,
+                cause: Cause::Cancelled,
+            },
+            (Outcome::Succeeded { .. }, None)
+                if job.stops_tasks() && job.phase != Phase::Finishing =>
+            {
+                return Err(Rejection::stale("the volume's tasks have not stopped"));
+            }
+            (outcome, _) => outcome,
+        };
+        self.notify_hosts(&job);
+        let mut events = Vec::new();
+        match outcome {
+            Outcome::Succeeded { listings, warnings } => {
+                (job.phase, job.warnings) = (Phase::Done, [job.warnings, warnings].concat());
+                events = self.record_success(&mut job, listings, at);
+            }
+            Outcome::Failed { message, cause } => {
+                for part in &job.parts {
+                    self.record_failure(&job, part, &message, cause, at);
+                }
+                job.phase = Phase::Failed(message);
+            }
+        }
+        let storage = Arc::make_mut(&mut self.storage);
+        storage.jobs.remove(&job.id);
+        if !job.is_automatic {
+            storage.results.insert(0, job.into());
+            storage.results.truncate(KEPT_RESULTS);
+        }
+        Ok(events)
+    }
+
+    fn record_success(
+        &mut self,
+        job: &mut Job,
+        listings: Vec<Listing>,
+        at: Timestamp,
+    ) -> Vec<Event> {
+        match job.kind.clone() {
+            JobKind::Snapshot(_) => {
+                for (part, mut listing) in job.parts.iter_mut().zip(listings) {
+                    if let Some(created) = listing
+                        .snapshots
+                        .iter_mut()
+                        .find(|snapshot| Some(&snapshot.id) == listing.created.as_ref())
+                    {
+                        // The host's clock may be wrong.
+                        (created.taken_at, created.is_manual) =
+                            (created.taken_at.max(job.started_at), !job.is_automatic);
+                    }
+                    part.snapshot = listing.created;
+                    self.record_snapshot(part, listing.snapshots, at);
+                }
+            }
+            JobKind::Prune => {
+                for (id, listing) in job.repositories().zip(listings) {
+                    if listing.snapshots.is_empty() {
+                        Arc::make_mut(&mut self.storage).repositories.remove(id);
+                    } else if let Some(repository) = self.repository_mut(id) {
+                        (repository.needs_prune, repository.prune_failure) =
+                            (repository.is_deleted, None);
+                        repository.adopt(listing.snapshots, at);
+                    }
+                }
+            }
+            JobKind::Drill => {
+                self.change_protection(job.volume(), |protection| protection.drilled_at = Some(at));
+            }
+            JobKind::Move { to } => return self.switch_files(job, &to, at),
+            JobKind::Restore | JobKind::Failover { .. } => {
+                return self.switch_files(job, &job.host, at);
+            }
+        }
+        Vec::new()
+    }
+
+    fn record_snapshot(&mut self, part: &Part, listed: Vec<Snapshot>, at: Timestamp) {
+        let sealing_key = self.sealing_key.clone();
+        if let Some(repository) = part
+            .repository
+            .as_ref()
+            .and_then(|id| self.repository_mut(id))
+        {
+            (repository.needs_scrub, repository.sealing_key) =
+                (false, repository.sealing_key.take().or(sealing_key));
+            repository.adopt(listed, at);
+        }
+        self.change_protection(&part.volume, |protection| {
+            (protection.snapshot_failure, protection.found_empty_at) =
+                (None, part.snapshot.is_none().then_some(at));
+        });
+        self.apply_retention(&part.volume);
+    }
+
+    fn record_failure(
+        &mut self,
+        job: &Job,
+        part: &Part,
+        message: &str,
+        cause: Cause,
+        at: Timestamp,
+    ) {
+        if let Some(host) = job.destination() {
+            self.discard(
+                VolumeFiles {
+                    container_instance: host.clone(),
+                    name: part.volume.name.clone(),
+                    generation: job.id,
+                },
+                at,
+            );
+        }
+        if let Some(repository) = part
+            .repository
+            .as_ref()
+            .and_then(|id| self.repository_mut(id))
+        {
+            // After other failures, the next snapshot reuses the data that was already stored.
+            repository.needs_prune |= cause == Cause::DiskFull;
+            repository.needs_scrub |= cause == Cause::Damage;
+            if let Some(snapshot) = repository
+                .snapshots
+                .iter_mut()
+                .find(|snapshot| Some(&snapshot.id) == part.snapshot.as_ref())
+            {
+                snapshot.is_damaged |= cause == Cause::Damage;
+            }
+            if job.kind == JobKind::Prune {
+                Failure::record(&mut repository.prune_failure, message, at);
+            }
+        }
+        if self.files_of(&part.volume) != part.files || cause == Cause::Cancelled {
+            return;
+        }
+        self.change_protection(&part.volume, |protection| match job.kind {
+            JobKind::Snapshot(_) => Failure::record(&mut protection.snapshot_failure, message, at),
+            JobKind::Move { .. } | JobKind::Failover { .. } if job.is_automatic => {
+                Failure::record(&mut protection.move_failure, message, at);
+            }
+            JobKind::Move { .. }
+            | JobKind::Failover { .. }
+            | JobKind::Prune
+            | JobKind::Restore
+            | JobKind::Drill => {}
+        });
+    }
+
+    fn switch_files(&mut self, job: &Job, host: &ContainerInstanceId, at: Timestamp) -> Vec<Event> {
+        // Only a failover still has tasks.
+        let reason = format!(
+            "Volume {} failed over to host {}",
+            job.volume().name,
+            self.host_name(host)
+        );
+        let mut events = Vec::from_iter(
+            self.tasks_of_job(job)
+                .iter()
+                .filter_map(|task| self.fence(task, &reason, at)),
+        );
+        for part in &job.parts {
+            self.announce_switch(job, part, host, at);
+            let created_at = self
+                .volumes
+                .get(&part.volume)
+                .map_or(at, |volume| volume.created_at);
+            self.replace_files(&part.volume, host.clone(), job.id, at);
+            self.volumes[&part.volume].created_at = created_at;
+            match part.files.clone() {
+                Some(old) if matches!(job.kind, JobKind::Move { .. }) => self.discard(old, at),
+                old => self.change_protection(&part.volume, |protection| {
+                    protection.kept_copies.extend(old);
+                }),
+            }
+            events.push(Event::VolumeRestored(part.volume.clone()));
+        }
+        events
+    }
+
+    fn fence(&mut self, id: &TaskId, reason: &str, at: Timestamp) -> Option<Event> {
+        let task = self.tasks.get(id)?;
+        let bound = task
+            .containers
+            .iter()
+            .flat_map(|container| &container.port_bindings)
+            .map(|binding| binding.host_port);
+        let host_ports = bound
+            .chain(task.reserved.ports.iter().map(|(_, port)| *port))
+            .collect();
+        let fence = Fence {
+            host: task.container_instance.clone(),
+            address: task.assigned_address,
+            host_ports,
+        };
+        Arc::make_mut(&mut self.storage)
+            .fences
+            .insert(id.clone(), fence);
+        self.end_task(id, StopCode::UserInitiated, reason, at)
+    }
+
+    /// Adds an event to the volume's services, and moves their `sameInstance` pins.
+    fn announce_switch(
+        &mut self,
+        job: &Job,
+        part: &Part,
+        host: &ContainerInstanceId,
+        at: Timestamp,
+    ) {
+        let snapshot = self
+            .snapshots_of(&part.volume)
+            .into_iter()
+            .find(|(_, snapshot)| Some(&snapshot.id) == part.snapshot.as_ref());
+        let origin = snapshot.map(|(_, snapshot)| {
+            format!(
+                " from snapshot {:.8}, which is {} old",
+                snapshot.id,
+                crate::volumes::age(at.since(snapshot.taken_at))
+            )
+        });
+        let message = format!(
+            "has volume {} on host {} after a {}{}.",
+            part.volume.name,
+            self.host_name(host),
+            job.kind.name(),
+            origin.unwrap_or_default()
+        );
+        let users = crate::volumes::users(self, &part.volume.cluster)
+            .into_iter()
+            .filter(|user| user.volumes.contains(&part.volume));
+        for id in std::collections::BTreeSet::from_iter(
+            users.filter_map(|user| Some(user.service?.id.clone())),
+        ) {
+            self.tell(&id, &message, at);
+            let service = Arc::make_mut(&mut self.services[&id]);
+            service.pinned_to = service.pinned_to.take().map(|_| host.clone());
+        }
+    }
+}

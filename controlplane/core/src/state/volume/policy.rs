@@ -1,0 +1,215 @@
+//! How a volume is protected. `ctl volume configure` overrides the volume's labels, which override the defaults.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::VolumeFiles;
+use crate::id::{ContainerInstanceId, Family};
+use crate::{Rejection, Timestamp};
+
+/// A label is this prefix followed by the name of a setting.
+pub const LABEL_PREFIX: &str = "roadstead.";
+pub const PER_REPLICA: &str = "per-replica";
+pub const FAILOVER_AFTER: &str = "failover-after";
+const EVERY: &str = "snapshot-every";
+const DEFAULT_INTERVAL: Duration = Duration::from_hours(1);
+const MAX_COMMAND_BYTES: usize = 4096;
+const DAY: u64 = 24 * 3600;
+/// A host pauses its tasks this long before another host may take over.
+const LEASE_MARGIN: Duration = Duration::from_secs(10);
+
+/// Values by the name of their setting.
+pub type Settings = BTreeMap<String, String>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Protection {
+    /// False for a volume that was created before its host could take snapshots. Any setting then turns them on.
+    pub is_on_by_default: bool,
+    /// The settings in the labels of the last task definition that had any.
+    pub labels: Option<(Family, Settings)>,
+    pub overrides: Settings,
+    /// When the volume last got new files or settings.
+    pub changed_at: Option<Timestamp>,
+    /// When a snapshot last found that the volume has no directory.
+    pub found_empty_at: Option<Timestamp>,
+    pub snapshot_failure: Option<Failure>,
+    /// Of an automatic move or failover.
+    pub move_failure: Option<Failure>,
+    /// When a drill last restored it.
+    pub drilled_at: Option<Timestamp>,
+    pub former_hosts: BTreeSet<ContainerInstanceId>,
+    /// The files that a restore or a failover replaced. They are deleted with the volume.
+    pub kept_copies: BTreeSet<VolumeFiles>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub at: Timestamp,
+    pub message: String,
+    /// How many attempts in a row have failed.
+    pub count: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Policy {
+    pub every: Option<Duration>,
+    pub keep: usize,
+    pub keep_daily: usize,
+    pub before: Option<String>,
+    pub after: Option<String>,
+    pub max_pause: Duration,
+    pub failover_after: Option<Duration>,
+}
+
+impl Failure {
+    pub(super) fn record(slot: &mut Option<Self>, message: &str, at: Timestamp) {
+        *slot = Some(Self {
+            at,
+            message: message.to_owned(),
+            count: slot.as_ref().map_or(1, |last| last.count.saturating_add(1)),
+        });
+    }
+
+    /// Doubles from 30 seconds to about an hour.
+    pub(crate) fn backoff(&self) -> Duration {
+        Duration::from_secs(15 << self.count.min(8))
+    }
+}
+
+impl Protection {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the settings that the user has chosen.
+    #[must_use]
+    pub fn settings(&self) -> Settings {
+        self.labels
+            .iter()
+            .flat_map(|(_, labels)| labels.clone())
+            .chain(self.overrides.clone())
+            .collect()
+    }
+
+    #[must_use]
+    pub fn has_explicit_schedule(&self) -> bool {
+        self.settings().contains_key(EVERY)
+    }
+
+    #[must_use]
+    pub fn policy(&self) -> Policy {
+        let settings = self.settings();
+        let mut policy = Policy {
+            every: (self.is_on_by_default || !settings.is_empty()).then_some(DEFAULT_INTERVAL),
+            keep: 6,
+            keep_daily: 7,
+            before: None,
+            after: None,
+            max_pause: Duration::from_secs(10),
+            failover_after: None,
+        };
+        for (name, value) in settings {
+            // Settings are validated before they are stored.
+            drop(policy.set(&name, &value));
+        }
+        policy
+    }
+}
+
+impl Policy {
+    /// Returns how long the volume's host may run its tasks without reaching the control plane.
+    #[must_use]
+    pub fn lease(&self) -> Option<Duration> {
+        self.failover_after
+            .map(|delay| delay.saturating_sub(LEASE_MARGIN))
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
+        if self.failover_after.is_some() && self.every.is_none() {
+            return Err(Rejection::invalid(
+                "Automatic failover needs scheduled snapshots. Set snapshot-every to a duration, or turn failover-after off.",
+            ));
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
+        let is_on = !["off", "false"].contains(&value.trim().to_ascii_lowercase().as_str());
+        let command = || {
+            (value.len() <= MAX_COMMAND_BYTES && !value.contains('\0'))
+                .then(|| Some(value.to_owned()).filter(|text| !text.trim().is_empty()))
+                .ok_or(format!(
+                    "must be a shell command of at most {MAX_COMMAND_BYTES} bytes"
+                ))
+        };
+        match name {
+            EVERY => self.every = is_on.then(|| duration(value, 10..=30 * DAY)).transpose().map_err(|error| error + ", or off")?,
+            FAILOVER_AFTER => self.failover_after = is_on.then(|| duration(value, 30..=DAY)).transpose().map_err(|error| error + ", or off")?,
+            "snapshot-keep" => self.keep = number(value, 1..=200)?,
+            "snapshot-keep-daily" => self.keep_daily = number(value, 0..=400)?,
+            "snapshot-before" => self.before = command()?,
+            "snapshot-after" => self.after = command()?,
+            "snapshot-max-pause" => self.max_pause = duration(value, 1..=3600)?,
+            _ => return Err("is unknown; use snapshot-every, snapshot-keep, snapshot-keep-daily, snapshot-before, snapshot-after, snapshot-max-pause or failover-after".to_owned()),
+        }
+        Ok(())
+    }
+}
+
+/// Validates one setting.
+pub fn check(name: &str, value: &str) -> Result<(), Rejection> {
+    Protection::default()
+        .policy()
+        .set(name, value)
+        .map_err(|error| Rejection::invalid(format!("The volume setting {name:.100} {error}.")))
+}
+
+/// Returns the settings among a volume's labels, including misspelled ones.
+#[must_use]
+pub fn from_labels(labels: &BTreeMap<String, String>) -> Settings {
+    let own = labels.iter().filter_map(|(label, value)| {
+        Some((
+            label
+                .to_ascii_lowercase()
+                .strip_prefix(LABEL_PREFIX)?
+                .to_owned(),
+            value.clone(),
+        ))
+    });
+    own.filter(|(name, _)| {
+        ["snapshot", "failover", "replica"]
+            .iter()
+            .any(|word| name.contains(word))
+    })
+    .collect()
+}
+
+#[must_use]
+pub fn is_per_replica(labels: &BTreeMap<String, String>) -> bool {
+    from_labels(labels)
+        .get(PER_REPLICA)
+        .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+fn duration(text: &str, seconds: RangeInclusive<u64>) -> Result<Duration, String> {
+    let parsed = humantime::parse_duration(text.trim())
+        .ok()
+        .filter(|duration| seconds.contains(&duration.as_secs()));
+    let [min, max] = <[u64; 2]>::from(seconds.into_inner())
+        .map(|limit| humantime::format_duration(Duration::from_secs(limit)));
+    parsed.ok_or_else(|| format!("must be a duration from {min} to {max}"))
+}
+
+fn number(text: &str, range: RangeInclusive<usize>) -> Result<usize, String> {
+    let parsed = text
+        .trim()
+        .parse()
+        .ok()
+        .filter(|number| range.contains(number));
+    let (min, max) = range.into_inner();
+    parsed.ok_or_else(|| format!("must be a number from {min} to {max}"))
+}

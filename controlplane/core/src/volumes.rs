@@ -1,0 +1,24 @@
+//! Decides when volumes are snapshotted, moved and failed over: docs/design/0035-volume-snapshots.md.
+//!
+//! `plan` turns a request into a job, or explains why it cannot run. `schedule` makes the requests that need no user, and advances
+//! running jobs. `group` finds the volumes that belong together, and `placement` chooses hosts.
+
+mod group;
+mod placement;
+mod plan;
+mod schedule;
+
+use std::time::Duration;
+
+pub use group::{User, users};
+pub use placement::{CAPABILITY, off_host_store};
+pub use plan::{Planner, find_snapshot};
+pub use schedule::{advance_jobs, interval, start_due_jobs};
+pub(crate) use schedule::{evacuation, will_move};
+
+/// Formats an age with at most two units.
+#[must_use]
+pub fn age(age: Duration) -> String {
+    let text = humantime::format_duration(Duration::from_secs(age.as_secs())).to_string();
+    Vec::from_iter(text.split(' ').take(2)).join(" ")
+}

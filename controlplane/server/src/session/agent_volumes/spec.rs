@@ -1,0 +1,203 @@
+//! Describes a volume job to an agent. Passwords are derived from the sealing key, so every backup of the control plane can open them.
+
+use std::sync::Arc;
+
+use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::volume::{Job, JobKind, Repository, Store};
+use roadstead_core::{ClusterState, Rejection};
+use roadstead_proto::agent::volume_job_spec::Kind;
+use roadstead_proto::agent::{
+    BucketAccess, RepositoryAccess, VolumeHost, VolumeJobPart, VolumeJobSpec,
+};
+use roadstead_proto::ecs::ContainerDefinition;
+
+use crate::convert::task_definition::container_to_proto;
+use crate::error::Refusal;
+use crate::registry::Registry;
+use crate::sealing::Sealing;
+
+pub(crate) const BUCKET_PREFIX: &str = "roadstead/volumes";
+
+#[derive(Debug)]
+pub(crate) struct VolumeKeys {
+    pub(crate) sealing: Arc<Sealing>,
+    pub(crate) registry: Arc<Registry>,
+}
+
+pub(crate) fn bucket_prefix(repository: &Repository) -> String {
+    format!(
+        "{BUCKET_PREFIX}/{}/{}",
+        repository.id.volume.cluster,
+        repository.id.directory()
+    )
+}
+
+/// The purpose is part of the stored format.
+pub(crate) async fn repository_password(
+    sealing: &Sealing,
+    repository: &Repository,
+) -> Result<String, Refusal> {
+    Ok(sealing
+        .password(
+            repository.sealing_key.as_deref(),
+            &format!("volume-snapshots/{}", repository.id.directory()),
+        )
+        .await?)
+}
+
+impl VolumeKeys {
+    pub(in crate::session) async fn job_spec(
+        &self,
+        state: &ClusterState,
+        asker: &ContainerInstanceId,
+        id: u64,
+    ) -> Result<VolumeJobSpec, Refusal> {
+        let job = state
+            .storage
+            .jobs
+            .get(&id)
+            .filter(|job| state.hosts_of_job(job).any(|host| host == asker))
+            .ok_or_else(|| Rejection::client("The volume job has ended."))?;
+        let mut spec = VolumeJobSpec {
+            id,
+            token: self
+                .sealing
+                .password(None, &format!("volume-job/{id}"))
+                .await?,
+            stops_tasks: job.stops_tasks(),
+            max_pause_ms: u64::MAX,
+            ..VolumeJobSpec::default()
+        };
+        let kind = match &job.kind {
+            JobKind::Snapshot(_) => Kind::Snapshot,
+            JobKind::Prune => Kind::Prune,
+            JobKind::Restore => Kind::Restore,
+            JobKind::Drill => Kind::Drill,
+            JobKind::Move { to } => {
+                (spec.destination, spec.containers) = (host(state, to), containers(state, job));
+                Kind::Move
+            }
+            JobKind::Failover { from } => {
+                let is_reused = |lost: &VolumeHost| {
+                    state
+                        .container_instances
+                        .values()
+                        .any(|other| other.agent_connected && other.address == lost.address)
+                };
+                spec.lost_host =
+                    host(state, from).filter(|lost| !job.is_forced && !is_reused(lost));
+                Kind::Restore
+            }
+        };
+        spec.set_kind(kind);
+        for part in &job.parts {
+            let mut described = VolumeJobPart {
+                name: part.volume.name.clone(),
+                generation: part.files.as_ref().map_or(0, |files| files.generation),
+                snapshot: part.snapshot.clone().unwrap_or_default(),
+                has_data: !state.snapshots_of(&part.volume).is_empty(),
+                ..VolumeJobPart::default()
+            };
+            if let Some(policy) = state
+                .volumes
+                .get(&part.volume)
+                .filter(|_| *asker == job.host)
+                .map(|volume| volume.protection.policy())
+            {
+                (described.before, described.after) = (
+                    policy.before.unwrap_or_default(),
+                    policy.after.unwrap_or_default(),
+                );
+                spec.max_pause_ms = spec
+                    .max_pause_ms
+                    .min(policy.max_pause.as_millis().try_into().unwrap_or(u64::MAX));
+            }
+            if let Some(id) = &part.repository {
+                let repository = state
+                    .storage
+                    .repositories
+                    .get(id)
+                    .ok_or_else(|| Rejection::client("The snapshots have been deleted."))?;
+                described.repository = Some(self.access(state, repository, job, asker).await?);
+            }
+            spec.parts.push(described);
+        }
+        Ok(spec)
+    }
+
+    async fn access(
+        &self,
+        state: &ClusterState,
+        repository: &Repository,
+        job: &Job,
+        asker: &ContainerInstanceId,
+    ) -> Result<RepositoryAccess, Refusal> {
+        let mut access = RepositoryAccess {
+            directory: repository.id.directory(),
+            is_deleted: repository.is_deleted,
+            needs_scrub: repository.needs_scrub,
+            ..RepositoryAccess::default()
+        };
+        if *asker != job.host {
+            return Ok(access);
+        }
+        access.expired.extend(repository.expired.iter().cloned());
+        if !repository.is_deleted || job.kind != JobKind::Prune {
+            access.password = repository_password(&self.sealing, repository).await?;
+        }
+        match &repository.store {
+            Store::Host(store) => access.host = host(state, store).filter(|_| store != asker),
+            Store::Bucket(bucket) => {
+                let key = self.registry.bucket_key(state, &bucket.secret).await?;
+                let key = key.map_or_else(Vec::new, |key| {
+                    serde_json::to_vec(&key).expect("a key is two strings")
+                });
+                access.bucket = Some(BucketAccess {
+                    url: bucket.url.clone(),
+                    region: bucket.region.clone(),
+                    prefix: bucket_prefix(repository),
+                    key,
+                });
+            }
+        }
+        Ok(access)
+    }
+}
+
+fn host(state: &ClusterState, id: &ContainerInstanceId) -> Option<VolumeHost> {
+    state.container_instances.get(id).map(|host| VolumeHost {
+        name: host.host_name.clone(),
+        address: host.address.clone(),
+    })
+}
+
+/// Returns the containers that a move restarts, except those whose pulls need a task's secrets.
+fn containers(state: &ClusterState, job: &Job) -> Vec<ContainerDefinition> {
+    let mut by_image = std::collections::BTreeMap::new();
+    for task in job
+        .parts
+        .iter()
+        .flat_map(|part| state.tasks_with_volume(&part.volume))
+        .map(|id| &state.tasks[id])
+    {
+        for container in state
+            .task_definitions
+            .get(&task.task_definition)
+            .into_iter()
+            .flat_map(|definition| &definition.content.containers)
+        {
+            let image = state.image_for(task, container);
+            by_image.insert(
+                image.clone(),
+                ContainerDefinition {
+                    image: Some(image),
+                    ..container_to_proto(container)
+                },
+            );
+        }
+    }
+    by_image
+        .into_values()
+        .filter(|container| container.repository_credentials.is_none())
+        .collect()
+}
