@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Subcommand;
-use roadstead_client::proto::console::CreateBackupRequest;
 use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
+use roadstead_client::proto::console::{BackupGaps, CreateBackupRequest};
 use roadstead_store::backup::{Key, Writer};
 use serde_json::json;
 use tempfile::NamedTempFile;
@@ -29,8 +29,9 @@ const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true,
     after_help = "\
-A backup contains the cluster's state, the key that encrypts its secrets, and the certificate
-authority. Anyone who can decrypt a backup has full access to the cluster.
+A backup contains the cluster's state, the key that encrypts its secrets, the certificate authority
+and the server's settings. The command lists the volumes, host paths and images that it leaves out.
+Anyone who can decrypt a backup has full access to the cluster.
 
 Set ROADSTEAD_BACKUP_PASSPHRASE, or pass --passphrase-file, --key-file or --recipient.
 
@@ -270,10 +271,17 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .await?;
     let mut progress = Progress::new("written");
     let mut warnings = Vec::new();
+    let mut gaps: Option<BackupGaps> = None;
     while let Some(part) = parts.message().await? {
         writer.add(part.name(), part.data()).with_context(cannot)?;
         progress.add(part.data().len());
         warnings.extend(part.warnings);
+        if let Some(page) = part.not_covered {
+            let all = gaps.get_or_insert_default();
+            all.volumes.extend(page.volumes);
+            all.host_paths.extend(page.host_paths);
+            all.images.extend(page.images);
+        }
     }
     drop(progress);
     crate::stream::archive::print_warnings(&warnings);
@@ -284,11 +292,10 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .and_then(|()| draft.persist(&path)?.metadata())
         .with_context(cannot)?
         .len();
-    connection.show(&json!({"file": path, "bytes": bytes}), |_| {
-        format!(
-            "wrote the backup to {} ({})",
-            path.display(),
-            output::registry::size(bytes)
-        )
+    let result = json!({"file": path, "bytes": bytes, "notCovered": gaps});
+    connection.show(&result, |_| {
+        let size = output::registry::size(bytes);
+        let summary = format!("wrote the backup to {} ({size})", path.display());
+        output::backup::with_gaps(summary, gaps.as_ref())
     })
 }

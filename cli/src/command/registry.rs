@@ -2,6 +2,7 @@
 
 mod advisories;
 pub(super) mod login;
+pub(super) mod oci;
 
 use std::path::PathBuf;
 

@@ -2,6 +2,7 @@
 
 mod capacity;
 mod member;
+pub(super) mod saved_settings;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -222,11 +223,13 @@ async fn serve(config: Config, maintenance: &Arc<Maintenance>) -> Result<(), Err
 }
 
 fn resolve(settings: Settings) -> Result<Config, ConfigError> {
+    let saved = saved_settings::capture(&settings)?;
     let data_dir = settings.data_dir.unwrap_or_else(|| DEFAULT_DATA_DIR.into());
     let data_dir = absolute("data_dir", &data_dir)?;
     let socket = socket(settings.listen.as_deref(), &data_dir)?;
     let record = Record::load(&data_dir)?;
     let mut config = Config::new(settings.id.unwrap_or(1), data_dir, socket);
+    config.saved_settings = Some(saved);
     if !settings.members.is_empty() {
         config.members = members(&settings.members, config.id)?;
     }

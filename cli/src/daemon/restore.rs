@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use roadstead_client::Endpoint;
 use roadstead_server::backup::{self, Contents};
 
-use super::controlplane::DEFAULT_DATA_DIR;
+use super::controlplane::{DEFAULT_DATA_DIR, saved_settings};
 use super::{absolute, agent, data_dir, dev};
 use crate::command::backup::Opened;
 use crate::error::Error;
@@ -86,8 +86,16 @@ fn for_server(
         member: Some(member),
     }
     .save(directory)?;
+    let settings = match &restored.contents.settings {
+        Some(saved) => saved_settings::restore(saved, directory)
+            .context("the control plane was restored, but its settings file cannot be written")?,
+        None => {
+            "The backup has no server settings. Set them again in /etc/roadstead/controlplane.toml."
+                .to_owned()
+        }
+    };
     Ok(format!(
-        "{}\n\nRestored as server {} at {endpoint}; the previous servers are revoked. Start it with `roadstead-provision server` or \
+        "{}\n\n{settings}\n\nRestored as server {} at {endpoint}; the previous servers are revoked. Start it with `roadstead-provision server` or \
          `ctl server run`.\nAgents and load balancers reconnect automatically. `ctl status` lists the tasks that are not in the backup; \
          they stop {} later, or when you run `ctl restore --finish`.",
         output::backup::contents(&restored.contents),

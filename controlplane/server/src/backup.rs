@@ -3,12 +3,15 @@
 //!     manifest               JSON: format, time, and what was asked for
 //!     state                  as a snapshot has it, with the authority
 //!     sealing/FINGERPRINT    the keys to secrets
+//!     settings               JSON: the settings of the server that wrote the backup
 //!     logs/NUMBER            lines of containers, each part with whose they are
 //!     registry/BLOB          layers and manifests
 //!     volumes/CLUSTER/NAME   tar archives
 //!
 //! `schedule` writes backups by itself, `restore` and `recover` make a data directory, and `resume` brings the hosts back to it.
 
+mod coverage;
+mod images;
 mod recover;
 mod restore;
 pub(crate) mod resume;
@@ -25,7 +28,7 @@ use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_logs::store::EVERY_NAME;
-use roadstead_proto::console::{BackupPart, CreateBackupRequest};
+use roadstead_proto::console::{BackupGaps, BackupPart, CreateBackupRequest};
 use roadstead_proto::raft::LogCopy;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
@@ -34,18 +37,22 @@ use tracing::warn;
 
 use crate::Config;
 use crate::container_logs::ContainerLogs;
+use crate::error::Refusal;
 use crate::leader::Reigns;
 use crate::registry::Registry;
 use crate::registry::blocking;
 use crate::sealing::Sealing;
 use crate::store::Store;
 use crate::{clock, raft};
+pub use images::{NamedImage, named_images};
 pub use recover::Recovery;
-pub use restore::{Contents, Restored, restore, verify};
+pub use restore::{Contents, Restored, inspect, restore, verify};
 
 /// The most bytes of one message.
 const PIECE: usize = 1 << 20;
 const QUEUE: usize = 2;
+/// Keeps a list of uncovered images below gRPC's message limit.
+const NAMES_PER_PART: usize = 2000;
 
 /// The first part. Fields are added with a default.
 #[derive(Debug, Serialize, Deserialize)]
@@ -109,7 +116,30 @@ impl Parts {
             name: Some(name.to_owned()),
             data: Some(data),
             warnings,
+            not_covered: None,
         };
+        self.send_part(part).await
+    }
+
+    /// These parts have no data, so a client that does not know them writes nothing.
+    async fn report(&self, mut gaps: BackupGaps) -> Result<(), Status> {
+        let images = std::mem::take(&mut gaps.images);
+        let mut pages = vec![gaps];
+        pages.extend(images.chunks(NAMES_PER_PART).map(|names| BackupGaps {
+            images: names.to_vec(),
+            ..BackupGaps::default()
+        }));
+        for page in pages {
+            let part = BackupPart {
+                not_covered: Some(page),
+                ..BackupPart::default()
+            };
+            self.send_part(part).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_part(&self, part: BackupPart) -> Result<(), Status> {
         let sent = self.0.send(Ok(part)).await;
         sent.map_err(|_| Status::cancelled("nobody takes the backup"))
     }
@@ -148,11 +178,14 @@ async fn send_all(
         )
         .await?;
     }
+    if let Some(settings) = &sources.config.saved_settings {
+        let encoded = serde_json::to_vec(settings).map_err(|error| failed(&error))?;
+        to.send("settings", &encoded).await?;
+    }
     if wanted.logs() {
         send_logs(sources, &state, to).await?;
     }
-    let members = sources.store.node.members().into_iter();
-    let servers = Vec::from_iter(members.map(|member| Location::Server(member.id)));
+    let servers = server_locations(sources);
     let blobs = state.registry.blobs.iter().filter(|_| wanted.registry());
     // A bucket outlives the servers.
     for (digest, blob) in blobs.filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket()) {
@@ -172,7 +205,32 @@ async fn send_all(
             volumes::send(&sources.config.socket, volume, to).await?;
         }
     }
-    Ok(())
+    let gaps = expected_gaps(state, servers, wanted, left_out.to_vec()).await?;
+    to.report(gaps).await
+}
+
+pub(crate) fn server_locations(sources: &Sources) -> Vec<Location> {
+    let members = sources.store.node.members().into_iter();
+    members.map(|member| Location::Server(member.id)).collect()
+}
+
+/// Returns the data that a backup with these options does not cover.
+pub(crate) async fn expected_gaps(
+    state: Arc<ClusterState>,
+    servers: Vec<Location>,
+    wanted: CreateBackupRequest,
+    left_out: Vec<VolumeId>,
+) -> Result<BackupGaps, Refusal> {
+    blocking(move || {
+        coverage::gaps(
+            &state,
+            |volume| wanted.volumes() && !left_out.contains(volume),
+            |_, blob| {
+                wanted.registry() && servers.iter().any(|server| blob.copies.contains(server))
+            },
+        )
+    })
+    .await
 }
 
 async fn send_logs(sources: &Sources, state: &ClusterState, to: &Parts) -> Result<(), Status> {

@@ -10,6 +10,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::Endpoint;
+use serde::{Deserialize, Serialize};
 
 use crate::webhook;
 pub use capacity::{DriverUrl, HostDriver, ManagedProvider};
@@ -65,6 +66,29 @@ pub struct Config {
     pub capacity_providers: Vec<ManagedProvider>,
     /// Calls real AWS with this server's credentials.
     pub aws_client: roadstead_aws::Client,
+    /// The settings that this configuration was built from, for backups. `ctl dev` has none.
+    pub saved_settings: Option<SavedSettings>,
+}
+
+/// A server's settings as a backup stores them. Fields are added with a default.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SavedSettings {
+    /// The file, environment variables and flags, merged into one settings file.
+    pub toml: String,
+    /// Files that the settings refer to. Their contents are not stored.
+    pub files: Vec<String>,
+    /// Names of the server's `AWS_*` variables. Their values are not stored.
+    pub variables: Vec<String>,
+}
+
+/// A URL in the settings can contain a password.
+impl std::fmt::Debug for SavedSettings {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("SavedSettings")
+            .finish_non_exhaustive()
+    }
 }
 
 /// How other hosts reach a server.
@@ -106,6 +130,7 @@ impl Config {
             audit_destination: None,
             capacity_providers: Vec::new(),
             aws_client: roadstead_aws::Client::default(),
+            saved_settings: None,
         }
     }
 }

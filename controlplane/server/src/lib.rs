@@ -62,7 +62,9 @@ pub mod simulation;
 mod store;
 mod webhook;
 
-pub use config::{AuditDestination, Config, DriverUrl, HostDriver, ManagedProvider, Remote};
+pub use config::{
+    AuditDestination, Config, DriverUrl, HostDriver, ManagedProvider, Remote, SavedSettings,
+};
 pub use disk::DiskFull;
 pub use raft::RaftError;
 pub use roadstead_core::format::FORMAT;

@@ -71,6 +71,64 @@ def backups_come_by_themselves():
     assert "state.000000" in names
 
 
+def gaps_are_named():
+    paths = {"uploads": False, "config": True}
+    mounts = [{"sourceVolume": name, "containerPath": f"/{name}", "readOnly": read_only} for name, read_only in paths.items()]
+    ctl("task-definition register --file -", json.dumps({
+        "family": "files", "volumes": [{"name": name, "host": {"sourcePath": f"/srv/{name}"}} for name in paths],
+        "containerDefinitions": [{"name": "files", "image": f"{ADDRESS}/box:v1", "memory": 32, "mountPoints": mounts}],
+    }))
+    gaps = {"volumes": [{"name": "default/data"}], "hostPaths": [{"path": "/srv/uploads", "families": ["files"]}], "images": ["box:v1"]}
+    for command in "backup state.backup", "backup verify state.backup", f"backup schedule --to {os.path.abspath('gaps')}":
+        assert told(f"{command} --key-file key")["notCovered"] == gaps, command
+    ctl("backup schedule --off")
+    assert "default/data (no off-host snapshot)" in ctl("backup verify state.backup --key-file key")
+    refused("restore state.backup --key-file key --images", "the backup has no images")
+
+
+def images_and_volumes_are_restored_separately():
+    def copy(source, target):
+        subprocess.run(f"skopeo copy --quiet --src-tls-verify=false --dest-tls-verify=false {source} {target}".split(), check=True)
+
+    def tags():
+        return {tag: image["digest"] for image in told("repository images spare")["images"] for tag in image.get("tags", [])}
+
+    ctl("repository create spare")
+    copy("oci:image:v1", f"docker://{ADDRESS}/spare:v1")
+    original = tags()
+    gaps = told("backup parts.backup --key-file key --registry --volumes")["notCovered"]
+    assert gaps["volumes"] == gaps["images"] == []
+    ctl("repository delete spare --force")
+    open("cut.backup", "wb").write(open("parts.backup", "rb").read()[:-1])
+    for mode in "--images", "--volumes --as copy --yes":
+        refused(f"restore cut.backup --key-file key {mode}", "damaged or cut short")
+    assert "spare" not in ctl("repository list")
+
+    restore = "restore parts.backup --key-file key"
+    refused(f"{restore} --images --only other", "it has:\n  box:v1\n  spare:v1")
+    assert told(f"{restore} --images --only spare")["restored"] == ["spare:v1"]
+    copy(f"docker://{ADDRESS}/spare:v1", "oci:pulled:v1")
+    subprocess.run("umoci config --image image:v1 --tag v2 --config.env VERSION=2".split(), check=True)
+    copy("oci:image:v2", f"docker://{ADDRESS}/spare:v1")
+    refused(f"{restore} --images", "were not changed:\n  spare:v1")
+    assert tags() != original
+    ctl(f"{restore} --images --only spare:v1 --overwrite-tags")
+    assert tags() == original
+
+    ctl(f"{restore} --volumes --only default/data --as copy --yes")
+    ctl("volume backup copy copy.tar")
+    assert b"kept\n" in subprocess.run("tar -xOf copy.tar".split(), check=True, capture_output=True).stdout
+
+
+def server_settings_are_restored():
+    os.environ["ROADSTEAD_ENDPOINT"] = f"unix:{os.path.abspath('old')}/server.sock"
+    open("old.toml", "w").write('retention = "2h"\nlog_share = "5%"\n')
+    with running("server run --config old.toml --data-dir old --id 1 --retention 3h"):
+        ctl("backup server.backup --key-file key")
+    assert "new/restored-settings.toml" in ctl("restore server.backup --key-file key --address 127.0.0.1 --data-dir new")
+    assert {'retention = "3h"', 'log_share = "5%"', "# id = 1"} <= set(open("new/restored-settings.toml").read().splitlines())
+
+
 def a_backup_fills_no_disk():
     os.mkdir("small")
     subprocess.run("mount -t tmpfs -o size=48m tmpfs small".split(), check=True)
@@ -114,6 +172,8 @@ try:
         bad_files_are_refused()
         backups_come_by_themselves()
         a_backup_fills_no_disk()
+        gaps_are_named()
+        images_and_volumes_are_restored_separately()
         later = told("task run stay")["tasks"][0]["taskArn"].split("/")[-1]
         eventually("the later task", lambda: told(f"task describe {later}")["tasks"][0]["lastStatus"] == "RUNNING")
         refused("restore all.backup --data-dir first --replace", "stop `ctl dev` first")
@@ -147,6 +207,7 @@ try:
         eventually("a backup without the lost images", lambda: attempt("backup rest.backup --registry").returncode == 0)
         assert told("backup verify rest.backup")["missingBlobs"] > 0
         a_lost_host_stops_no_schedule_and_ends_no_older_backup()
+    server_settings_are_restored()
 finally:
     for directory in "first", "second", "third":
         attempt(f"dev down --data-dir {directory}")

@@ -70,7 +70,10 @@ pub(super) async fn run(connection: &Connection, args: &Args) -> Result<(), Erro
         })
         .await?;
     connection.show(&schedule, |schedule| match schedule.destination {
-        Some(_) => output::backup::schedule(schedule),
+        Some(_) => output::backup::with_gaps(
+            output::backup::schedule(schedule),
+            schedule.not_covered.as_ref(),
+        ),
         None => "no backups are scheduled".to_owned(),
     })
 }

@@ -1,27 +1,21 @@
 //! Streams images from the source's registry to the cluster's registry, which verifies their digests.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use reqwest::Method;
 use roadstead_aws::api::ECR;
 use roadstead_aws::{Client as Aws, http, sha256};
-use roadstead_client::http::Trust;
-use roadstead_client::proto::console::{GetRegistryLoginRequest, PutRepositoryRequest};
+use roadstead_client::proto::console::PutRepositoryRequest;
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
 use super::{Report, created, items, progress, text};
 use crate::command::registry::client;
+use crate::command::registry::oci::{self, BLOB_TIMEOUT, Manifest, Repository, send};
 use crate::connection::Connection;
 
-const BLOB_TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_INDEX_DEPTH: usize = 3;
-const MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
-    application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
 
 /// Without a destination, only reports the images that remain in ECR.
 pub(super) async fn import(
@@ -118,13 +112,9 @@ fn split(path: &str) -> (&str, &str) {
 
 /// Returns the registry's address and the repository, which may already exist.
 async fn create_repository(connection: &Connection, name: &str) -> Result<(String, Repository)> {
-    let request = GetRegistryLoginRequest {
-        host: connection.host.clone(),
-    };
-    let login = connection
-        .call(async |to| client(to).get_registry_login(request.clone()).await)
-        .await;
-    let login = login.map_err(|error| anyhow!("{error}"))?;
+    let login = oci::login(connection)
+        .await
+        .map_err(|error| anyhow!("{error}"))?;
     let request = PutRepositoryRequest {
         name: Some(name.to_owned()),
         create: Some(true),
@@ -135,15 +125,7 @@ async fn create_repository(connection: &Connection, name: &str) -> Result<(Strin
             .call(async |to| client(to).put_repository(request.clone()).await)
             .await,
     )?;
-    // A registry with its own domain can have a public certificate, so the system's authorities stay trusted.
-    let authority = reqwest::Certificate::from_pem_bundle(login.authority().as_bytes())?;
-    let repository = Repository {
-        http: http::client_with(Trust::HostAnd(authority))
-            .no_proxy()
-            .build()?,
-        url: Url::parse(&format!("https://{}/v2/{name}/", login.address()))?,
-        token: STANDARD.encode(format!("{}:{}", login.username(), login.password())),
-    };
+    let repository = Repository::in_cluster(&login, name)?;
     Ok((login.address().to_owned(), repository))
 }
 
@@ -183,14 +165,7 @@ async fn transfer(
         )
         .await?;
     }
-    let upload = destination.request(Method::PUT, &format!("manifests/{reference}"));
-    send(
-        upload
-            .header("content-type", manifest.media_type)
-            .body(manifest.content),
-    )
-    .await
-    .map(drop)
+    destination.put_manifest(reference, manifest).await
 }
 
 fn digest(descriptor: &Json) -> Result<&str> {
@@ -201,66 +176,6 @@ fn digest(descriptor: &Json) -> Result<&str> {
         "the manifest contains an invalid digest"
     );
     Ok(digest)
-}
-
-struct Manifest {
-    media_type: String,
-    content: String,
-}
-
-struct Repository {
-    http: Client,
-    url: Url,
-    /// For basic authentication, which both ECR and Roadstead accept.
-    token: String,
-}
-
-impl Repository {
-    fn request(&self, method: Method, path: &str) -> RequestBuilder {
-        let request = self.http.request(method, format!("{}{path}", self.url));
-        request
-            .header("authorization", format!("Basic {}", self.token))
-            .header("accept", MANIFEST_TYPES)
-    }
-
-    async fn has(&self, path: &str) -> Result<bool> {
-        let response = self.request(Method::HEAD, path).send().await?;
-        if response.status() == StatusCode::NOT_FOUND {
-            return Ok(false);
-        }
-        response.error_for_status()?;
-        Ok(true)
-    }
-
-    async fn manifest(&self, reference: &str) -> Result<Manifest> {
-        let response = send(self.request(Method::GET, &format!("manifests/{reference}"))).await?;
-        let media_type = response
-            .headers()
-            .get("content-type")
-            .context("the manifest has no media type")?
-            .to_str()?
-            .to_owned();
-        let content = String::from_utf8(http::read_body(response).await?)?;
-        Ok(Manifest {
-            media_type,
-            content,
-        })
-    }
-}
-
-/// Errors omit the URL, because ECR redirects to presigned ones.
-async fn send(request: RequestBuilder) -> Result<Response> {
-    let response = request.send().await.map_err(reqwest::Error::without_url)?;
-    let status = response.status();
-    if status.is_success() {
-        return Ok(response);
-    }
-    let host = response.url().authority().to_owned();
-    let body: Json = serde_json::from_slice(&http::read_body(response).await?).unwrap_or_default();
-    bail!(
-        "{host} returned {status}: {:.500}",
-        text(&body["errors"][0]["message"])
-    )
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ type Cause = Box<dyn Error + Send + Sync>;
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ProviderSettings {
-    program: Option<PathBuf>,
+    pub(super) program: Option<PathBuf>,
     url: Option<String>,
     auto_scaling_group: Option<String>,
     lifecycle_hook: Option<String>,

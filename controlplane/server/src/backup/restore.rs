@@ -13,12 +13,14 @@ use roadstead_core::state::join::Server;
 use roadstead_core::state::registry::BlobId;
 use roadstead_core::{ClusterState, Command};
 use roadstead_logs::{LogStore, Part};
+use roadstead_proto::console::BackupGaps;
 use roadstead_proto::raft::LogCopy;
 use roadstead_store::backup::{self, Key};
 use roadstead_store::blobs::Disk;
 use serde::Serialize;
 
-use super::Manifest;
+use super::{Manifest, NamedImage, coverage, named_images, volumes};
+use crate::config::SavedSettings;
 use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
 use crate::{clock, container_logs, id, raft, sealing};
@@ -39,6 +41,13 @@ pub struct Contents {
     pub missing_blobs: usize,
     /// `CLUSTER/NAME`
     pub volumes: BTreeSet<String>,
+    /// The names of the images whose blobs are all in the backup.
+    pub images: BTreeSet<String>,
+    pub not_covered: BackupGaps,
+    pub has_settings: bool,
+    /// Never printed, because settings can contain passwords.
+    #[serde(skip)]
+    pub settings: Option<SavedSettings>,
     /// The ids of those that had not stopped.
     #[serde(skip)]
     pub tasks: BTreeSet<String>,
@@ -58,6 +67,14 @@ pub struct Restored {
 /// Fails when it does not open, or could not be restored.
 pub fn verify(file: impl Read, key: &Key) -> io::Result<Contents> {
     unpack(file, key, None).map(|(contents, _)| contents)
+}
+
+/// Verifies a backup, and also returns its state.
+///
+/// # Errors
+/// Fails as [`verify`] does.
+pub fn inspect(file: impl Read, key: &Key) -> io::Result<(Contents, Box<ClusterState>)> {
+    unpack(file, key, None).map(|(contents, stored)| (contents, Box::new(stored.state)))
 }
 
 /// Fills an empty data directory for a control plane of one server at `endpoint`.
@@ -134,6 +151,22 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
         .filter(|(digest, blob)| !blobs.contains(&blob.id(digest)))
         .count();
     contents.blobs = blobs.len();
+    let mut digests = BTreeSet::from_iter(blobs.into_iter().map(|blob| blob.digest));
+    // An empty blob has no entry.
+    let empty = state
+        .registry
+        .blobs
+        .iter()
+        .filter(|(_, blob)| blob.size == 0);
+    digests.extend(empty.map(|(digest, _)| digest.clone()));
+    let mut images = named_images(&state.registry);
+    images.retain(|image| image.blobs().all(|digest| digests.contains(digest)));
+    contents.images = images.iter().map(NamedImage::name).collect();
+    contents.not_covered = coverage::gaps(
+        &state,
+        |volume| contents.volumes.contains(&volumes::name(volume)),
+        |digest, _| digests.contains(digest),
+    );
     contents.created_at = seconds(manifest.created_at);
     contents
         .control_plane_id
@@ -185,7 +218,7 @@ impl Unpacking<'_> {
         }
         match (&mut self.blob, name.split('/').next()) {
             (Some(file), _) => file.write_all(data)?,
-            (None, Some("manifest" | "state" | "sealing" | "logs")) => {
+            (None, Some("manifest" | "state" | "sealing" | "settings" | "logs")) => {
                 self.data.extend_from_slice(data);
             }
             (None, _) => {}
@@ -236,6 +269,10 @@ impl Unpacking<'_> {
                 self.data_dir
                     .map(|directory| sealing::Store::new(directory).take(&data))
                     .transpose()?;
+            }
+            Some("settings") => {
+                self.contents.settings = Some(serde_json::from_slice(&data)?);
+                self.contents.has_settings = true;
             }
             Some("logs") => {
                 let LogCopy {

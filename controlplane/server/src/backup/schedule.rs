@@ -46,6 +46,7 @@ pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
         last_backup_at: schedule.last.as_ref().map(|(at, _)| seconds(*at)),
         last_backup: schedule.last.map(|(_, name)| name),
         trouble: schedule.failure.map(|(_, why)| why),
+        not_covered: None,
     })
 }
 

@@ -14,6 +14,7 @@ use tonic::Status;
 
 use crate::api::{Api, operations};
 use crate::backup::schedule::{self, NAME};
+use crate::backup::{expected_gaps, server_locations};
 use crate::convert::given;
 use crate::error::Refusal;
 use crate::store::document;
@@ -42,7 +43,13 @@ async fn put_schedule(
         None => None,
     };
     let state = document::change(api, NAME, |_, _| Ok(wanted.clone())).await?;
-    Ok(schedule::described(&state).unwrap_or_default())
+    let Some(mut described) = schedule::described(&state) else {
+        return Ok(wire::BackupSchedule::default());
+    };
+    let servers = server_locations(&api.backup_sources());
+    let content = request.content.unwrap_or_default();
+    described.not_covered = Some(expected_gaps(state, servers, content, Vec::new()).await?);
+    Ok(described)
 }
 
 async fn checked(
