@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::volumes::CAPABILITY;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentMessage, Heartbeat, Register};
@@ -13,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use crate::host::sleep_until_some;
+use crate::host::{sleep_until_some, volumes};
 use crate::log::server_at;
 use crate::network::KEEPALIVE;
 use crate::random::Random;
@@ -34,6 +35,10 @@ pub(crate) fn start(world: &Arc<World>, number: usize) {
     world.note(format_args!("the agent of host {number} starts"));
     let own = Arc::clone(world);
     let process = tokio::spawn(async move {
+        let _volumes = own
+            .plan
+            .volume
+            .map(|_| AbortOnDropHandle::new(tokio::spawn(volumes::run(Arc::clone(&own), number))));
         tokio::join!(work(&own, number), converse(&own, number));
     });
     host.keep_agent(AbortOnDropHandle::new(process));
@@ -132,9 +137,15 @@ async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, b
                     return (closed(), heard);
                 }
             }
-            _ = heartbeat.tick() => if !say(Message::Heartbeat(Heartbeat::default())).await {
-                return (closed(), heard);
-            },
+            _ = heartbeat.tick() => {
+                if !say(Message::Heartbeat(Heartbeat::default())).await {
+                    return (closed(), heard);
+                }
+                let reports = host.machine().volumes.reports();
+                if !reports.jobs.is_empty() && !say(Message::VolumeJobs(reports)).await {
+                    return (closed(), heard);
+                }
+            }
             () = &mut opening, if !heard => return (closed(), heard),
         }
     }
@@ -155,7 +166,16 @@ pub(crate) async fn register_clone(world: &Arc<World>, number: usize, server: us
 
 fn register(world: &World, number: usize) -> Register {
     let machine = world.hosts[number].machine();
+    let capabilities = [
+        (CAPABILITY, "peer"),
+        ("roadstead.capability.advanced-parameters", ""),
+    ];
     Register {
+        attributes: capabilities
+            .into_iter()
+            .filter(|_| world.plan.volume.is_some())
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect(),
         cluster: CLUSTER.to_owned(),
         container_instance_id: machine.id.clone(),
         agent_version: "simulated".to_owned(),

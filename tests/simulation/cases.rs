@@ -5,7 +5,7 @@ mod bugs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::plan::Plan;
+use crate::plan::{FIRST_VOLUME_SEED, Plan};
 use crate::run::{Outcome, run};
 use crate::world::Violation;
 
@@ -116,6 +116,34 @@ fn seeds_176_to_200() {
 }
 
 #[test]
+fn a_volume_has_one_writer_through_moves_and_failovers() {
+    if named().is_some() {
+        return;
+    }
+    let mut trace = Vec::new();
+    for seed in FIRST_VOLUME_SEED..FIRST_VOLUME_SEED + 10 {
+        let outcome = run(seed, Plan::of(seed));
+        assert!(outcome.violation.is_none(), "{}", outcome.story());
+        trace.extend(outcome.trace);
+    }
+    for event in [
+        "completed: manual move",
+        "completed: automatic move",
+        "completed: manual restore",
+        "completed: manual failover",
+        "completed: automatic failover",
+        "the user cancels",
+        "pauses task",
+        "kills fenced task",
+    ] {
+        assert!(
+            trace.iter().any(|line| line.contains(event)),
+            "no trace contains '{event}'"
+        );
+    }
+}
+
+#[test]
 fn seeds_that_the_environment_names() {
     if let Some(seeds) = named() {
         let one = seeds.start() == seeds.end();
@@ -138,7 +166,7 @@ fn hours_of_faults_break_no_invariant() {
 
 #[test]
 fn a_seed_repeats_its_run_line_by_line() {
-    for seed in [2, 3, 4, 5] {
+    for seed in [2, 3, 4, 5, FIRST_VOLUME_SEED] {
         let (once, again) = (run(seed, Plan::of(seed)), run(seed, Plan::of(seed)));
         let differs = once
             .trace

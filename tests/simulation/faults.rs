@@ -6,6 +6,7 @@ use std::time::Duration;
 use roadstead_core::id::ContainerInstanceId;
 use tokio::time::sleep;
 
+use crate::host::volumes::volume_id;
 use crate::network::Peer;
 use crate::plan::Trouble;
 use crate::random::Random;
@@ -39,7 +40,43 @@ pub(crate) async fn run(world: Arc<World>) {
                 world.hosts[host].let_one_die(&world, &mut random);
             }
         }
-        sleep(random.milliseconds(200, 3_000)).await;
+        // A move takes several seconds, and some must succeed.
+        let max_pause = if world.plan.volume.is_some() {
+            8_000
+        } else {
+            3_000
+        };
+        sleep(random.milliseconds(200, max_pause)).await;
+    }
+}
+
+/// Partitions the volume's host for long enough that an automatic failover starts. Its containers keep running.
+pub(crate) async fn partition_volume_host(world: Arc<World>) {
+    let mut random = Random::new(world.seed, "partitions");
+    while !world.is_healed() {
+        sleep(random.milliseconds(40_000, 55_000)).await;
+        let Some(files) = world.state().files_of(&volume_id()) else {
+            continue;
+        };
+        let host = Peer::Host(world.host(files.container_instance.as_str()).number());
+        let peers = Vec::from_iter(
+            (0..SERVERS)
+                .map(Peer::Server)
+                .chain((0..HOSTS).map(Peer::Host)),
+        );
+        let end = world.elapsed() + random.milliseconds(35_000, 55_000);
+        // The repair of another fault restores either links or power, so both are cut repeatedly.
+        while world.elapsed() < end && !world.is_healed() {
+            world.network.darken(host);
+            for peer in &peers {
+                world.network.cut(host, *peer);
+            }
+            sleep(Duration::from_millis(500)).await;
+        }
+        world.network.lighten(host);
+        for peer in peers {
+            world.network.mend(host, peer);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! A host: what its agent remembers, and the containers that really run on it.
 
 mod machine;
+pub(crate) mod volumes;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 

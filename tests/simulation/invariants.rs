@@ -9,6 +9,7 @@ pub(crate) mod floor_and_ceiling;
 pub(crate) mod no_overcommit;
 pub(crate) mod nothing_lost;
 pub(crate) mod replicas_agree;
+pub(crate) mod single_writer;
 pub(crate) mod statuses_only_grow;
 pub(crate) mod weights_follow_health;
 
@@ -28,6 +29,7 @@ pub(crate) enum Name {
     StatusesOnlyGrow,
     WeightsFollowHealth,
     ReplicasAgree,
+    SingleWriter,
     EverythingConverges,
 }
 
@@ -37,6 +39,7 @@ pub(crate) struct Ledger {
     pub(crate) started: nothing_lost::Started,
     pub(crate) wishes: nothing_lost::Wishes,
     pub(crate) let_go: drained_means_no_new_request::LetGo,
+    pub(crate) volume: single_writer::History,
 }
 
 /// The log has taken a command. The log is locked meanwhile.
@@ -52,6 +55,7 @@ pub(crate) fn committed(
     daemons_keep_their_hosts::check(world, before, after);
     data_stays_on_its_host::check(world, before, command, after);
     weights_follow_health::check(world, before, after);
+    single_writer::check_switch(world, before, after);
     no_overcommit::books(world, after);
     floor_and_ceiling::check(world, before, command, after);
     nothing_lost::tasks_stop_where_they_run(world, before, after);

@@ -8,6 +8,15 @@ use crate::planted::Plant;
 /// The share of the requests that a canary gets first.
 pub(crate) const CANARY_PERCENT: u32 = 20;
 
+/// From this seed on, a run has one database with a shared volume instead of the usual services.
+pub(crate) const FIRST_VOLUME_SEED: u64 = 100_001;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Failover {
+    Manual,
+    Automatic,
+}
+
 /// How much goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
@@ -28,6 +37,8 @@ pub(crate) struct Plan {
     pub(crate) canary: bool,
     /// Whether `worker` keeps data on its host like a database, and hosts are cloned.
     pub(crate) stateful: bool,
+    /// How the database's volume fails over, if the run has one.
+    pub(crate) volume: Option<Failover>,
     /// For so long there are faults.
     pub(crate) faults: Duration,
     /// Afterwards everything has to be at rest within this.
@@ -40,15 +51,23 @@ pub(crate) struct Plan {
 impl Plan {
     /// Returns what a seed stands for.
     pub(crate) fn of(seed: u64) -> Self {
+        let has_volume = seed >= FIRST_VOLUME_SEED;
+        let failover = if seed.is_multiple_of(2) {
+            Failover::Manual
+        } else {
+            Failover::Automatic
+        };
         Self {
             trouble: match seed % 4 {
+                _ if has_volume => Trouble::Everything,
                 0 => Trouble::Servers,
                 1 => Trouble::Balancers,
                 _ => Trouble::Everything,
             },
             canary: seed.is_multiple_of(3),
             stateful: seed % 8 == 7,
-            faults: Duration::from_secs(30),
+            volume: has_volume.then_some(failover),
+            faults: Duration::from_secs(if has_volume { 120 } else { 30 }),
             rest: Duration::from_secs(90),
             plant: Plant::Nothing,
             only: None,

@@ -33,6 +33,12 @@ pub(crate) enum Plant {
     PurgesBeforeSnapshotIsStored,
     /// A task that has stopped runs again, in the state.
     StatusMovesBackwards,
+    /// An agent does not pause a task whose lease has expired.
+    IgnoresLease,
+    /// A move omits the writes that followed its first copy.
+    MoveSkipsLastWrites,
+    /// An agent deletes the files of a fenced task.
+    DeletesFencedCopy,
 }
 
 impl Plant {

@@ -7,7 +7,7 @@ use roadstead_server::simulation;
 use tokio::time::sleep;
 
 use crate::invariants::Name;
-use crate::invariants::{everything_converges, nothing_lost, replicas_agree};
+use crate::invariants::{everything_converges, nothing_lost, replicas_agree, single_writer};
 use crate::plan::Plan;
 use crate::trace::digest;
 use crate::world::{BALANCERS, HOSTS, SERVERS, Violation, World};
@@ -58,6 +58,10 @@ pub(crate) fn run(seed: u64, plan: Plan) -> Outcome {
 async fn story(world: &Arc<World>) -> Option<Duration> {
     begin(world);
     let user = user::begin(world).await;
+    if world.plan.volume.is_some() {
+        tokio::spawn(single_writer::run_client(Arc::clone(world)));
+        tokio::spawn(faults::partition_volume_host(Arc::clone(world)));
+    }
     let trouble = tokio::spawn(faults::run(Arc::clone(world)));
     let busy = tokio::spawn(user::run(Arc::clone(world), user));
     sleep(world.plan.faults).await;

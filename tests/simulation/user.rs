@@ -4,6 +4,7 @@
 //! is remembered, and must be kept.
 
 mod daemon;
+mod database;
 mod setup;
 
 use std::sync::Arc;
@@ -58,6 +59,10 @@ pub(crate) async fn begin(world: &Arc<World>) -> User {
     for command in setup::commands(world.now()) {
         user.insist(world, &command).await;
     }
+    if world.plan.volume.is_some() {
+        Box::pin(user.create_database(world)).await;
+        return user;
+    }
     for name in SERVICES {
         user.create(world, name).await;
     }
@@ -70,6 +75,10 @@ pub(crate) async fn run(world: Arc<World>, mut user: User) -> User {
     while !world.is_healed() {
         sleep(user.random.milliseconds(300, 2_500)).await;
         wishes_are_kept(&world);
+        if world.plan.volume.is_some() {
+            Box::pin(user.operate_database(&world)).await;
+            continue;
+        }
         user.sometimes_roll_daemon(&world).await;
         let name = *user.random.pick(&SERVICES);
         match user.random.between(0, 99) {
@@ -92,6 +101,10 @@ pub(crate) async fn settle(world: &Arc<World>, mut user: User) {
         let (id, status) = (id.clone(), InstanceStatus::Active);
         user.insist(world, &Command::SetContainerInstanceStatus { id, status })
             .await;
+    }
+    if world.plan.volume.is_some() {
+        while !Box::pin(user.redeploy_database(world)).await {}
+        return;
     }
     let alone = state
         .tasks

@@ -1,7 +1,7 @@
 //! Invariants that cannot fail prove nothing: each finds the bug that is planted for it, within a few seeds.
 
 use crate::invariants::Name;
-use crate::plan::Plan;
+use crate::plan::{FIRST_VOLUME_SEED, Plan};
 use crate::planted::Plant;
 use crate::run::run;
 
@@ -9,7 +9,12 @@ use crate::run::run;
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=40;
 
 fn finds(plant: Plant, finder: Name) {
-    let mut seeds = SEEDS;
+    let offset = if finder == Name::SingleWriter {
+        FIRST_VOLUME_SEED - 1
+    } else {
+        0
+    };
+    let mut seeds = SEEDS.map(|seed| seed + offset);
     let found = seeds.find_map(|seed| {
         let outcome = run(seed, Plan::of(seed).with(plant, finder));
         Some((seed, outcome.violation?))
@@ -72,6 +77,21 @@ fn a_follower_that_leaves_out_an_entry_is_found() {
 #[test]
 fn entries_that_an_interrupted_snapshot_loses_are_found() {
     finds(Plant::PurgesBeforeSnapshotIsStored, Name::ReplicasAgree);
+}
+
+#[test]
+fn a_writer_that_outlives_its_lease_is_found() {
+    finds(Plant::IgnoresLease, Name::SingleWriter);
+}
+
+#[test]
+fn a_write_that_a_move_loses_is_found() {
+    finds(Plant::MoveSkipsLastWrites, Name::SingleWriter);
+}
+
+#[test]
+fn a_failover_that_deletes_the_old_copy_is_found() {
+    finds(Plant::DeletesFencedCopy, Name::SingleWriter);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use roadstead_proto::agent::{
 };
 use tokio::time::Instant;
 
+use super::volumes::{VOLUME, Volumes};
 use crate::invariants::{no_overcommit, nothing_lost};
 use crate::planted::Plant;
 use crate::random::Random;
@@ -50,6 +51,8 @@ pub(crate) struct Container {
     pub(crate) host_port: u16,
     pub(crate) image: Image,
     pub(crate) exit_at: Option<Instant>,
+    /// The generation of the volume that it has mounted.
+    pub(crate) generation: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +91,7 @@ pub(crate) struct Machine {
     pub(crate) cpu_units: u32,
     pub(crate) memory_mib: u32,
     pub(crate) containers: BTreeMap<String, Container>,
+    pub(crate) volumes: Volumes,
     records: BTreeMap<String, Record>,
     /// The newest desired set that this agent process has taken in.
     revision: u64,
@@ -103,6 +107,7 @@ impl Machine {
             cpu_units: CPU_UNITS,
             memory_mib: MEMORY_MIB,
             containers: BTreeMap::new(),
+            volumes: Volumes::default(),
             records: BTreeMap::new(),
             revision: 0,
             next_port: 32_768,
@@ -118,6 +123,7 @@ impl Machine {
     /// An agent's process begins with what is on disk.
     pub(crate) fn agent_begins(&mut self, world: &World) {
         self.revision = 0;
+        self.volumes.forget_jobs();
         if world.plan.plant == Plant::AgentForgets {
             self.records.clear();
             self.containers.clear();
@@ -140,6 +146,7 @@ impl Machine {
             return;
         }
         self.revision = set.revision;
+        self.accept_volumes(world, &set);
         let now = Instant::now();
         let mut gone: Vec<String> = self.records.keys().cloned().collect();
         for desired in set.tasks {
@@ -261,6 +268,12 @@ impl Machine {
         let Some(record) = self.records.get_mut(task) else {
             return;
         };
+        let generation = record.definition.volume_generations.get(VOLUME).copied();
+        // A restarted agent mounts no volume before its first desired set.
+        if generation.is_some() && self.revision == 0 {
+            record.phase = Phase::Pending { due: now + AGAIN };
+            return;
+        }
         let definition = record
             .definition
             .containers
@@ -292,6 +305,7 @@ impl Machine {
             memory_mib: amount(definition.memory),
             host_port: if fixed == 0 { self.next_port } else { fixed },
             image,
+            generation,
             exit_at: (image == Image::Crashes).then(|| now + self.random.milliseconds(500, 4_000)),
         };
         record.host_port = container.host_port;

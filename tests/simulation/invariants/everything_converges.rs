@@ -36,6 +36,16 @@ pub(crate) fn unrest(world: &World) -> Vec<String> {
             unrest.push(format!("task {} has not stopped", task.id));
         }
     }
+    for task in state.storage.fences.keys() {
+        unrest.push(format!("task {task} is still fenced"));
+    }
+    for job in state.volume_jobs() {
+        unrest.push(format!(
+            "a {} is still in phase {:?}",
+            job.kind.name(),
+            job.phase
+        ));
+    }
     for host in &world.hosts {
         unrest.extend(host.leftovers(&state));
     }

@@ -49,7 +49,7 @@ pub(crate) fn starts(world: &World, state: &ClusterState, machine: &Machine, tas
     }
 }
 
-/// A task that the state holds for stopped does not run any more.
+/// A task that the state holds for stopped does not run any more, unless it is fenced.
 pub(crate) fn tasks_stop_where_they_run(
     world: &World,
     before: &ClusterState,
@@ -57,7 +57,7 @@ pub(crate) fn tasks_stop_where_they_run(
 ) {
     for (id, task) in &before.tasks {
         let over = after.tasks.get(id).is_none_or(|later| later.stopped());
-        if task.stopped() || !over {
+        if task.stopped() || !over || after.storage.fences.contains_key(id) {
             continue;
         }
         let runs = world.hosts.iter().find(|host| host.runs(id.as_str()));
