@@ -63,6 +63,8 @@ fn eventful() -> World {
     world.keep_a_console_session();
     world.keep_what_format_12_adds();
     world.rotate_revoke_and_restore();
+    // A restore of the control plane would drop the running jobs.
+    world.keep_volume_jobs();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -117,6 +119,9 @@ fn every_stored_state_and_log_still_loads() {
             );
             assert_eq!(state.trust.predecessor().is_none(), version < 12);
             assert_eq!(state.restore.is_none(), version < 12);
+            assert_eq!(state.storage.jobs.is_empty(), version < 13);
+            assert_eq!(state.storage.fences.is_empty(), version < 13);
+            assert_eq!(state.storage.repositories.is_empty(), version < 13);
             let mut instances = state.container_instances.values();
             assert_eq!(
                 instances.any(|one| one.disk_pressure && one.rejected_clone.is_some()),

@@ -11,6 +11,7 @@ mod setup;
 mod steps;
 mod strategies;
 mod stuck;
+mod volume_jobs;
 
 use std::num::NonZeroU32;
 

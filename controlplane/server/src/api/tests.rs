@@ -20,4 +20,5 @@ mod route53;
 mod server;
 mod service_revision;
 mod shared_ports;
+mod volumes;
 mod vpcs;

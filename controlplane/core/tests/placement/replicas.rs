@@ -1,0 +1,138 @@
+//! Services whose replicas have numbers and their own volumes.
+
+use std::collections::BTreeMap;
+
+use roadstead_core::id::{TaskDefinitionId, TaskId};
+use roadstead_core::state::service::ServiceUpdate;
+use roadstead_core::state::task::{DesiredStatus, HealthStatus, LastStatus};
+
+use crate::fleet::{Fleet, service};
+use crate::volume_fleet::volume;
+
+const LABELS: &[(&str, &str)] = &[("per-replica", "true")];
+
+fn three_replicas(minimum_healthy_percent: u32) -> Fleet {
+    let mut fleet = Fleet::of_peers(&["a", "b", "c"]);
+    fleet.create_writer("db", &["data"], LABELS, |spec| {
+        spec.desired_count = 3;
+        spec.deployment_configuration.minimum_healthy_percent = minimum_healthy_percent;
+        spec.deployment_configuration.maximum_percent = 200;
+    });
+    fleet.run_well_for(30);
+    assert_eq!(hosts(&fleet), ["a", "b", "c"]);
+    fleet
+}
+
+/// Returns the tasks that have not stopped, by replica number.
+fn tasks(fleet: &Fleet) -> Vec<TaskId> {
+    let mut tasks = BTreeMap::new();
+    for task in fleet.state.live_tasks_of(&service("db")) {
+        let other = tasks.insert(task.settings.replica, task.id.clone());
+        assert_eq!(other, None, "a replica has two tasks");
+    }
+    tasks.into_values().collect()
+}
+
+fn hosts(fleet: &Fleet) -> Vec<String> {
+    tasks(fleet)
+        .iter()
+        .map(|id| fleet.state.tasks[id].container_instance.to_string())
+        .collect()
+}
+
+fn deploy(fleet: &mut Fleet, revision: &TaskDefinitionId) {
+    fleet.begin_update(
+        "db",
+        ServiceUpdate {
+            task_definition: Some(revision.clone()),
+            ..ServiceUpdate::default()
+        },
+    );
+}
+
+#[test]
+fn a_rollout_replaces_one_replica_at_a_time_from_the_highest_number() {
+    for minimum in [0, 100] {
+        let mut fleet = three_replicas(minimum);
+        let revision = fleet.register_writer("db", &["data"], LABELS);
+        deploy(&mut fleet, &revision);
+        let mut order = Vec::new();
+        for _ in 0..60 {
+            fleet.run_well_for(1);
+            assert!(tasks(&fleet).len() >= 2);
+            for task in fleet.wanted("db") {
+                if task.task_definition == revision && !order.contains(&task.settings.replica) {
+                    order.push(task.settings.replica);
+                }
+            }
+        }
+        assert_eq!(order, [Some(2), Some(1), Some(0)]);
+        assert_eq!(hosts(&fleet), ["a", "b", "c"]);
+    }
+}
+
+#[test]
+fn a_bad_revision_affects_one_replica_and_can_be_rolled_back() {
+    let mut fleet = three_replicas(0);
+    let (before, good) = (tasks(&fleet), fleet.wanted("db").remove(0).task_definition);
+    let bad = fleet.register_writer("db", &["data"], LABELS);
+    deploy(&mut fleet, &bad);
+    for _ in 0..60 {
+        fleet.run_for(1);
+        for id in tasks(&fleet) {
+            let task = &fleet.state.tasks[&id];
+            if task.desired_status == DesiredStatus::Stopped {
+                fleet.report(&id, LastStatus::Stopped, HealthStatus::Unhealthy);
+            } else if task.task_definition == bad {
+                fleet.report(&id, LastStatus::Running, HealthStatus::Unhealthy);
+            }
+        }
+        assert_eq!(tasks(&fleet)[..2], before[..2]);
+    }
+    assert!(fleet.state.tasks[&before[2]].stopped());
+    deploy(&mut fleet, &good);
+    for _ in 0..60 {
+        fleet.run_well_for(1);
+        assert!(tasks(&fleet).len() >= 2);
+    }
+    assert_eq!(hosts(&fleet), ["a", "b", "c"]);
+    assert!(
+        fleet
+            .wanted("db")
+            .iter()
+            .all(|task| task.task_definition == good)
+    );
+}
+
+#[test]
+fn scaling_in_stops_the_highest_numbers_and_keeps_their_volumes() {
+    let mut fleet = three_replicas(100);
+    let files = fleet.state.files_of(&volume("data-2")).unwrap();
+    for count in [1, 0, 3_u32] {
+        fleet.begin_update(
+            "db",
+            ServiceUpdate {
+                desired_count: Some(count),
+                ..ServiceUpdate::default()
+            },
+        );
+        fleet.run_well_for(15);
+        assert_eq!(hosts(&fleet), ["a", "b", "c"][..count as usize]);
+        assert_eq!(fleet.state.files_of(&volume("data-2")).unwrap(), files);
+    }
+}
+
+#[test]
+fn a_replica_on_a_lost_host_is_replaced_only_after_a_failover() {
+    let mut fleet = three_replicas(100);
+    fleet.run_jobs_for(60);
+    let before = tasks(&fleet);
+    fleet.join_peer("d");
+    fleet.set_agent_connected("c", false);
+    fleet.run_jobs_for(60);
+    assert_eq!(tasks(&fleet), before);
+    fleet.start_job(fleet.planner().failover(&volume("data-2"), None, None));
+    fleet.run_jobs_for(10);
+    assert_eq!(hosts(&fleet), ["a", "b", "d"]);
+    assert_eq!(tasks(&fleet)[..2], before[..2]);
+}
