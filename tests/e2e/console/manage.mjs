@@ -141,8 +141,14 @@ async function secretsAndVolumes(page) {
   await visit(page, "manage/volumes");
   await see(page, "Unused");
   await inspect(page, "volumes");
+  await follow(page, "uploads");
+  await see(page, "It has no off-host snapshots.");
+  await submit(page, "Take snapshot");
+  await see(page, "Manual");
+  await inspect(page, "volume");
+  await visit(page, "manage/volumes");
   await press(page, "Delete uploads");
-  await see(page, "All its files are deleted permanently.");
+  await see(page, "All its files and snapshots are deleted permanently.");
   await inspect(page, "confirmation");
   await press(page, "Cancel");
   await submit(page, "Delete uploads");

@@ -12,14 +12,14 @@ import { Notifications } from "./manage/notifications.js";
 import { People } from "./manage/people.js";
 import { Schedule, Schedules } from "./manage/schedules.js";
 import { Secrets } from "./manage/secrets.js";
-import { Volumes } from "./manage/volumes.js";
+import { Volume, Volumes } from "./manage/volumes.js";
 
 const PAGES = [
   { name: "load-balancers", label: "Load balancers", List: LoadBalancers, Details: LoadBalancer },
   { name: "certificates", label: "Certificates", List: Certificates, Details: Certificate },
   { name: "images", label: "Images", List: Repositories, Details: Repository },
   { name: "secrets", label: "Secrets", List: Secrets },
-  { name: "volumes", label: "Volumes", List: Volumes },
+  { name: "volumes", label: "Volumes", List: Volumes, Details: Volume },
   { name: "schedules", label: "Schedules", List: Schedules, Details: Schedule },
   { name: "alarms", label: "Alarms", List: Alarms, Details: Alarm },
   { name: "notifications", label: "Notifications", List: Notifications },

@@ -13,6 +13,7 @@ const KINDS = {
   service: "Service",
   task: "Task",
   instance: "Host",
+  volume: "Volume",
   loadBalancer: "Load balancer",
   server: "Server",
   controlPlane: "Control plane",

@@ -18,7 +18,7 @@ export const TaskBadge = ({ health, stopped }) =>
   html`<${Badge} health=${health} label=${stopped ? (health === "down" ? "Failed" : "Stopped") : undefined} />`;
 
 function pathOf({ kind, cluster, id }) {
-  if (kind === "schedule") return ["manage", "schedules", cluster, id];
+  if (kind === "schedule" || kind === "volume") return ["manage", `${kind}s`, cluster, id];
   if (kind === "alarm" || kind === "certificate") return ["manage", `${kind}s`, id];
   if (kind === "backup") return ["manage", "backups"];
   return cluster && [kind, cluster, id];
