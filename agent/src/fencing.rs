@@ -45,9 +45,11 @@ impl Fencing {
     pub(crate) async fn enforce(
         &self,
         freezer: &Freezer,
+        listener: &crate::peers::Listener,
         mut desired: watch::Receiver<Option<DesiredVolumes>>,
     ) {
         let mut suspended = BTreeSet::from_iter(freezer.paused_tasks());
+        let mut has_opened_port = false;
         loop {
             let expired = BTreeSet::from_iter(
                 self.expiries
@@ -65,6 +67,10 @@ impl Fencing {
                     (true, true) => {}
                 }
                 freezer.set_suspended(task, expired.contains(task));
+            }
+            // The host that takes over asks whether the tasks are paused.
+            if !expired.is_empty() && !std::mem::replace(&mut has_opened_port, true) {
+                listener.open();
             }
             suspended = expired;
             match timeout(CHECK_INTERVAL, desired.changed()).await {

@@ -3,6 +3,7 @@
 //! `snapshot`, `relocate` and `restore` are the kinds of job, and `job` is their common state. `repository` opens snapshots on a disk,
 //! in a bucket or through `peer_client`. `peer_server` serves the jobs of other hosts.
 
+mod hooks;
 mod job;
 mod peer_client;
 mod peer_server;
@@ -199,7 +200,11 @@ impl Supervisor {
                 .as_ref()
                 .is_none_or(tokio::task::JoinHandle::is_finished)
         }) {
+            let host = Arc::clone(&self.host);
             self.cleanup = Some(tokio::spawn(async move {
+                if let Err(error) = Box::pin(hooks::after(&host, &path)).await {
+                    tracing::warn!(%error, "cannot clean up after an interrupted snapshot");
+                }
                 volumes::remove(&path).await;
                 if path.exists() {
                     sleep(Duration::from_mins(1)).await;

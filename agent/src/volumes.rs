@@ -3,6 +3,7 @@
 //! ```text
 //! DATA_DIR/volumes/shared/NAME/GENERATION    outlives its tasks
 //! DATA_DIR/volumes/snapshots/REPOSITORY      snapshots, usually of another host's volume
+//! DATA_DIR/volumes/moved/NAME/GENERATION     the name of the host that these files were moved to
 //! DATA_DIR/volumes/jobs/JOB                  temporary files of a snapshot, move or restore
 //! DATA_DIR/volumes/tasks/TASK/NAME           goes with its task
 //! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
@@ -102,6 +103,13 @@ impl Volumes {
 
     pub(crate) fn repositories(&self) -> PathBuf {
         self.directory.join("snapshots")
+    }
+
+    pub(crate) fn move_marker(&self, name: &str, generation: u64) -> PathBuf {
+        self.directory
+            .join("moved")
+            .join(name)
+            .join(generation.to_string())
     }
 
     pub(crate) fn jobs(&self) -> PathBuf {

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 
 use anyhow::{Context as _, bail, ensure};
-use roadstead_tests::Role;
+use roadstead_tests::cluster::Role;
 
 /// Runs a script, which causes a fault by printing `!FAULT HOST` and then reads one line. Host 0 has the only server.
 async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {

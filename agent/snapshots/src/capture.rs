@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use crate::draft::Draft;
 use crate::mirror::{Mirror, converge, foreign_writer};
-use crate::restic::{BlobKind, Id, Repository, tree};
+use crate::restic::{BlobKind, Id, Origin, Repository, tree};
 use crate::source::{Entry, FileId, Source, Stamp, at_most, next_data, read_padded, regular_files};
 use crate::work::{Progress, cannot, parallel, unless_damaged};
 
@@ -121,7 +121,7 @@ impl<'a> Capture<'a> {
     }
 
     /// Stores the frozen state, and returns the snapshot's ID.
-    pub fn finish(mut self, taken_at_ms: i64, host: &str, volume: &str) -> io::Result<Id> {
+    pub fn finish(mut self, origin: Origin<'_>) -> io::Result<Id> {
         self.mirror = None;
         let open = |entry: &Entry| {
             let file = File::open(self.draft.path(entry.id))?;
@@ -137,8 +137,7 @@ impl<'a> Capture<'a> {
         self.progress.check()?;
         let bytes = regular_files(&self.listing)
             .fold(0_u64, |sum, entry| sum.saturating_add(entry.stamp.size));
-        self.repository
-            .add_snapshot(root, taken_at_ms, bytes, host, volume)
+        self.repository.add_snapshot(root, bytes, origin)
     }
 
     fn unstored<'l>(&self, listing: &'l [Entry]) -> Vec<&'l Entry> {

@@ -15,7 +15,7 @@ use rustix::fs::{AtFlags, CWD, FileType, Mode, RenameFlags, Timespec, Timestamps
 use serde::{Deserialize, Serialize};
 
 use crate::source::{Entry, FileId, NANOS};
-use crate::work::{cannot, check_space};
+use crate::work::{DRAFT_RESERVE, cannot, check_space};
 
 const BATCH_BYTES: usize = 2 << 20;
 const MAX_DECODED_BYTES: usize = 16 << 20;
@@ -201,11 +201,11 @@ impl Draft {
 
 impl Sink for Draft {
     fn apply(&self, batch: Batch) -> io::Result<()> {
-        check_space(&self.directory, batch.bytes as u64)?;
+        check_space(&self.directory, batch.bytes as u64, DRAFT_RESERVE)?;
         let mut open: Option<(FileId, File)> = None;
         for change in batch.changes {
             match change {
-                Change::Reserve(bytes) => check_space(&self.directory, bytes)?,
+                Change::Reserve(bytes) => check_space(&self.directory, bytes, DRAFT_RESERVE)?,
                 Change::Resize(id, size) => {
                     let file = File::options()
                         .write(true)

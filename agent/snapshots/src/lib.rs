@@ -22,7 +22,9 @@ mod work;
 pub use capture::Capture;
 pub use draft::{Batch, Draft, Sink};
 pub use mirror::Mirror;
-pub use restic::{Backend, Directory, FileKind, Id, Repository, RepositoryFile, SnapshotInfo};
+pub use restic::{
+    Backend, Directory, FileKind, Id, Origin, Repository, RepositoryFile, SnapshotInfo,
+};
 pub use restore::restore;
 pub use source::Source;
 pub use work::{Progress, is_damage};

@@ -26,7 +26,7 @@ pub use id::Id;
 use index::Index;
 pub(crate) use pack::BlobKind;
 use pack::PackBuilder;
-pub use snapshot::SnapshotInfo;
+pub use snapshot::{Origin, SnapshotInfo};
 
 use crate::work::damage;
 

@@ -53,7 +53,10 @@ fn a_second_snapshot_stores_only_changes_and_pruning_frees_the_first() -> io::Re
         [b"inserted", &data[..3 << 20]].concat(),
     )?;
     let second = fixture.snapshot()?;
-    assert!(second.added_bytes < 2 << 20, "{second:?}");
+    assert!(
+        second.is_manual && second.added_bytes < 2 << 20,
+        "{second:?}"
+    );
 
     assert_eq!(
         fixture
@@ -132,7 +135,10 @@ fn a_snapshot_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
         let expected = fingerprint(&fixture.volume)?;
         change_randomly(&fixture, &mut random)?;
         assert_eq!(
-            fingerprint(&fixture.restore(capture.finish(round, "host", "volume")?)?)?,
+            fingerprint(&fixture.restore(capture.finish(Origin {
+                taken_at_ms: round,
+                ..Origin::default()
+            })?)?)?,
             expected,
             "round {round}"
         );

@@ -11,7 +11,10 @@ use parking_lot::Mutex;
 
 /// Each thread needs about 25 MiB.
 const MAX_THREADS: usize = 4;
-const MAX_RESERVE: u64 = 2 << 30;
+/// A fifth of a disk stays free, but at most this much. It is above the level at which a host reports disk pressure.
+pub(crate) const DRAFT_RESERVE: u64 = 2 << 30;
+/// Snapshots stay for days, so they leave room for the host's own volumes to grow.
+pub(crate) const REPOSITORY_RESERVE: u64 = 10 << 30;
 
 /// Shared between a job and its observer.
 #[derive(Debug, Default)]
@@ -75,12 +78,12 @@ pub(crate) fn parallel<T: Send>(
     failure.into_inner().map_or(Ok(()), Err)
 }
 
-/// Fails if a write would put the host under disk pressure. A copy must not take the space that running tasks need.
-pub(crate) fn check_space(directory: &Path, bytes: u64) -> io::Result<()> {
+/// Fails if a write would take the space that running tasks need.
+pub(crate) fn check_space(directory: &Path, bytes: u64, max_reserve: u64) -> io::Result<()> {
     let disk = rustix::fs::statvfs(directory)?;
     let (free, reserve) = (
         disk.f_bavail * disk.f_frsize,
-        (disk.f_blocks * disk.f_frsize / 5).min(MAX_RESERVE),
+        (disk.f_blocks * disk.f_frsize / 5).min(max_reserve),
     );
     if free >= bytes.saturating_add(reserve) {
         return Ok(());

@@ -62,7 +62,7 @@ impl HostParts {
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 jobs.run(&self.listener),
-                fencing.enforce(&host.containerd.freezer, desired),
+                fencing.enforce(&host.containerd.freezer, &self.listener, desired),
                 fencing.renew(&host.control_plane, &host.container_instance_id)
             );
         }));

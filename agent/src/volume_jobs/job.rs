@@ -90,14 +90,18 @@ impl Job {
         let state = match error.kind() {
             _ if is_damage(&error) => State::FailedByDamage,
             io::ErrorKind::StorageFull => State::FailedByFullDisk,
+            io::ErrorKind::HostUnreachable => State::FailedByUnreachablePeer,
             _ => State::Failed,
         };
         let error = with_causes(&error);
         warn!(job = self.id, error, "volume job failed");
-        self.update(|report| {
-            (report.state, report.detail) =
-                (state.into(), format!("host {}: {error}", self.host.name));
-        });
+        // An error from a peer names that host.
+        let detail = if error.starts_with("host ") {
+            error
+        } else {
+            format!("host {}: {error}", self.host.name)
+        };
+        self.update(|report| (report.state, report.detail) = (state.into(), detail));
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -178,7 +182,7 @@ impl Job {
             .or_else(|| {
                 part.has_data.then(|| {
                     format!(
-                        "{} is missing; check that its disk is mounted",
+                        "{} is missing; check that its disk is mounted. To move a volume that no container has ever mounted, use --force",
                         directory.display()
                     )
                 })

@@ -55,7 +55,7 @@ impl Peer {
                 match peers::connect(&address, &credentials).await {
                     Ok(channel) => return Ok(channel),
                     Err(_) if started.elapsed() < CONNECT_TIMEOUT => tokio::time::sleep(backoff.pause()).await,
-                    Err(error) => return Err(io::Error::other(format!("cannot connect to host {name} at {address}; allow that TCP port between the hosts ({})", with_causes(&*error)))),
+                    Err(error) => return Err(io::Error::new(io::ErrorKind::HostUnreachable, format!("cannot connect to host {name} at {address}; allow that TCP port between the hosts ({})", with_causes(&*error)))),
                 }
             }
         })?;
@@ -78,6 +78,12 @@ impl Peer {
     pub(super) fn pull_images(&self) -> io::Result<()> {
         self.call(Operation::PullImages, TransferRequest::default())
             .map(drop)
+    }
+
+    pub(super) fn suspended_tasks(&self) -> io::Result<Vec<String>> {
+        Ok(self
+            .call(Operation::ListSuspendedTasks, TransferRequest::default())?
+            .suspended_tasks)
     }
 
     pub(super) fn commit(&self) -> io::Result<()> {
@@ -110,10 +116,9 @@ impl Peer {
             .wait(async move { Ok(client.transfer(request).await) })?;
         response.map(tonic::Response::into_inner).map_err(|status| {
             match ERROR_CODES.iter().find(|(_, code)| *code == status.code()) {
-                Some((kind, _)) => io::Error::new(
-                    *kind,
-                    format!("host {} reports: {}", self.name, status.message()),
-                ),
+                Some((kind, _)) => {
+                    io::Error::new(*kind, format!("host {}: {}", self.name, status.message()))
+                }
                 None => io::Error::other(format!(
                     "lost the connection to the agent of host {}: {}",
                     self.name,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -41,6 +42,7 @@ struct Grant {
     spec: VolumeJobSpec,
     /// One for each part of a move.
     drafts: Vec<Draft>,
+    has_started: AtomicBool,
 }
 
 impl PeerServer {
@@ -78,6 +80,19 @@ impl PeerServer {
     }
 
     async fn serve(&self, request: TransferRequest) -> io::Result<TransferResponse> {
+        if request.operation() == Operation::ListSuspendedTasks {
+            return Ok(TransferResponse {
+                suspended_tasks: self
+                    .host
+                    .containerd
+                    .freezer
+                    .suspended_tasks()
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect(),
+                ..TransferResponse::default()
+            });
+        }
         let grant = self.grant(request.job).await?;
         // Comparing hashes reveals nothing about the token through timing.
         if Id::hash(request.token.as_bytes()) != Id::hash(grant.spec.token.as_bytes()) {
@@ -85,6 +100,12 @@ impl PeerServer {
         }
         if request.operation() != Operation::PullImages {
             return spawn_blocking(move || grant.execute(request)).await?;
+        }
+        // This is the first request of a move. A restarted sender does not know which blocks the drafts already have.
+        if grant.has_started.swap(true, Ordering::Relaxed) {
+            return Err(io::Error::other(
+                "the sending agent restarted during the job",
+            ));
         }
         let no_task = ContainerId::new(
             &TaskId::parse(&"0".repeat(32)).expect("these are 32 hex digits"),
@@ -112,7 +133,12 @@ impl Grant {
                 .map(|part| Draft::create(host.scratch(spec.id).join(part.to_string())))
                 .collect::<io::Result<_>>()?;
         }
-        Ok(Self { host, spec, drafts })
+        Ok(Self {
+            host,
+            spec,
+            drafts,
+            has_started: AtomicBool::new(false),
+        })
     }
 
     fn execute(&self, request: TransferRequest) -> io::Result<TransferResponse> {

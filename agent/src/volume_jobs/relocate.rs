@@ -10,14 +10,17 @@ use super::job::Job;
 use super::peer_client::Peer;
 
 pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
-    job.host.claim(job.id)?;
-    let peer = Peer::connect(
-        job,
-        spec,
-        spec.destination
-            .as_ref()
-            .ok_or_else(|| io::Error::other("the destination has left the cluster"))?,
-    )?;
+    // A move is a way to free a full disk. Without the marker, the destination rejects a second start.
+    if let Err(error) = job.host.claim(job.id)
+        && error.kind() != io::ErrorKind::StorageFull
+    {
+        return Err(error);
+    }
+    let destination = spec
+        .destination
+        .as_ref()
+        .ok_or_else(|| io::Error::other("the destination has left the cluster"))?;
+    let peer = Peer::connect(job, spec, destination)?;
     job.step("pulling images on the new host");
     peer.pull_images()?;
 
@@ -43,6 +46,14 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
         if let Some(directory) = job.directory(part)? {
             mirror.finish(&Source::open(&directory)?, &peer, &job.progress)?;
             peer.commit()?;
+            // A control plane that is restored from an earlier backup looks for the volume here.
+            let marked = roadstead_client::durable::replace(
+                &job.host.volumes.move_marker(&part.name, part.generation),
+                destination.name.as_bytes(),
+            );
+            if let Err(error) = marked {
+                tracing::warn!(volume = part.name, %error, "cannot record where a volume has moved");
+            }
         }
     }
     Ok(())

@@ -94,6 +94,7 @@ pub(super) fn report(job: &Job, snapshots: &[SnapshotInfo], created: Option<Id>)
         bytes: snapshot.bytes,
         added_bytes: snapshot.added_bytes,
         is_damaged: snapshot.is_damaged,
+        is_manual: snapshot.is_manual,
     });
     job.update(|report| {
         report.listings.push(RepositoryListing {

@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_client::proto::agent::VolumeJobSpec;
 use roadstead_client::proto::agent::volume_job_spec::Kind;
-use roadstead_client::proto::agent::{VolumeHost, VolumeJobSpec};
 use roadstead_snapshots::{Draft, Repository, restore};
 
 use super::job::Job;
@@ -16,9 +16,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
     job.host.claim(job.id)?;
-    spec.lost_host
-        .iter()
-        .try_for_each(|host| check_is_down(job, host))?;
+    check_lost_host(job, spec)?;
     job.step("restoring");
     for (index, part) in spec
         .parts
@@ -40,9 +38,7 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
             job.host.volumes.shared(&part.name, job.id)
         })?;
     }
-    spec.lost_host
-        .iter()
-        .try_for_each(|host| check_is_down(job, host))?;
+    check_lost_host(job, spec)?;
     if spec.stops_tasks {
         job.stop_tasks()
     } else {
@@ -51,12 +47,24 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
 }
 
 /// Containers outlive their agent, so a host whose kernel responds may still be serving clients.
-fn check_is_down(job: &Job, host: &VolumeHost) -> io::Result<()> {
+fn check_lost_host(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
+    let Some(host) = &spec.lost_host else {
+        return Ok(());
+    };
+    let has_paused_its_tasks = || {
+        // The default spec has no token, which the old host must not get.
+        let suspended = peer_client::Peer::connect(job, &VolumeJobSpec::default(), host)
+            .and_then(|peer| peer.suspended_tasks());
+        !spec.lost_tasks.is_empty()
+            && suspended
+                .is_ok_and(|suspended| spec.lost_tasks.iter().all(|task| suspended.contains(task)))
+    };
     job.step("checking that the old host is down");
     match TcpStream::connect_timeout(&peer_client::socket_address(host)?, PROBE_TIMEOUT) {
         Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => Ok(()),
+        Ok(_) if has_paused_its_tasks() => Ok(()),
         Ok(_) | Err(_) => Err(io::Error::other(format!(
-            "the old host {} still responds at {}, so its task may be running; restart its agent or power it off, or use --force if you know that the task has stopped",
+            "the old host {} still responds at {}, so its task may be running; restart its agent or power it off, or use --skip-host-check if you know that the task has stopped",
             host.name, host.address
         ))),
     }

@@ -5,29 +5,18 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use roadstead_client::proto::agent::{DesiredTask, VolumeJobPart, VolumeJobSpec};
-use roadstead_client::with_causes;
-use roadstead_snapshots::{Capture, Repository};
+use roadstead_snapshots::{Capture, Origin, Repository};
 use tracing::warn;
 
 use super::job::Job;
-use super::repository;
-use crate::health::{Probe, ProbeResult};
-use crate::runtime::{ContainerId, Runtime as _};
+use super::{Host, hooks, repository};
 use crate::task::TaskId;
 
 /// How many earlier packs each snapshot verifies.
 const SCRUBBED_PACKS: usize = 8;
-const HOOK_TIMEOUT: Duration = Duration::from_mins(5);
 
 pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
-    if let Err(error) = job.host.claim(job.id) {
-        if error.kind() == io::ErrorKind::Interrupted
-            && let Err(error) = run_after_hooks(job, spec)
-        {
-            warn!(%error, "cannot clean up after an interrupted snapshot");
-        }
-        return Err(error);
-    }
+    job.host.claim(job.id)?;
     job.step("verifying earlier snapshots");
     let repositories = (0..spec.parts.len())
         .map(|index| open_and_scrub(job, spec, index))
@@ -51,14 +40,24 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
     let frozen =
         run_before_hooks(job, spec, &mut active).and_then(|()| freeze(job, spec, &mut active));
     // This runs after a failure too, because it may release a lock.
-    let after = run_after_hooks(job, spec);
+    let (host, scratch) = (Arc::clone(&job.host), job.host.scratch(job.id));
+    let after = job
+        .host
+        .block_on(async move { hooks::after(&host, &scratch).await });
     let taken_at_ms = frozen?;
     after?;
 
     job.step("storing the files that are in use");
     for ((part, repository), capture) in spec.parts.iter().zip(&repositories).zip(captures) {
         let created = capture
-            .map(|capture| capture.finish(taken_at_ms, &job.host.name, &part.name))
+            .map(|capture| {
+                capture.finish(Origin {
+                    taken_at_ms,
+                    host: &job.host.name,
+                    volume: &part.name,
+                    is_manual: spec.is_manual,
+                })
+            })
             .transpose()?;
         repository::report(job, &repository.checked_snapshots()?, created);
     }
@@ -148,8 +147,8 @@ fn pause_too_long(spec: &VolumeJobSpec, captures: &[&mut Capture<'_>]) -> io::Er
     ))
 }
 
-fn tasks_with(job: &Job, parts: &[VolumeJobPart]) -> Vec<(TaskId, DesiredTask)> {
-    let desired = job.host.tasks.borrow().clone().unwrap_or_default();
+pub(super) fn tasks_with(host: &Host, parts: &[VolumeJobPart]) -> Vec<(TaskId, DesiredTask)> {
+    let desired = host.tasks.borrow().clone().unwrap_or_default();
     let tasks = desired.iter().filter(|task| {
         parts
             .iter()
@@ -161,7 +160,7 @@ fn tasks_with(job: &Job, parts: &[VolumeJobPart]) -> Vec<(TaskId, DesiredTask)> 
 }
 
 /// Returns the indexes of a task's containers that can write to a volume.
-fn writing_containers<'a>(
+pub(super) fn writing_containers<'a>(
     task: &'a DesiredTask,
     part: &'a VolumeJobPart,
 ) -> impl Iterator<Item = usize> {
@@ -185,7 +184,7 @@ fn writing_containers<'a>(
 
 fn writers(job: &Job, spec: &VolumeJobSpec) -> io::Result<Vec<TaskId>> {
     let mut writers = Vec::new();
-    for (id, task) in tasks_with(job, &spec.parts)
+    for (id, task) in tasks_with(&job.host, &spec.parts)
         .into_iter()
         .filter(|(_, task)| {
             spec.parts
@@ -209,64 +208,17 @@ fn run_before_hooks(
     spec: &VolumeJobSpec,
     captures: &mut [&mut Capture<'_>],
 ) -> io::Result<()> {
-    if spec.parts.iter().all(|part| part.before.is_empty()) {
-        return Ok(());
-    }
-    spec.parts
+    if spec
+        .parts
         .iter()
-        .try_for_each(|part| run_hook(job, part, "snapshot-before", &part.before))?;
-    prepare(job, spec, captures)
-}
-
-fn run_after_hooks(job: &Job, spec: &VolumeJobSpec) -> io::Result<()> {
-    Vec::from_iter(
-        spec.parts
-            .iter()
-            .map(|part| run_hook(job, part, "snapshot-after", &part.after)),
-    )
-    .into_iter()
-    .collect()
-}
-
-/// Runs a command in the first running container that can write to the volume. Without one, the files are at rest and need no command.
-fn run_hook(
-    job: &Job,
-    part: &VolumeJobPart,
-    setting: &'static str,
-    command: &str,
-) -> io::Result<()> {
-    if command.is_empty() {
+        .all(|part| part.before.is_empty() && part.after.is_empty())
+    {
         return Ok(());
     }
-    job.step(&format!("running the {setting} command"));
-    let mut tasks = tasks_with(job, std::slice::from_ref(part));
-    tasks.sort_by_key(|(_, task)| (!task.group.starts_with("service:"), task.family.clone()));
-    let containers = Vec::from_iter(tasks.iter().flat_map(|(id, task)| {
-        writing_containers(task, part).map(|index| ContainerId::new(id, index))
-    }));
-    let (containerd, probe) = (
-        Arc::clone(&job.host.containerd),
-        Probe::Command(["/bin/sh", "-c", command].map(String::from).into()),
-    );
-    job.host.block_on(async move {
-        let failed =
-            |reason: String| io::Error::other(format!("the {setting} command failed: {reason}"));
-        for id in containers {
-            if containerd
-                .process_id(&id)
-                .await
-                .map_err(|error| failed(with_causes(&error)))?
-                .is_some()
-            {
-                return match Box::pin(containerd.probe(&id, None, &probe, HOOK_TIMEOUT))
-                    .await
-                    .map_err(|error| failed(with_causes(&error)))?
-                {
-                    ProbeResult::Passed => Ok(()),
-                    ProbeResult::Failed(reason) => Err(failed(reason)),
-                };
-            }
-        }
-        Ok(())
-    })
+    job.step("running the snapshot-before command");
+    hooks::remember(&job.host.scratch(job.id), &spec.parts)?;
+    let (host, parts) = (Arc::clone(&job.host), spec.parts.clone());
+    job.host
+        .block_on(async move { hooks::before(&host, &parts).await })?;
+    prepare(job, spec, captures)
 }

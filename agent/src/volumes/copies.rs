@@ -30,6 +30,11 @@ impl Volumes {
         if self.shared(name, generation).exists() {
             return None;
         }
+        if let Ok(host) = fs::read_to_string(self.move_marker(name, generation)) {
+            return Some(format!(
+                "volume {name} would be empty, because its data was moved to host {host}. Find its copy with `ctl volume copies`, then run `ctl volume use {name} COPY`"
+            ));
+        }
         let namesakes = self.namesakes.borrow();
         let is_another_volume = |copy: u64| {
             namesakes

@@ -69,7 +69,7 @@ Examples:
     },
     /// Move service tasks off container instances, and place no new tasks there.
     ///
-    /// Standalone tasks keep running. Preview the effect with `ctl plan drain`.
+    /// Volumes move to other hosts with their services. Standalone tasks keep running. Preview the effect with `ctl plan drain`.
     #[command(after_help = "Examples:\n  ctl instance drain 3f2a")]
     Drain {
         /// Host names, IDs, ID prefixes or ARNs of the container instances.

@@ -12,7 +12,7 @@ mod snapshot;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, VolumeRequest,
+    ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, VolumeProtection, VolumeRequest,
 };
 
 use crate::connection::Connection;
@@ -104,6 +104,23 @@ pub(super) async fn list(connection: &Connection) -> Result<ListVolumesResponse,
         .await
 }
 
+/// Prints a volume's problem, or why it has no snapshots. JSON output already includes that.
+fn warn(connection: &Connection, volume: &str, protection: Option<&VolumeProtection>) {
+    if let Some(protection) = protection.filter(|protection| {
+        protection.reason.is_some() && !matches!(connection.format, output::Format::Json)
+    }) {
+        let level = if ["down", "degraded"].contains(&protection.health()) {
+            "warning"
+        } else {
+            "note"
+        };
+        eprintln!(
+            "{level}: volume {volume}: {}",
+            output::terminal::plain(protection.reason())
+        );
+    }
+}
+
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::List => {
@@ -112,7 +129,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 output::volume::volumes(&response.volumes)
             })?;
             for volume in &response.volumes {
-                output::volume::warn(volume.name(), volume.protection.as_ref());
+                warn(connection, volume.name(), volume.protection.as_ref());
             }
             Ok(())
         }

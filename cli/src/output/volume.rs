@@ -59,18 +59,6 @@ fn age(snapshot: &VolumeSnapshot) -> String {
     roadstead_core::volumes::age(std::time::Duration::from_secs(snapshot.age_seconds()))
 }
 
-/// Prints a volume's problem, or why it has no snapshots.
-pub(crate) fn warn(volume: &str, protection: Option<&VolumeProtection>) {
-    if let Some(protection) = protection.filter(|protection| protection.reason.is_some()) {
-        let level = if ["down", "degraded"].contains(&protection.health()) {
-            "warning"
-        } else {
-            "note"
-        };
-        eprintln!("{level}: volume {volume}: {}", plain(protection.reason()));
-    }
-}
-
 pub(crate) fn snapshots(snapshots: &[VolumeSnapshot]) -> String {
     let rows = snapshots.iter().map(|snapshot| {
         [

@@ -4,6 +4,7 @@
 //! hook succeeds. When nothing is left to do now, the clock jumps to the end of the next rest.
 
 mod hosts;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -195,7 +196,12 @@ impl Play<'_> {
             self.resting.note(&service.id, step.rest);
         }
         self.carry_out(commands);
-        times.into_iter().chain(self.resting.next_end()).min()
+        self.carry_out(volumes::step(&self.plan.state, self.now));
+        times
+            .into_iter()
+            .chain(volumes::next_failover(&state, self.now))
+            .chain(self.resting.next_end())
+            .min()
     }
 
     fn note_milestone(&mut self, service: &Service) {

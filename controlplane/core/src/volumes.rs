@@ -14,7 +14,7 @@ pub use group::{User, users};
 pub use placement::{CAPABILITY, off_host_store};
 pub use plan::{Planner, find_snapshot};
 pub use schedule::{advance_jobs, interval, start_due_jobs};
-pub(crate) use schedule::{evacuation, will_move};
+pub(crate) use schedule::{evacuation, failover_obstacle, is_outdated, will_move};
 
 /// Formats an age with at most two units.
 #[must_use]

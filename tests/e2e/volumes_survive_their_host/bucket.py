@@ -4,7 +4,17 @@ import json
 import os
 
 import boto3
-from cluster import REPOSITORY, fault, host_of, import_busybox, only_on, shell, step, wait_for_agent, wait_for_health
+from cluster import (
+    REPOSITORY,
+    fault,
+    host_of,
+    import_busybox,
+    only_on,
+    shell,
+    step,
+    wait_for_agent,
+    wait_for_health,
+)
 from harness import HOSTS, ROOT, contains, ctl, eventually, project, query, run, running
 
 COMPOSE = """
@@ -24,12 +34,12 @@ project("shop", {"compose.yaml": COMPOSE})
 only_on(0, lambda: ctl("up"))
 tables, wal = (volume["name"] for volume in query("volume list")["volumes"])
 assert query(f"volume configure {tables}")["settings"]["snapshot-every"] == "15m"
-shell("echo row >/tables/1; echo record >/wal/1", "db")
+shell("echo row >/tables/1; echo record >/wal/1", "shop-db")
 
 step("the services follow their volumes, also at the next `ctl up`")
 contains(ctl(f"volume move {wal}"), "archiver restarts", "db restarts")
 ctl("up")
-assert (host_of(tables), host_of(wal), shell("cat /wal/1", "archiver")) == (1, 1, "record")
+assert (host_of(tables), host_of(wal), shell("cat /wal/1", "shop-archiver")) == (1, 1, "record")
 
 with running(f"minio server {ROOT}/minio --address :9000"):
     step("both volumes are snapshotted at the same moment")
@@ -48,7 +58,7 @@ with running(f"minio server {ROOT}/minio --address :9000"):
     fault("power_off", 1)
     wait_for_health("down", tables)
     ctl(f"volume failover {tables} --yes")
-    assert shell("cat /tables/1 /wal/1", "db") == "row\nrecord"
+    assert shell("cat /tables/1 /wal/1", "shop-db") == "row\nrecord"
     fault("power_on", 1)
     wait_for_agent(1)
 

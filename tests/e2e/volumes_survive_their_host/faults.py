@@ -4,7 +4,25 @@ import contextlib
 import shutil
 import time
 
-from cluster import failure, fault, files, give_disk, host_of, is_paused, on, shell, snapshot, start, start_counter, step, volume, volumes_directory, wait_for_agent, wait_for_health
+from cluster import (
+    failure,
+    fault,
+    files,
+    give_disk,
+    host_of,
+    instance,
+    is_paused,
+    on,
+    shell,
+    snapshot,
+    start,
+    start_counter,
+    step,
+    volume,
+    volumes_directory,
+    wait_for_agent,
+    wait_for_health,
+)
 from harness import contains, ctl, eventually, query, run
 
 
@@ -73,6 +91,7 @@ for command, phase in (("snapshot", "storing files"), ("move", "copying")):
 
 step("a task resumes if its agent is killed during the pause")
 shell("head -c 300000000 /dev/zero >/data/second")
+ctl("volume configure data --snapshot-before 'touch /lock' --snapshot-after 'rm /lock'")
 process, deadline = start("ctl volume snapshot data"), time.monotonic() + 120
 while not is_paused(1, task):
     assert time.monotonic() < deadline
@@ -82,12 +101,27 @@ contains(failure(process), "has disconnected")
 fault("start_agent", 1)
 wait_for_agent(1)
 shell(": >/data/second")
+eventually(lambda: "lock" not in shell("ls /"))
+
+step("a missing directory fails a move")
+hidden = files().parent.rename(volumes_directory(1) / "hidden")
+contains(failure(start("ctl volume move data")), "check that its disk is mounted")
+hidden.rename(volumes_directory(1) / "shared/data")
 
 step("a failing command fails the snapshot, and the second command still runs")
 ctl("volume configure data --snapshot-before 'echo locked; exit 3' --snapshot-after 'touch /released'")
 contains(failure(start("ctl volume snapshot data")), "the snapshot-before command failed: exit code 3: locked")
 shell("test -e /released")
 assert volume()["taskArns"] == [task], "no fault so far may restart the task"
+
+step("a drain whose move fails leaves the task running")
+with full_disk(0):
+    contains(ctl(f"plan drain {instance(1)}"), "start")
+    ctl(f"instance drain {instance(1)}")
+    eventually(lambda: "has not moved" in ctl("status", code=None))
+    ctl(f"task stop {task}")
+    eventually(lambda: task not in volume().get("taskArns", []) and shell("echo up", code=None) == "up")
+    ctl(f"instance activate {instance(1)}")
 
 step("a move is cancelled after its task has stopped")
 process = start("ctl volume move data")

@@ -1,6 +1,22 @@
 """A task on a host that is silent but still running never serves clients beside its replacement."""
 
-from cluster import failure, fault, files, host_of, instance, is_paused, on, shell, snapshot, start, start_counter, step, volume, wait_for_agent, wait_for_health
+from cluster import (
+    failure,
+    fault,
+    files,
+    host_of,
+    instance,
+    is_paused,
+    on,
+    shell,
+    snapshot,
+    start,
+    start_counter,
+    step,
+    volume,
+    wait_for_agent,
+    wait_for_health,
+)
 from harness import contains, ctl, eventually, run
 
 
@@ -22,11 +38,11 @@ eventually(lambda: responds(0, address))
 fault("kill_agent", 1)
 wait_for_health("down")
 contains(ctl("volume configure data --failover-after 30s", code=1), "is disconnected")
-contains(failure(start("ctl volume failover data --yes")), "still responds", "--force")
+contains(failure(start("ctl volume failover data --yes")), "still responds", "--skip-host-check")
 assert responds(0, address)
 
 step("after a forced failover, other hosts block the old task until its agent kills it")
-ctl("volume failover data --yes --force")
+ctl("volume failover data --yes --skip-host-check")
 eventually(lambda: counters() == 2)
 assert not responds(0, address)
 fault("start_agent", 1)
@@ -43,9 +59,10 @@ fault("start_server", 0)
 eventually(lambda: responds(1, address))
 assert volume()["taskArns"] == [task]
 
-step("a host that is cut off pauses its task before the failover, even across a restart of its agent")
+step("a host that cannot reach the server pauses its task before the failover, even across a restart of its agent")
 shell("echo newer >/data/note")
-for name in ("cut_off", "kill_agent", "start_agent"):
+run(on(1, "nft 'add table inet partition { chain output { type filter hook output priority 0; tcp dport 7443 drop; }; }'"))
+for name in ("kill_agent", "start_agent"):
     fault(name, 1)
 assert responds(1, address)
 eventually(lambda: is_paused(1, task))
@@ -54,7 +71,7 @@ written = (old / "first").read_text()
 eventually(lambda: host_of() == 0 and shell("cat /data/note", code=None) == "saved")
 
 step("when it returns, the task is killed without running again")
-fault("heal", 1)
+run(on(1, "nft delete table inet partition"))
 wait_for_agent(1)
 eventually(lambda: counters() == 1)
 assert ((old / "first").read_text(), (old / "note").read_text()) == (written, "newer\n")

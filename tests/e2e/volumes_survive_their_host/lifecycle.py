@@ -1,6 +1,20 @@
 """Every volume command once. Host 1 has reflinks, and host 0 has the machine's own file system."""
 
-from cluster import fault, files, give_disk, host_of, instance, shell, snapshot, start_counter, step, volume, volumes_directory, wait_for_agent, wait_for_health
+from cluster import (
+    fault,
+    files,
+    give_disk,
+    host_of,
+    instance,
+    shell,
+    snapshot,
+    start_counter,
+    step,
+    volume,
+    volumes_directory,
+    wait_for_agent,
+    wait_for_health,
+)
 from harness import contains, ctl, eventually, query, run
 
 give_disk(1, "xfs", "400M")
@@ -14,7 +28,7 @@ first = snapshot()["id"]
 assert shell("cat /data/hook") == "after"
 contains(ctl("volume list"), "s old, host ")
 [repository] = query("volume repositories data")["repositories"]
-restic = f"env RESTIC_PASSWORD={repository['password']} restic --no-cache --no-lock -qr {volumes_directory(1).parent / repository['path']}"
+restic = f"env RESTIC_PASSWORD={repository['password']} restic --no-cache --no-lock -q -r {volumes_directory(1).parent / repository['path']}"
 assert run(f"{restic} dump {first} /data/hook") == "before\n"
 contains(ctl("drill restore"), "restored and verified")
 

@@ -2,7 +2,18 @@
 
 import time
 
-from cluster import fault, files, give_disk, host_of, instance, shell, snapshot, step, wait_for_agent, wait_for_health
+from cluster import (
+    fault,
+    files,
+    give_disk,
+    host_of,
+    instance,
+    shell,
+    snapshot,
+    step,
+    wait_for_agent,
+    wait_for_health,
+)
 from database import check, deploy, load
 from harness import ctl, eventually, run
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, str::FromStr};
 
 use super::Id;
-use crate::work::{check_space, damage};
+use crate::work::{REPOSITORY_RESERVE, check_space, damage};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
@@ -141,7 +141,7 @@ impl Backend for Directory {
         fs::create_dir_all(&self.scratch)?;
         // An index may use the reserve, because freeing space starts with writing one.
         if file.kind == FileKind::Pack {
-            check_space(&self.scratch, data.len() as u64)?;
+            check_space(&self.scratch, data.len() as u64, REPOSITORY_RESERVE)?;
         }
         let (draft, path) = (
             self.scratch.join(file.id.to_string()),

@@ -8,6 +8,18 @@ use serde::{Deserialize, Serialize};
 use super::{FileKind, Id, Repository, tree};
 use crate::work::{damage, unless_damaged};
 
+/// No volume's name has a colon.
+const MANUAL_TAG: &str = "roadstead:manual";
+
+/// What a new snapshot records about itself.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Origin<'a> {
+    pub taken_at_ms: i64,
+    pub host: &'a str,
+    pub volume: &'a str,
+    pub is_manual: bool,
+}
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SnapshotInfo {
     pub id: Id,
@@ -17,6 +29,7 @@ pub struct SnapshotInfo {
     /// How much it added to the repository.
     pub added_bytes: u64,
     pub is_damaged: bool,
+    pub is_manual: bool,
     pub(super) tree: Id,
 }
 
@@ -57,6 +70,7 @@ impl Repository {
                         bytes: file.summary.total_bytes_processed,
                         added_bytes: file.summary.data_added_packed,
                         is_damaged: false,
+                        is_manual: file.tags.iter().any(|tag| tag == MANUAL_TAG),
                         tree: file.tree,
                     },
                     None => SnapshotInfo {
@@ -87,14 +101,7 @@ impl Repository {
             .tree)
     }
 
-    pub(crate) fn add_snapshot(
-        &self,
-        root: Id,
-        taken_at_ms: i64,
-        bytes: u64,
-        host: &str,
-        volume: &str,
-    ) -> io::Result<Id> {
+    pub(crate) fn add_snapshot(&self, root: Id, bytes: u64, origin: Origin<'_>) -> io::Result<Id> {
         self.flush_packs()?;
         self.save_index()?;
         let sizes =
@@ -112,13 +119,17 @@ impl Repository {
             )));
         }
         let file = SnapshotFile {
-            time: jiff::Timestamp::from_millisecond(taken_at_ms)
+            time: jiff::Timestamp::from_millisecond(origin.taken_at_ms)
                 .map_err(io::Error::other)?
                 .to_string(),
             tree: root,
             paths: vec![format!("/{}", tree::ROOT)],
-            hostname: host.to_owned(),
-            tags: vec![volume.to_owned()],
+            hostname: origin.host.to_owned(),
+            tags: [origin.volume]
+                .into_iter()
+                .chain(origin.is_manual.then_some(MANUAL_TAG))
+                .map(str::to_owned)
+                .collect(),
             summary: Summary {
                 total_bytes_processed: bytes,
                 data_added_packed: self.written_bytes.swap(0, Relaxed),

@@ -68,7 +68,12 @@ impl Fixture {
         capture.store_quiet_files()?;
         capture.prepare_pause()?;
         capture.freeze()?;
-        let id = capture.finish(jiff::Timestamp::now().as_millisecond(), "host", "volume")?;
+        let id = capture.finish(Origin {
+            taken_at_ms: jiff::Timestamp::now().as_millisecond(),
+            host: "host",
+            volume: "volume",
+            is_manual: true,
+        })?;
         Ok(repository
             .checked_snapshots()?
             .into_iter()

@@ -174,6 +174,17 @@ impl Freezer {
             .collect()
     }
 
+    pub(crate) fn suspended_tasks(&self) -> Vec<TaskId> {
+        let mut tasks = self.paused_tasks();
+        tasks.retain(|task| {
+            self.tasks
+                .lock()
+                .get(task)
+                .is_some_and(|holds| holds.is_suspended)
+        });
+        tasks
+    }
+
     pub(super) fn was_paused_since(&self, task: &TaskId, since: Instant) -> bool {
         self.tasks
             .lock()

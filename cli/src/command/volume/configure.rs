@@ -38,6 +38,9 @@ pub(crate) struct Configure {
     /// Fail a snapshot rather than pause the tasks for longer [default: 10s].
     #[arg(long, value_name = "DURATION")]
     snapshot_max_pause: Option<String>,
+    /// Whether draining the host moves the volume: `on` or `off` [default: on].
+    #[arg(long, value_name = "SWITCH")]
+    move_on_drain: Option<String>,
     /// Fail over when the host has been disconnected for this long, or `off` [default: off].
     ///
     /// A failover loses the writes since the last snapshot. The tasks are also paused whenever their host cannot reach
@@ -57,6 +60,7 @@ pub(super) async fn run(connection: &Connection, arguments: Configure) -> Result
         ("snapshot-before", arguments.snapshot_before),
         ("snapshot-after", arguments.snapshot_after),
         ("snapshot-max-pause", arguments.snapshot_max_pause),
+        ("move-on-drain", arguments.move_on_drain),
         ("failover-after", arguments.failover_after),
     ];
     let request = ConfigureVolumeRequest {
@@ -98,6 +102,10 @@ pub(super) async fn run(connection: &Connection, arguments: Configure) -> Result
             "note: a failover loses the writes since the last snapshot, and an outage of the control plane now pauses this volume's tasks"
         );
     }
-    crate::output::volume::warn(description.name(), description.protection.as_ref());
+    super::warn(
+        connection,
+        description.name(),
+        description.protection.as_ref(),
+    );
     Ok(())
 }

@@ -34,6 +34,8 @@ pub(crate) struct Move {
     #[command(flatten)]
     destination: Destination,
     /// Move even if the tasks also write to host paths, whose files stay behind.
+    ///
+    /// The old host also keeps its copy of the volume.
     #[arg(long)]
     force: bool,
 }
@@ -54,7 +56,10 @@ pub(crate) struct Failover {
     /// Snapshot to start from [default: the newest intact one].
     #[arg(long, value_name = "ID")]
     snapshot: Option<String>,
-    /// Continue even if the old host still responds, or if some of the tasks' data has no snapshot.
+    /// Continue even if the old host still responds. Use it only if you know that its tasks have stopped.
+    #[arg(long)]
+    skip_host_check: bool,
+    /// Continue even if some of the tasks' data has no snapshot, or only an older one.
     #[arg(long)]
     force: bool,
     /// Do not ask for confirmation.
@@ -74,6 +79,7 @@ pub(super) async fn fail_over(connection: &Connection, arguments: Failover) -> R
     let request = StartVolumeJobRequest {
         force: Some(arguments.force),
         snapshot: arguments.snapshot,
+        skip_host_check: Some(arguments.skip_host_check),
         ..job::request(connection, &arguments.volume.name, "failover")
     };
     run(connection, request, arguments.destination, arguments.yes).await

@@ -51,7 +51,7 @@ pub(super) async fn list(connection: &Connection, volume: &Name) -> Result<(), E
     connection.show(&description, |description| {
         output::snapshots(&description.snapshots)
     })?;
-    output::warn(&volume.name, description.protection.as_ref());
+    super::warn(connection, &volume.name, description.protection.as_ref());
     Ok(())
 }
 

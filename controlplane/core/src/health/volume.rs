@@ -61,6 +61,11 @@ pub fn row(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Timestamp)
         Health::Changing,
         job.map(|job| format!("A {} is in progress.", job.kind.name())),
     )
+    .unless(
+        Health::Degraded,
+        volumes::failover_obstacle(state, id)
+            .map(|obstacle| format!("Its automatic failover cannot work. {obstacle}")),
+    )
     .unless(Health::Degraded, damage(state, id))
     .unless(Health::Degraded, staleness(state, id, volume, now))
     .unless(
@@ -134,8 +139,7 @@ fn staleness(
     }
     let problem = match state.newest_off_host_snapshot(id) {
         Some((_, snapshot))
-            if now.since(snapshot.taken_at)
-                < every + every.min(Duration::from_hours(6)) + GRACE =>
+            if Some(now.since(snapshot.taken_at)) < volume.protection.policy().max_age() =>
         {
             return None;
         }

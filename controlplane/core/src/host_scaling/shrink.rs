@@ -153,6 +153,9 @@ pub(super) fn stored_data(state: &ClusterState, host: &ContainerInstanceId) -> O
     if let Some(volume) = state.volumes_protected_by(host).next() {
         return Some(format!("it has the snapshots of volume {}", volume.name));
     }
+    if state.check_snapshots_are_expendable(host).is_err() {
+        return Some("it has volume snapshots that do not expire".to_owned());
+    }
     if let Some(project) = crate::document::project::with_data_on(state, host) {
         return Some(format!("it has files of project {project}"));
     }

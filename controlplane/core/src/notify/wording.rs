@@ -58,6 +58,9 @@ fn alert(row: &Row) -> Alert {
         Kind::ControlPlane | Kind::Task => (format!("Problem with {name}"), "Run `ctl doctor`.".to_owned()),
     };
     let page = match (&row.cluster, &row.failed_task) {
+        (Some(cluster), _) if row.kind == Kind::Volume => {
+            format!("manage/volumes/{cluster}/{}", row.id)
+        }
         (Some(cluster), _) if row.kind != Kind::Schedule => {
             format!("{}/{cluster}/{}", row.kind.name(), row.id)
         }

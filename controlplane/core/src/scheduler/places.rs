@@ -173,7 +173,19 @@ impl<'p, 'a> Places<'p, 'a> {
             return Some(Unfit::OtherCapacityProvider);
         }
         let reserved = self.scratch.reserved(instance);
-        let own = filter::unfit(state, instance, reserved, &demand.needed, &demand.required);
+        let as_active = state
+            .is_stuck_on(&demand.volumes, instance)
+            .then(|| ContainerInstance {
+                status: InstanceStatus::Active,
+                ..instance.clone()
+            });
+        let own = filter::unfit(
+            state,
+            as_active.as_ref().unwrap_or(instance),
+            reserved,
+            &demand.needed,
+            &demand.required,
+        );
         let broken = demand
             .constraints
             .iter()

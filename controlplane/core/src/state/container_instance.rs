@@ -333,6 +333,7 @@ impl ClusterState {
         }
         instance.status = status;
         instance.drained_by.clear();
+        self.forget_move_failures(id);
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])
     }
 
@@ -389,14 +390,8 @@ impl ClusterState {
                 volumes.join(", ")
             )));
         }
-        if let Some(volume) = self
-            .volumes_protected_by(id)
-            .find(|volume| !force && !self.is_connected(&self.volumes[*volume].container_instance))
-        {
-            return Err(Rejection::invalid(format!(
-                "The instance has the newest snapshot of volume {}, whose own host is disconnected. Run `ctl volume failover {0}` first, or deregister with force.",
-                volume.name
-            )));
+        if !force {
+            self.check_snapshots_are_expendable(id)?;
         }
         self.forget_storage_on(id);
         let mut events = vec![Event::ContainerInstanceDeregistered(id.clone())];

@@ -36,6 +36,7 @@ impl ClusterState {
             if instance.is_some_and(|one| ended(one.status)) {
                 self.container_instances.remove(id);
                 self.network.forget_host(id);
+                self.forget_fences_on(id);
                 self.assign_subnets();
                 self.forget_removed_volumes(|volume, _| volume.container_instance == *id);
                 events.push(Event::ContainerInstanceForgotten(id.clone()));

@@ -78,6 +78,62 @@ impl ClusterState {
         Some(self.volumes.get(id)?.clone().removed(id))
     }
 
+    /// Returns whether a drain has failed to move these volumes off a host. Their tasks may then run there although it is draining.
+    pub(crate) fn is_stuck_on(&self, volumes: &[VolumeId], host: &ContainerInstance) -> bool {
+        let mut volumes = volumes.iter().filter_map(|id| self.volumes.get(id));
+        host.status == InstanceStatus::Draining
+            && host.agent_connected
+            && volumes.any(|volume| {
+                volume.container_instance == host.id
+                    && volume.protection.move_failure.is_some()
+                    && volume.protection.policy().moves_on_drain
+            })
+    }
+
+    pub(super) fn forget_move_failures(&mut self, host: &ContainerInstanceId) {
+        for (id, volume) in &self.volumes.clone() {
+            if volume.container_instance == *host && volume.protection.move_failure.is_some() {
+                self.change_protection(id, |protection| protection.move_failure = None);
+            }
+        }
+    }
+
+    /// Rejects a change of the label `roadstead.per-replica` after which a service would start with an empty volume.
+    pub(super) fn check_replica_label(
+        &self,
+        service: &crate::id::ServiceId,
+        new: &TaskDefinition,
+    ) -> Result<(), Rejection> {
+        let running = self
+            .services
+            .get(service)
+            .filter(|service| service.status == super::service::ServiceStatus::Active);
+        let Some(old) =
+            running.and_then(|service| self.task_definitions.get(&service.spec.task_definition))
+        else {
+            return Ok(());
+        };
+        let exists = |name: &String| {
+            self.volumes.contains_key(&VolumeId {
+                cluster: service.cluster.clone(),
+                name: name.clone(),
+            })
+        };
+        for declared in new.content.shared_volumes() {
+            if let [Some(before), Some(after)] =
+                [&old.content, &new.content].map(|content| content.volume_name(declared, Some(0)))
+                && exists(&before)
+                && !exists(&after)
+            {
+                return Err(Rejection::client(format!(
+                    "Changing the label roadstead.per-replica replaces volume {before} with {after}, which would be empty. Stop the service, and run \
+                     `ctl volume snapshot {before}` and `ctl volume restore {before} --snapshot latest --as {after}`. To start empty, rename the volume."
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Points a volume at other files, and creates it if necessary. It keeps its settings and snapshots.
     pub(crate) fn replace_files(
         &mut self,
@@ -111,6 +167,7 @@ impl ClusterState {
                 changed_at: Some(at),
                 found_empty_at: None,
                 snapshot_failure: None,
+                store_failures: 0,
                 move_failure: None,
                 ..protection
             };
@@ -179,14 +236,10 @@ impl ClusterState {
             let (family, settings) = (&definition.id.family, policy::from_labels(&docker.labels));
             self.change_protection(&id, |protection| {
                 protection.is_on_by_default &= !docker.driver_opts.contains_key("device");
-                // A task of another family, such as a migration, need not repeat the labels.
-                if !settings.is_empty()
-                    || protection
-                        .labels
-                        .as_ref()
-                        .is_some_and(|(owner, _)| owner == family)
-                {
-                    protection.labels = Some((family.clone(), settings));
+                match &mut protection.labels {
+                    // A task of another family, such as a migration, need not repeat the labels.
+                    Some((owner, labels)) if owner != family => labels.extend(settings),
+                    labels => *labels = (!settings.is_empty()).then(|| (family.clone(), settings)),
                 }
             });
         }
@@ -315,7 +368,7 @@ impl ClusterState {
         let instance = self.container_instances.get(&task.container_instance);
         if !instance.is_some_and(|instance| instance.agent_connected) {
             return format!(
-                ", and the agent of its host is not connected. If the host is lost, deregister container instance {} by force.",
+                ", and the agent of its host is not connected. If the host is lost, run `ctl volume failover`, or deregister container instance {} by force.",
                 task.container_instance
             );
         }

@@ -1,11 +1,13 @@
 //! Volumes that one task mounts must be on the same host and from the same moment, so jobs treat them as a group.
 
+use std::path::Path;
+
 use crate::ClusterState;
 use crate::id::{ClusterName, VolumeId};
 use crate::state::service::{Service, ServiceStatus};
-use crate::state::task_definition::TaskDefinition;
+use crate::state::task_definition::{TaskDefinition, VolumeSource};
 
-/// A revision of a service, one of its numbered replicas, or a standalone task.
+/// A revision of a service, one of its numbered replicas, a schedule, or a standalone task.
 #[derive(Debug)]
 pub struct User<'a> {
     pub service: Option<&'a Service>,
@@ -74,6 +76,17 @@ impl<'a> Group<'a> {
                 count: 0,
             })
         }));
+        let scheduled = state
+            .schedules
+            .iter()
+            .filter(|(schedule, _)| schedule.cluster == id.cluster)
+            .filter_map(|(_, schedule)| scheduled_definition(state, &schedule.request));
+        others.extend(scheduled.map(|definition| User {
+            service: None,
+            definition,
+            volumes: definition.shared_volumes(&id.cluster, None),
+            count: 0,
+        }));
         let mut group = Self {
             volumes: vec![id.clone()],
             users: Vec::new(),
@@ -124,10 +137,59 @@ impl<'a> Group<'a> {
             ))
         });
         path.or_else(|| {
+            self.users
+                .iter()
+                .find_map(|user| path_shared_with_a_writer(state, user.definition))
+        })
+        .or_else(|| {
             Some(format!(
                 "Volume {} is a bind mount of a host directory",
                 self.volumes.iter().find(|id| self.is_bind(state, id))?.name
             ))
         })
     }
+}
+
+fn scheduled_definition<'a>(state: &'a ClusterState, request: &str) -> Option<&'a TaskDefinition> {
+    let request: serde_json::Value = serde_json::from_str(request).ok()?;
+    let mut name = request["taskDefinition"]
+        .as_str()?
+        .rsplit('/')
+        .next()?
+        .split(':');
+    let family = state
+        .families
+        .get_key_value(&crate::id::Family::new(name.next()?))?
+        .0;
+    let revision = name.next().and_then(|number| number.parse().ok());
+    state
+        .revisions(family)
+        .rev()
+        .find(|definition| {
+            revision.map_or(definition.active(), |number: u32| {
+                definition.id.revision.get() == number
+            })
+        })
+        .map(AsRef::as_ref)
+}
+
+/// Finds a host path that a task reads, and that a service with the same placement constraints writes.
+fn path_shared_with_a_writer(state: &ClusterState, reader: &TaskDefinition) -> Option<String> {
+    let constraints = Some(&reader.content.placement_constraints)
+        .filter(|constraints| !constraints.is_empty())?;
+    let definitions = state
+        .services
+        .values()
+        .filter_map(|service| state.task_definitions.get(&service.spec.task_definition));
+    let mut written = definitions
+        .filter(|writer| writer.content.placement_constraints == *constraints)
+        .flat_map(|writer| writer.content.writable_host_paths());
+    let is_read = |written: &&str| {
+        reader.content.volumes.iter().any(|volume| matches!(&volume.source, VolumeSource::HostPath(read) if Path::new(read).starts_with(written) || Path::new(written).starts_with(read)))
+    };
+    Some(format!(
+        "Task definition {} shares host path {} with another service",
+        reader.id,
+        written.find(is_read)?
+    ))
 }

@@ -1,5 +1,6 @@
 //! Chooses the host that stores a volume's snapshots, and the host that a volume moves to.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::group::Group;
@@ -62,18 +63,22 @@ pub fn off_host_store(state: &ClusterState, id: &VolumeId) -> Option<Store> {
         .and_then(|repository| repository.store.host());
     let mut hosts =
         Vec::from_iter(peers(state, id).filter(|host| host.agent_connected && !host.disk_pressure));
-    hosts.sort_by_cached_key(|host| {
-        let stored = state
-            .storage
-            .repositories
-            .values()
-            .filter(|repository| repository.store.host() == Some(&host.id))
-            .count();
-        // A host that has a volume is never scaled in, so snapshots there keep no additional host alive.
-        let has_volume = state
+    let mut repositories = BTreeMap::<_, usize>::new();
+    for repository in state.storage.repositories.values() {
+        *repositories.entry(repository.store.host()).or_default() += 1;
+    }
+    // A host that has a volume is never scaled in, so snapshots there keep no additional host alive.
+    let with_volumes = BTreeSet::from_iter(
+        state
             .volumes
             .values()
-            .any(|volume| volume.container_instance == host.id);
+            .map(|volume| &volume.container_instance),
+    );
+    hosts.sort_by_cached_key(|host| {
+        let (stored, has_volume) = (
+            repositories.get(&Some(&host.id)).copied(),
+            with_volumes.contains(&host.id),
+        );
         (
             host.status != InstanceStatus::Active,
             current != Some(&host.id),
@@ -83,11 +88,7 @@ pub fn off_host_store(state: &ClusterState, id: &VolumeId) -> Option<Store> {
             host.registered_at,
         )
     });
-    let failures = volume
-        .protection
-        .snapshot_failure
-        .as_ref()
-        .map_or(0, |failure| failure.count as usize);
+    let failures = volume.protection.store_failures as usize;
     Some(Store::Host(
         hosts[(failures / FAILURES_BEFORE_SWITCH).checked_rem(hosts.len())?]
             .id
@@ -122,6 +123,9 @@ pub(super) fn destination(
             !host.takes_tasks(),
             host.architecture() != architecture,
             has_sibling,
+            state
+                .volume_jobs()
+                .any(|job| job.destination() == Some(&host.id)),
             store == Some(&host.id),
             host.reserved.memory_mib,
         )

@@ -9,6 +9,8 @@ use crate::state::volume::{Job, JobKind, Part, Phase, Repository, RepositoryId, 
 use crate::{ClusterState, Rejection, Timestamp};
 
 const MAX_MANUAL_SNAPSHOTS: usize = 100;
+/// With the default agent timeout, a host may have been cut off this long before it is marked as disconnected.
+const DETECTION_TIME: Duration = Duration::from_millis(2500);
 /// An agent that cannot reach the control plane stops pruning within this time.
 const PRUNE_LEASE: Duration = Duration::from_secs(15);
 
@@ -223,6 +225,30 @@ impl Planner<'_> {
             return reject("The list of snapshots is being refreshed after the restore of the control plane. Try again in a moment, or use --force.".to_owned());
         }
         let (repository, chosen) = self.readable_snapshot(id, snapshot)?;
+        let before_disconnection = |at| {
+            state
+                .container_instances
+                .get(&from)
+                .map(|host| host.connection_changed_at.since(at))
+        };
+        if self.is_automatic
+            && group
+                .volumes
+                .iter()
+                .filter_map(|id| {
+                    before_disconnection(state.volumes[id].protection.lease_changed_at?)
+                })
+                .any(|time| time < DETECTION_TIME)
+        {
+            return reject("It was turned on just before the host disconnected, so the host may not have paused its tasks.".to_owned());
+        }
+        let lost_writes = before_disconnection(chosen.taken_at);
+        if self.is_automatic && lost_writes > state.volumes[id].protection.policy().max_age() {
+            return reject(format!(
+                "The newest snapshot of volume {} is stale, so you must decide whether to use it.",
+                id.name
+            ));
+        }
         let mut warnings = Vec::from_iter(self.left_behind(&group)?);
         if let Some((other, newer)) = state
             .newest_off_host_snapshot(id)
@@ -288,6 +314,7 @@ impl Planner<'_> {
             parts,
             is_automatic: self.is_automatic,
             is_forced: self.is_forced,
+            skips_host_check: false,
             phase: Phase::Copying,
             started_at: self.now,
             warnings: Vec::new(),

@@ -31,7 +31,7 @@ pub fn interval(state: &ClusterState, id: &VolumeId) -> Option<Duration> {
     })
 }
 
-/// Returns the commands that start due jobs. A host runs one at a time, but a failover waits for no other volume.
+/// Returns the commands that start due jobs. A host runs one snapshot or prune at a time.
 pub fn start_due_jobs(
     state: &ClusterState,
     now: Timestamp,
@@ -76,7 +76,8 @@ pub fn start_due_jobs(
     }));
     for (_, id) in due {
         let volume = &state.volumes[id];
-        if queue.all().all(|job| job.host != volume.container_instance)
+        if state.is_connected(&volume.container_instance)
+            && queue.all().all(|job| job.host != volume.container_instance)
             && (volume.protection.has_explicit_schedule()
                 || placement::off_host_store(state, id).is_some())
         {
@@ -103,6 +104,12 @@ impl Queue<'_> {
     fn offer(&mut self, job: Option<Job>) {
         let Some(job) = job else { return };
         let competes = |other: &Job| match job.kind {
+            // Jobs reserve no capacity, so only one at a time goes to each host.
+            JobKind::Failover { .. } | JobKind::Move { .. }
+                if other.destination() == job.destination() =>
+            {
+                true
+            }
             JobKind::Failover { .. } => other.concerns(job.volume()),
             JobKind::Move { .. } => other.host == job.host && other.destination().is_some(),
             JobKind::Snapshot(_) | JobKind::Prune | JobKind::Restore | JobKind::Drill => {
@@ -157,7 +164,7 @@ fn snapshot_due_at(state: &ClusterState, id: &VolumeId, now: Timestamp) -> Optio
 }
 
 /// Returns whether the catalogue predates a restore of the control plane.
-pub(super) fn is_outdated(state: &ClusterState, repository: &Repository) -> bool {
+pub(crate) fn is_outdated(state: &ClusterState, repository: &Repository) -> bool {
     state
         .restore
         .as_ref()
@@ -178,7 +185,13 @@ pub(crate) fn evacuation(planner: &Planner<'_>, id: &VolumeId) -> Option<Result<
         .container_instances
         .get(&state.volumes.get(id)?.container_instance)?;
     if host.agent_connected {
-        return (!host.is_in_service()).then(|| planner.relocate(id, None));
+        let is_movable = || {
+            Group::around(state, id)
+                .volumes
+                .iter()
+                .all(|id| state.volumes[id].protection.policy().moves_on_drain)
+        };
+        return (!host.is_in_service() && is_movable()).then(|| planner.relocate(id, None));
     }
     let is_due = |id: &VolumeId| {
         Some(
@@ -187,16 +200,30 @@ pub(crate) fn evacuation(planner: &Planner<'_>, id: &VolumeId) -> Option<Result<
         )
     };
     is_due(id).filter(|is_due| *is_due)?;
+    if let Some(obstacle) = failover_obstacle(state, id) {
+        return Some(Err(Rejection::client(obstacle)));
+    }
+    Group::around(state, id)
+        .volumes
+        .iter()
+        .all(|other| is_due(other) == Some(true))
+        .then(|| planner.failover(id, None, None))
+}
+
+/// Explains why a volume's automatic failover cannot work, whatever the state of the hosts.
+pub(crate) fn failover_obstacle(state: &ClusterState, id: &VolumeId) -> Option<String> {
+    let has_lease = |id: &VolumeId| state.volumes[id].protection.policy().lease().is_some();
+    let group = has_lease(id).then(|| Group::around(state, id))?;
     // The host pauses only the tasks that use a volume with a lease.
-    let mut others = Group::around(state, id).volumes;
-    if let Some(other) = others.iter().find(|other| is_due(other).is_none()) {
-        return Some(Err(Rejection::client(format!(
+    match group.volumes.iter().find(|other| !has_lease(other)) {
+        Some(other) => Some(format!(
             "Volume {} is used together with {}, but has no automatic failover.",
             other.name, id.name
-        ))));
+        )),
+        None => group
+            .data_on_host(state)
+            .map(|data| format!("{data}, which has no snapshots.")),
     }
-    others.retain(|other| is_due(other) == Some(false));
-    others.is_empty().then(|| planner.failover(id, None, None))
 }
 
 /// Returns whether a task on a draining host keeps running until a move of its volumes stops it.
@@ -208,12 +235,17 @@ pub(crate) fn will_move(state: &ClusterState, task: &Task, now: Timestamp) -> bo
         is_automatic: true,
         is_forced: false,
     };
-    state.volumes_of(task).first().is_some_and(|id| {
-        state
-            .job_of(id)
-            .is_some_and(|job| matches!(job.kind, JobKind::Move { .. }))
-            || evacuation(&planner, id).is_some_and(|planned| planned.is_ok())
-    })
+    let volumes = state.volumes_of(task);
+    state
+        .container_instances
+        .get(&task.container_instance)
+        .is_some_and(|host| state.is_stuck_on(&volumes, host))
+        || volumes.first().is_some_and(|id| {
+            state
+                .job_of(id)
+                .is_some_and(|job| matches!(job.kind, JobKind::Move { .. }))
+                || evacuation(&planner, id).is_some_and(|planned| planned.is_ok())
+        })
 }
 
 /// Returns the commands that advance or end running jobs.

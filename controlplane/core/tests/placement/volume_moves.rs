@@ -108,7 +108,7 @@ fn pins_follow_a_volume_but_other_constraints_prevent_its_move() {
     let constrained = |constraint: Constraint| {
         let mut fleet = Fleet::of_peers(&["a", "b"]);
         fleet.create_writer("db", &["data"], &[], |spec| {
-            spec.settings.placement_constraints.push(constraint)
+            spec.settings.placement_constraints.push(constraint);
         });
         fleet
     };

@@ -30,6 +30,10 @@ pub(crate) fn description(
         ("snapshot-before", policy.before),
         ("snapshot-after", policy.after),
         ("snapshot-max-pause", duration(Some(policy.max_pause))),
+        (
+            "move-on-drain",
+            Some(if policy.moves_on_drain { "on" } else { "off" }.to_owned()),
+        ),
         ("failover-after", duration(policy.failover_after)),
     ];
     Ok(VolumeDescription {

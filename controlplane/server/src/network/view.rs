@@ -73,10 +73,16 @@ impl<'a> Views<'a> {
 fn fenced(state: &ClusterState) -> Vec<agent::FencedEndpoint> {
     let mut endpoints = Vec::new();
     for fence in state.storage.fences.values() {
-        endpoints.extend(fence.address.map(|address| agent::FencedEndpoint {
-            address: address.into(),
-            port: None,
-        }));
+        // Another host can get the subnet of a deregistered one.
+        endpoints.extend(
+            fence
+                .address
+                .filter(|_| state.member(&fence.host).is_some())
+                .map(|address| agent::FencedEndpoint {
+                    address: address.into(),
+                    port: None,
+                }),
+        );
         let Some(host) = state.container_instances.get(&fence.host) else {
             continue;
         };

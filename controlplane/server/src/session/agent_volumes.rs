@@ -142,6 +142,7 @@ pub(super) fn reported_change(job: &Job, report: &VolumeJobReport) -> Option<Vol
         },
         State::Failed => failed(Cause::Other),
         State::FailedByDamage => failed(Cause::Damage),
+        State::FailedByUnreachablePeer => failed(Cause::UnreachablePeer),
         State::FailedByFullDisk => failed(Cause::DiskFull),
     };
     Some(VolumeChange::EndJob(job.id, outcome))
@@ -159,7 +160,7 @@ fn listing(listed: &RepositoryListing, pause_ms: u64) -> Listing {
             bytes: snapshot.bytes,
             added_bytes: snapshot.added_bytes,
             is_damaged: snapshot.is_damaged,
-            is_manual: false,
+            is_manual: snapshot.is_manual,
             pause_ms: (snapshot.id == listed.created()).then_some(pause_ms),
         });
     Listing {

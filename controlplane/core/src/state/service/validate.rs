@@ -42,6 +42,15 @@ impl ClusterState {
         let definition = self.usable_task_definition(&id.family, Some(id.revision))?;
         spec.settings.check_discovery(definition)?;
         self.check_dormancy(spec)?;
+        self.check_replica_label(service, definition)?;
+        require(
+            !definition.content.has_replica_volumes()
+                || !spec
+                    .settings
+                    .placement_constraints
+                    .contains(&crate::scheduler::Constraint::SameInstance),
+            "A service with per-replica volumes cannot use the sameInstance constraint, because each replica follows its own volume.",
+        )?;
         let has_closed_network = definition
             .content
             .networks()

@@ -97,12 +97,15 @@ impl ClusterState {
                 return Err(Rejection::client("TaskDefinition not found."));
             };
             self.check_start_of_service(new)?;
+            let volumes = definition.shared_volumes(&new.cluster, new.settings.replica);
             let instance = self
                 .container_instances
                 .get(&new.container_instance)
                 .filter(|instance| self.may_use_hosts(&new.cluster, &instance.cluster))
                 .filter(|instance| {
-                    instance.takes_tasks() || (instance.takes_daemons() && self.is_of_daemon(new))
+                    instance.takes_tasks()
+                        || self.is_stuck_on(&volumes, instance)
+                        || (instance.takes_daemons() && self.is_of_daemon(new))
                 })
                 .ok_or_else(|| {
                     Rejection::stale(format!(
@@ -120,7 +123,6 @@ impl ClusterState {
                     instance.id
                 )));
             }
-            let volumes = definition.shared_volumes(&new.cluster, new.settings.replica);
             self.check_volume_access(new, definition, &volumes)?;
             let taken = volumes.iter().find(|id| {
                 let on = volumes_here.entry((*id).clone()).or_insert(&instance.id);

@@ -243,7 +243,7 @@ impl NewTaskDefinition {
 
 impl DockerVolume {
     fn is_per_replica(&self) -> bool {
-        policy::is_per_replica(&self.labels)
+        self.shared == Some(true) && !self.is_elsewhere() && policy::is_per_replica(&self.labels)
     }
 
     /// Validates Roadstead's own labels. `apply` does not call this, because older versions accepted any label.

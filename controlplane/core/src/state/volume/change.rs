@@ -132,6 +132,9 @@ impl ClusterState {
                 id.name
             )));
         }
+        if new.failover_after != old.failover_after {
+            protection.lease_changed_at = Some(at);
+        }
         if old.every.is_none() {
             protection.changed_at = Some(at);
         }
@@ -140,6 +143,7 @@ impl ClusterState {
         }
         self.change_protection(id, |stored| *stored = protection);
         self.touch_instance(&host);
+        self.apply_retention(id);
         Ok(())
     }
 
@@ -166,13 +170,18 @@ impl ClusterState {
         }
     }
 
-    /// Forgets the snapshots and the fences of a deregistered host. Its addresses may be reused.
+    /// Forgets the snapshots on a deregistered host.
     pub(in crate::state) fn forget_storage_on(&mut self, host: &ContainerInstanceId) {
         let storage = Arc::make_mut(&mut self.storage);
         storage.repositories = std::mem::take(&mut storage.repositories)
             .into_iter()
             .filter(|(_, repository)| repository.store.host() != Some(host))
             .collect();
+    }
+
+    /// Lifts the fences of a forgotten host, because its subnet may be reused.
+    pub(in crate::state) fn forget_fences_on(&mut self, host: &ContainerInstanceId) {
+        let storage = Arc::make_mut(&mut self.storage);
         storage.fences = std::mem::take(&mut storage.fences)
             .into_iter()
             .filter(|(_, fence)| fence.host != *host)

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::VolumeFiles;
 use super::repository::{Repository, RepositoryId, Store};
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
+use crate::state::container_instance::InstanceStatus;
 use crate::state::task::StopCode;
 use crate::{ClusterState, Rejection, Timestamp};
 
@@ -33,6 +34,8 @@ pub struct Job {
     pub is_automatic: bool,
     /// Whether the user has overridden the checks that `--force` overrides.
     pub is_forced: bool,
+    /// Whether a failover continues although the old host responds.
+    pub skips_host_check: bool,
     pub phase: Phase,
     pub started_at: Timestamp,
     pub warnings: Vec<String>,
@@ -174,7 +177,8 @@ impl ClusterState {
         })
     }
 
-    pub(crate) fn tasks_of_job(&self, job: &Job) -> Vec<TaskId> {
+    #[must_use]
+    pub fn tasks_of_job(&self, job: &Job) -> Vec<TaskId> {
         let tasks = job
             .parts
             .iter()
@@ -188,7 +192,11 @@ impl ClusterState {
     /// Explains why a job must not change its volumes any more.
     pub(crate) fn job_obstacle(&self, job: &Job) -> Option<String> {
         if let JobKind::Failover { from } = &job.kind
-            && self.is_connected(from)
+            && self.container_instances.get(from).is_some_and(|host| {
+                host.agent_connected
+                    || host.status != InstanceStatus::Inactive
+                        && host.connection_changed_at > job.started_at
+            })
         {
             return Some(format!(
                 "host {} is back, so the volume stays there with its newest data",

@@ -40,6 +40,7 @@ pub struct Listing {
 pub enum Cause {
     Damage,
     DiskFull,
+    UnreachablePeer,
     Cancelled,
     Other,
 }
@@ -69,6 +70,7 @@ impl ClusterState {
             {
                 return Err(Rejection::stale("the volume's tasks have not stopped"));
             }
+(Outcome::Succeeded { listings, .. }, None) if self.has_vanished(&job, &listings) => Outcome::Failed { message: "the repository is missing; check that its disk is mounted, or delete its snapshots".to_owned(), cause: Cause::Other },
             (outcome, _) => outcome,
         };
         self.notify_hosts(&job);
@@ -92,6 +94,20 @@ impl ClusterState {
             storage.results.truncate(KEPT_RESULTS);
         }
         Ok(events)
+    }
+
+    /// Returns whether a prune has found nothing where there should be snapshots. Forgetting the repository would lose its password.
+    fn has_vanished(&self, job: &Job, listings: &[Listing]) -> bool {
+        let mut repositories = job
+            .repositories()
+            .filter_map(|id| self.storage.repositories.get(id));
+        job.kind == JobKind::Prune
+            && listings.iter().any(|listing| listing.snapshots.is_empty())
+            && repositories.any(|repository| {
+                !repository.is_deleted
+                    && !repository.snapshots.is_empty()
+                    && !crate::volumes::is_outdated(self, repository)
+            })
     }
 
     fn record_success(
@@ -150,8 +166,11 @@ impl ClusterState {
             repository.adopt(listed, at);
         }
         self.change_protection(&part.volume, |protection| {
-            (protection.snapshot_failure, protection.found_empty_at) =
-                (None, part.snapshot.is_none().then_some(at));
+            (
+                protection.snapshot_failure,
+                protection.store_failures,
+                protection.found_empty_at,
+            ) = (None, 0, part.snapshot.is_none().then_some(at));
         });
         self.apply_retention(&part.volume);
     }
@@ -164,6 +183,11 @@ impl ClusterState {
         cause: Cause,
         at: Timestamp,
     ) {
+        let earlier_failures = self
+            .volumes
+            .get(&part.volume)
+            .and_then(|volume| volume.protection.snapshot_failure.as_ref())
+            .map_or(0, |failure| failure.count);
         if let Some(host) = job.destination() {
             self.discard(
                 VolumeFiles {
@@ -179,8 +203,8 @@ impl ClusterState {
             .as_ref()
             .and_then(|id| self.repository_mut(id))
         {
-            // After other failures, the next snapshot reuses the data that was already stored.
-            repository.needs_prune |= cause == Cause::DiskFull;
+            // The first retries reuse the data that was already stored.
+            repository.needs_prune |= cause == Cause::DiskFull || earlier_failures % 4 == 3;
             repository.needs_scrub |= cause == Cause::Damage;
             if let Some(snapshot) = repository
                 .snapshots
@@ -197,7 +221,11 @@ impl ClusterState {
             return;
         }
         self.change_protection(&part.volume, |protection| match job.kind {
-            JobKind::Snapshot(_) => Failure::record(&mut protection.snapshot_failure, message, at),
+            JobKind::Snapshot(_) => {
+                Failure::record(&mut protection.snapshot_failure, message, at);
+                protection.store_failures +=
+                    u32::from(matches!(cause, Cause::DiskFull | Cause::UnreachablePeer));
+            }
             JobKind::Move { .. } | JobKind::Failover { .. } if job.is_automatic => {
                 Failure::record(&mut protection.move_failure, message, at);
             }
@@ -230,7 +258,10 @@ impl ClusterState {
             self.replace_files(&part.volume, host.clone(), job.id, at);
             self.volumes[&part.volume].created_at = created_at;
             match part.files.clone() {
-                Some(old) if matches!(job.kind, JobKind::Move { .. }) => self.discard(old, at),
+                // A forced move skips a directory that is missing, perhaps only because its disk is not mounted.
+                Some(old) if matches!(job.kind, JobKind::Move { .. }) && !job.is_forced => {
+                    self.discard(old, at);
+                }
                 old => self.change_protection(&part.volume, |protection| {
                     protection.kept_copies.extend(old);
                 }),

@@ -13,7 +13,7 @@ use crate::{Rejection, Timestamp};
 /// A label is this prefix followed by the name of a setting.
 pub const LABEL_PREFIX: &str = "roadstead.";
 pub const PER_REPLICA: &str = "per-replica";
-pub const FAILOVER_AFTER: &str = "failover-after";
+const FAILOVER_AFTER: &str = "failover-after";
 const EVERY: &str = "snapshot-every";
 const DEFAULT_INTERVAL: Duration = Duration::from_hours(1);
 const MAX_COMMAND_BYTES: usize = 4096;
@@ -27,9 +27,9 @@ pub type Settings = BTreeMap<String, String>;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Protection {
-    /// False for a volume that was created before its host could take snapshots. Any setting then turns them on.
+    /// False for a volume that was created before its host could take snapshots. Any setting then gives it the defaults.
     pub is_on_by_default: bool,
-    /// The settings in the labels of the last task definition that had any.
+    /// The settings in its labels. Only the family that set the first of them can remove any.
     pub labels: Option<(Family, Settings)>,
     pub overrides: Settings,
     /// When the volume last got new files or settings.
@@ -37,8 +37,12 @@ pub struct Protection {
     /// When a snapshot last found that the volume has no directory.
     pub found_empty_at: Option<Timestamp>,
     pub snapshot_failure: Option<Failure>,
+    /// How many snapshots since the last success have failed because a host was full or unreachable.
+    pub store_failures: u32,
     /// Of an automatic move or failover.
     pub move_failure: Option<Failure>,
+    /// When an admin last changed the delay of its automatic failover.
+    pub lease_changed_at: Option<Timestamp>,
     /// When a drill last restored it.
     pub drilled_at: Option<Timestamp>,
     pub former_hosts: BTreeSet<ContainerInstanceId>,
@@ -63,6 +67,7 @@ pub struct Policy {
     pub after: Option<String>,
     pub max_pause: Duration,
     pub failover_after: Option<Duration>,
+    pub moves_on_drain: bool,
 }
 
 impl Failure {
@@ -103,8 +108,10 @@ impl Protection {
     #[must_use]
     pub fn policy(&self) -> Policy {
         let settings = self.settings();
+        let is_on = self.is_on_by_default || !settings.is_empty();
         let mut policy = Policy {
-            every: (self.is_on_by_default || !settings.is_empty()).then_some(DEFAULT_INTERVAL),
+            moves_on_drain: is_on,
+            every: is_on.then_some(DEFAULT_INTERVAL),
             keep: 6,
             keep_daily: 7,
             before: None,
@@ -128,6 +135,12 @@ impl Policy {
             .map(|delay| delay.saturating_sub(LEASE_MARGIN))
     }
 
+    /// Returns the age at which the newest snapshot counts as stale. It allows for one missed snapshot, and for a slow one.
+    pub(crate) fn max_age(&self) -> Option<Duration> {
+        self.every
+            .map(|every| every + every.min(Duration::from_hours(6)) + Duration::from_mins(10))
+    }
+
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         if self.failover_after.is_some() && self.every.is_none() {
             return Err(Rejection::invalid(
@@ -138,7 +151,8 @@ impl Policy {
     }
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let is_on = !["off", "false"].contains(&value.trim().to_ascii_lowercase().as_str());
+        let word = value.trim().to_ascii_lowercase();
+        let is_on = !["off", "false"].contains(&word.as_str());
         let command = || {
             (value.len() <= MAX_COMMAND_BYTES && !value.contains('\0'))
                 .then(|| Some(value.to_owned()).filter(|text| !text.trim().is_empty()))
@@ -149,12 +163,14 @@ impl Policy {
         match name {
             EVERY => self.every = is_on.then(|| duration(value, 10..=30 * DAY)).transpose().map_err(|error| error + ", or off")?,
             FAILOVER_AFTER => self.failover_after = is_on.then(|| duration(value, 30..=DAY)).transpose().map_err(|error| error + ", or off")?,
+            "move-on-drain" if !is_on || ["on", "true"].contains(&word.as_str()) => self.moves_on_drain = is_on,
+            "move-on-drain" => return Err("must be on or off".to_owned()),
             "snapshot-keep" => self.keep = number(value, 1..=200)?,
             "snapshot-keep-daily" => self.keep_daily = number(value, 0..=400)?,
             "snapshot-before" => self.before = command()?,
             "snapshot-after" => self.after = command()?,
             "snapshot-max-pause" => self.max_pause = duration(value, 1..=3600)?,
-            _ => return Err("is unknown; use snapshot-every, snapshot-keep, snapshot-keep-daily, snapshot-before, snapshot-after, snapshot-max-pause or failover-after".to_owned()),
+            _ => return Err("is unknown; use snapshot-every, snapshot-keep, snapshot-keep-daily, snapshot-before, snapshot-after, snapshot-max-pause, move-on-drain or failover-after".to_owned()),
         }
         Ok(())
     }
@@ -181,7 +197,7 @@ pub fn from_labels(labels: &BTreeMap<String, String>) -> Settings {
         ))
     });
     own.filter(|(name, _)| {
-        ["snapshot", "failover", "replica"]
+        ["snapshot", "failover", "replica", "drain"]
             .iter()
             .any(|word| name.contains(word))
     })

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::policy::Failure;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::registry::Bucket;
-use crate::{ClusterState, Timestamp};
+use crate::{ClusterState, Rejection, Timestamp};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
@@ -171,6 +171,40 @@ impl ClusterState {
             Store::Host(host) => format!("host {}", self.host_name(host)),
             Store::Bucket(bucket) => format!("bucket {}", bucket.url),
         }
+    }
+
+    /// Fails if a host stores snapshots that the next scheduled ones cannot replace.
+    pub(crate) fn check_snapshots_are_expendable(
+        &self,
+        host: &ContainerInstanceId,
+    ) -> Result<(), Rejection> {
+        for repository in
+            self.storage.repositories.values().filter(|repository| {
+                !repository.is_deleted && repository.store.host() == Some(host)
+            })
+        {
+            let id = &repository.id.volume;
+            let is_down = self
+                .volumes
+                .get(id)
+                .is_some_and(|volume| !self.is_connected(&volume.container_instance));
+            if let Some(snapshot) = repository
+                .snapshots
+                .iter()
+                .find(|snapshot| snapshot.is_manual || is_down)
+            {
+                let advice = if is_down {
+                    format!("failover {}", id.name)
+                } else {
+                    format!("delete {} --snapshot {:.8}", id.name, snapshot.id)
+                };
+                return Err(Rejection::invalid(format!(
+                    "The instance stores snapshot {:.8} of volume {}. Run `ctl volume {advice}` first, or deregister with force.",
+                    snapshot.id, id.name
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the volumes whose newest off-host snapshot is on this host.

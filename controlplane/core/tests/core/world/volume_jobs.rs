@@ -120,6 +120,7 @@ impl World {
         self.next_id += 1;
         let number = u64::from(self.state.storage.bucket.is_some());
         let job = Job {
+            skips_host_check: false,
             id: u64::MAX - self.next_id,
             kind,
             host: host.clone(),

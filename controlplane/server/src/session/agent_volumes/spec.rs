@@ -66,6 +66,7 @@ impl VolumeKeys {
                 .await?,
             stops_tasks: job.stops_tasks(),
             max_pause_ms: u64::MAX,
+            is_manual: !job.is_automatic,
             ..VolumeJobSpec::default()
         };
         let kind = match &job.kind {
@@ -85,7 +86,12 @@ impl VolumeKeys {
                         .any(|other| other.agent_connected && other.address == lost.address)
                 };
                 spec.lost_host =
-                    host(state, from).filter(|lost| !job.is_forced && !is_reused(lost));
+                    host(state, from).filter(|lost| !job.skips_host_check && !is_reused(lost));
+                spec.lost_tasks = state
+                    .tasks_of_job(job)
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect();
                 Kind::Restore
             }
         };
@@ -95,15 +101,20 @@ impl VolumeKeys {
                 name: part.volume.name.clone(),
                 generation: part.files.as_ref().map_or(0, |files| files.generation),
                 snapshot: part.snapshot.clone().unwrap_or_default(),
-                has_data: !state.snapshots_of(&part.volume).is_empty(),
+                has_data: kind == Kind::Move && !job.is_forced
+                    || !state.snapshots_of(&part.volume).is_empty(),
                 ..VolumeJobPart::default()
             };
-            if let Some(policy) = state
+            if let Some(volume) = state
                 .volumes
                 .get(&part.volume)
                 .filter(|_| *asker == job.host)
-                .map(|volume| volume.protection.policy())
             {
+                let policy = volume.protection.policy();
+                described.trusted_commands = ["snapshot-before", "snapshot-after"]
+                    .iter()
+                    .filter_map(|name| volume.protection.overrides.get(*name).cloned())
+                    .collect();
                 (described.before, described.after) = (
                     policy.before.unwrap_or_default(),
                     policy.after.unwrap_or_default(),

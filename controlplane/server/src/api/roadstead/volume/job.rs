@@ -88,7 +88,10 @@ fn plan(
         ("snapshot", None, None, None) => planner.snapshot(id),
         ("move", None, host, None) => planner.relocate(id, host),
         ("restore", snapshot, host, new_name) => planner.restore(id, snapshot, new_name, host),
-        ("failover", snapshot, host, None) => planner.failover(id, snapshot, host),
+        ("failover", snapshot, host, None) => Ok(Job {
+            skips_host_check: request.skip_host_check(),
+            ..planner.failover(id, snapshot, host)?
+        }),
         ("drill", snapshot, None, None) => planner.drill(id, snapshot),
         _ => Err(Rejection::invalid(
             "kind must be snapshot, move (with host), restore (with snapshot, host and newName), failover (with snapshot and host) or drill (with snapshot).",
