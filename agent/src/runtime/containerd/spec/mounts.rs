@@ -130,6 +130,14 @@ fn shared_memory(of: &Ingredients) -> Option<i32> {
 
 fn of_volume(volume: &VolumeMount) -> Result<Mount, SpecError> {
     let (kind, source, mut options) = match &volume.source {
+        // runc remounts a read-only volume, which clears the flags that the NFS mount has on the host.
+        Source::Efs {
+            point, local: None, ..
+        } => (
+            "bind",
+            point.as_path(),
+            owned(&["rbind", "rprivate", "nodev", "nosuid"]),
+        ),
         Source::Own(path) | Source::Host(path) | Source::Efs { point: path, .. } => {
             ("bind", path.as_path(), owned(&["rbind", "rprivate"]))
         }
