@@ -41,8 +41,9 @@ pub(super) async fn mount_all(launch: &Launch, user: &User) -> Result<(), Runtim
         {
             let attempt = Box::pin(mount_volume(launch, user, volume, point, local.as_deref()));
             let result = timeout(MOUNT_TIMEOUT, attempt).await.unwrap_or_else(|_| {
-Err(format!("timed out after {MOUNT_TIMEOUT:?}; check that this host can reach the NFS server").into())
-});
+                let hint = "check that this host can reach the NFS server";
+                Err(format!("timed out after {MOUNT_TIMEOUT:?}; {hint}").into())
+            });
             result.map_err(|cause| RuntimeError::Mount {
                 volume: volume.clone(),
                 cause,

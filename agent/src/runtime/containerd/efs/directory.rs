@@ -32,6 +32,7 @@ pub(super) fn open(storage: &Path, mount: &FileSystemMount) -> Result<File, Volu
     if let Some(name) = &mount.subdirectory {
         let path = Path::new(name);
         create(&directory, name, ROOT_MODE, None, None)
+            .map_err(with_squash_hint)
             .map_err(failed("create the export's directory", path))?;
         directory = child(&directory, name, OFlag::O_PATH)
             .map_err(failed("open the export's directory", path))?;
@@ -44,12 +45,22 @@ pub(super) fn open(storage: &Path, mount: &FileSystemMount) -> Result<File, Volu
     {
         if let Some(mode) = mount.mode {
             create(&directory, name, mode, mount.owner_uid, mount.owner_gid)
+                .map_err(with_squash_hint)
                 .map_err(failed("create and set the owner of", path))?;
         }
         directory = child(&directory, name, OFlag::O_PATH)
             .map_err(failed("open the root directory", path))?;
     }
     Ok(directory)
+}
+
+/// The agent runs as root, which NFS servers map to an unprivileged user by default.
+fn with_squash_hint(error: io::Error) -> io::Error {
+    if error.kind() == io::ErrorKind::PermissionDenied {
+        io::Error::other(format!("{error}; an NFS export needs no_root_squash"))
+    } else {
+        error
+    }
 }
 
 fn child(parent: &File, name: &str, access: OFlag) -> io::Result<File> {
