@@ -72,6 +72,12 @@ async fn terraform_builds_an_estate_that_answers_requests() -> anyhow::Result<()
     on_a_host("bash", "estate.sh").await
 }
 
+#[tokio::test]
+#[ignore = "takes two minutes: `make test-long`"]
+async fn terraform_builds_a_file_system_that_outlives_its_tasks() -> anyhow::Result<()> {
+    on_a_host("bash", "file_system.sh").await
+}
+
 /// Runs a script against a cluster with an agent and a load balancer.
 async fn on_a_host(program: &str, script: &str) -> anyhow::Result<()> {
     let cluster = Cluster::start_with(&["--bind", "0.0.0.0", "--dns", "127.0.0.1:5353"]).await?;

@@ -1,11 +1,15 @@
-"""Two services in a new cluster of another region, behind two load balancers on port 80. Each answers at its own name."""
+"""Two services in a new cluster of another region, behind two load balancers on port 80. Each answers at its own name.
 
-from live import client, eventually, run
+They share an EFS file system.
+"""
 
-ecs, elb, ec2 = client("ecs"), client("elbv2"), client("ec2")
+from answers import watch
+from live import client, eventually, rejected, run
+
+ecs, elb, ec2, efs = client("ecs"), client("elbv2"), client("ec2"), watch(client("efs"))
 
 
-def deploy(name, subnets):
+def deploy(name, subnets, file_system):
     """Returns the DNS name of the service's load balancer."""
     balancer = elb.create_load_balancer(Name=name, Subnets=subnets)["LoadBalancers"][0]
     assert balancer["CanonicalHostedZoneId"].startswith("Z") and ":eu-west-1:" in balancer["LoadBalancerArn"], balancer
@@ -17,9 +21,16 @@ def deploy(name, subnets):
         "image": "sample:v1",
         "portMappings": [{"containerPort": 8080}],
         "environment": [{"name": "VERSION", "value": name}],
+        "mountPoints": [{"sourceVolume": "files", "containerPath": "/files"}],
     }
     ecs.register_task_definition(
-        family=name, networkMode="awsvpc", requiresCompatibilities=["FARGATE"], cpu="256", memory="512", containerDefinitions=[container]
+        family=name,
+        networkMode="awsvpc",
+        requiresCompatibilities=["FARGATE"],
+        cpu="256",
+        memory="512",
+        containerDefinitions=[container],
+        volumes=[{"name": "files", "efsVolumeConfiguration": {"fileSystemId": file_system}}],
     )
     ecs.create_service(
         cluster="production",
@@ -38,9 +49,12 @@ ecs.create_cluster(clusterName="production")
 zones = {"Name": "availability-zone", "Values": ["eu-west-1a", "eu-west-1b"]}
 subnets = [subnet["SubnetId"] for subnet in ec2.describe_subnets(Filters=[zones])["Subnets"]]
 assert len(subnets) == 2, subnets
-names = {service: deploy(service, subnets) for service in ("shop", "blog")}
+file_system = efs.create_file_system()["FileSystemId"]
+mount_target = efs.create_mount_target(FileSystemId=file_system, SubnetId=subnets[0])["MountTargetId"]
+names = {service: deploy(service, subnets, file_system) for service in ("shop", "blog")}
 for service, name in names.items():
     eventually(f"curl --silent http://{name}/", f"{service} ")
+    run(f"curl --silent http://{name}/write?file=/files/log")
 eventually("curl --silent http://127.0.0.1/", "shop ")
 
 # A task finds the services of its own cluster by their short names.
@@ -60,5 +74,14 @@ assert failure["reason"] == "MISSING", failure
 for service in names:
     ecs.delete_service(cluster="production", service=service, force=True)
     eventually(f"ctl --cluster production service describe {service}", "INACTIVE")
+
+# The file has a line from each service, and outlives the tasks and the file system.
+rejected(efs.delete_file_system, "FileSystemInUse", FileSystemId=file_system)
+efs.delete_mount_target(MountTargetId=mount_target)
+efs.delete_file_system(FileSystemId=file_system)
+run(f"ctl --cluster production volume backup {file_system} files.tar")
+assert run("tar --extract --to-stdout --file files.tar") == "written\n" * 2
+run(f"ctl --cluster production volume delete {file_system}")
+
 ecs.delete_cluster(cluster="production")
 assert len(ecs.list_container_instances(cluster="default", status="ACTIVE")["containerInstanceArns"]) == 1
