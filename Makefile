@@ -29,7 +29,7 @@ nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(n
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
 
 build:
 	$(cargo) build --locked $(programs) $(as_tests)
@@ -110,6 +110,12 @@ test-arm64:
 	$(MAKE) build ARCH=aarch64
 	tests/arm64.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
+# EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
+test-nfs:
+	tests/setup.sh build run test nfs
+	$(MAKE) build
+	tests/nfs.sh "$(binaries)"
+
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # `tests/vagrant.sh` says how to keep the machines and run single steps.
 test-vagrant:
@@ -149,7 +155,7 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
+	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
 	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/projects tests/e2e/volumes_survive_their_host tests/e2e/aws_clients/{code_deploy,listeners,live,own_cluster,vpcs}.py
 	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \

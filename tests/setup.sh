@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  aarch64  emulator  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  aarch64  emulator  nfs  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -160,6 +160,10 @@ for_mode() {
             need_command qemu-system-aarch64 qemu-system-arm "emulates an arm64 host"
             need_command depmod kmod "indexes its kernel modules"
             ;;
+        nfs)
+            need_command qemu-system-x86_64 qemu-system-x86 "emulates a host whose kernel has NFS"
+            need_command depmod kmod "indexes its kernel modules"
+            ;;
         vagrant)
             need_command vagrant vagrant "starts the virtual machines"
             need_package vagrant-libvirt "by libvirt"
@@ -209,7 +213,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 build|package|run|test|long|aarch64|emulator|vagrant|check|bench ..." >&2
+            echo "usage: $0 build|package|run|test|long|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
             exit 2
             ;;
     esac
