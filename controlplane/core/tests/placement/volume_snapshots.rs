@@ -66,7 +66,7 @@ fn failed_snapshots_back_off_and_then_try_another_host() {
     fleet.skip_seconds(60);
     for backoff in [30, 60, 120] {
         assert_eq!(fleet.schedule_jobs(), ["snapshot"]);
-        fleet.fail_job(Cause::Other);
+        fleet.fail_job(Cause::UnreachablePeer);
         fleet.assert_data_health(Health::Degraded, "no space left");
         fleet.skip_seconds(backoff - 1);
         assert!(fleet.schedule_jobs().is_empty());

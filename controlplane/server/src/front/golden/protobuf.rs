@@ -9,7 +9,7 @@ use prost_types::{DescriptorProto, FileDescriptorSet};
 use serde_json::Value;
 
 /// Services that only servers, agents and load balancers call, or that need no certificate.
-const INTERNAL: [&str; 10] = [
+const INTERNAL: [&str; 11] = [
     "AgentSession",
     "AuditCopies",
     "BlobCopies",
@@ -20,6 +20,7 @@ const INTERNAL: [&str; 10] = [
     "Maintenance",
     "MetricCopies",
     "Raft",
+    "VolumePeer",
 ];
 
 pub(super) struct Schema(FileDescriptorSet);
