@@ -13,7 +13,7 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 PAGE = pathlib.Path(__file__).parents[3] / "docs/reference/aws-compatibility.md"
-SERVICES = {"elasticloadbalancing": "elbv2", "monitoring": "cloudwatch"}
+SERVICES = {"elasticfilesystem": "efs", "elasticloadbalancing": "elbv2", "monitoring": "cloudwatch"}
 # Deeper are only messages that contain each other.
 DEEPEST = 6
 # What a request needs so that its other members are looked at.

@@ -79,11 +79,14 @@ for host, command in ((0, "snapshot"), (1, "snapshot"), (0, "move")):
 
 step("either agent is killed")
 for command, phase in (("snapshot", "storing files"), ("move", "copying")):
-    for host, message in ((1, "the agent restarted"), (0, "lost the connection")):
+    for host, message in ((1, "the agent restarted"), (0, "the agent of host")):
         current = rewrite_table()
         with slowly(command, phase) as process:
             fault("kill_agent", host)
             wait_for_agent(host, connected=False)
+            if host == 0:
+                # A snapshot can continue if the storing agent returns between two requests.
+                process.wait(60)
             fault("start_agent", host)
             contains(failure(process), message)
         wait_for_agent(host)
