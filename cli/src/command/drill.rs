@@ -29,6 +29,7 @@ use plan::{Fault, Step, Victim};
 const SETTLE: Duration = Duration::from_secs(3);
 /// What DescribeServices takes at once.
 const SERVICES_AT_ONCE: usize = 10;
+const DEFAULT_LIMIT: &str = "2m";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -55,7 +56,7 @@ pub(crate) struct Drill {
     #[arg(long, conflicts_with_all = ["service", "limit", "max_failed_requests"])]
     volume: Option<String>,
     /// Maximum time for the cluster to recover from each fault.
-    #[arg(long, default_value = "2m", value_name = "DURATION")]
+    #[arg(long, default_value = DEFAULT_LIMIT, value_name = "DURATION")]
     limit: String,
     /// Maximum number of failed requests for each fault [default: unlimited].
     ///
@@ -72,8 +73,12 @@ pub(crate) struct Drill {
 
 pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Error> {
     if drill.faults.contains(&Fault::Restore) || drill.volume.is_some() {
-        if drill.faults.iter().any(|fault| *fault != Fault::Restore) || drill.service.is_some() {
-            return Err(Error::Unfit("`restore` and --volume cannot be combined with other faults or --service; run them separately".to_owned()));
+        if drill.faults.iter().any(|fault| *fault != Fault::Restore)
+            || drill.service.is_some()
+            || drill.max_failed_requests.is_some()
+            || drill.limit != DEFAULT_LIMIT
+        {
+            return Err(Error::Unfit("`restore` and --volume cannot be combined with other faults, --service, --limit or --max-failed-requests; run them separately".to_owned()));
         }
         return Box::pin(restore::run(connection, drill.volume, drill.dry_run)).await;
     }
