@@ -210,14 +210,15 @@ pub(super) struct FileSystemRequest {
     pub(super) file_system_id: String,
 }
 
+impl FileSystemRequest {
+    pub(super) async fn find(&self, api: &Api) -> Result<FileSystem, Refusal> {
+        find(&*api.read().await?, Kind::FileSystem, &self.file_system_id)
+    }
+}
+
 /// The files stay on the storage.
 pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, Refusal> {
-    let id = find(
-        &*api.read().await?,
-        Kind::FileSystem,
-        &request.file_system_id,
-    )?
-    .id;
+    let id = request.find(api).await?.id;
     document::change(api, &id, |_, stored: Option<FileSystem>| {
         if stored.is_some_and(|system| !system.mount_targets.is_empty()) {
             return Err(conflict(

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::file_system::FileSystemRequest;
-use super::{Kind, change, choice, find, invalid, not_found, require};
+use super::{Kind, change, choice, invalid, not_found, require};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
 use crate::error::Refusal;
@@ -38,11 +38,7 @@ pub(super) async fn put(api: &Api, request: PutFileSystemPolicyRequest) -> Resul
 }
 
 pub(super) async fn describe(api: &Api, request: FileSystemRequest) -> Result<Value, Refusal> {
-    let system = find(
-        &*api.read().await?,
-        Kind::FileSystem,
-        &request.file_system_id,
-    )?;
+    let system = request.find(api).await?;
     if system.policy.is_none() {
         return Err(not_found(
             "PolicyNotFound",
@@ -104,11 +100,7 @@ pub(super) async fn describe_backup(
     api: &Api,
     request: FileSystemRequest,
 ) -> Result<Value, Refusal> {
-    let system = find(
-        &*api.read().await?,
-        Kind::FileSystem,
-        &request.file_system_id,
-    )?;
+    let system = request.find(api).await?;
     Ok(json!({"BackupPolicy": {"Status": status(system.backed_up)}}))
 }
 
@@ -144,11 +136,7 @@ pub(super) async fn describe_lifecycle(
     api: &Api,
     request: FileSystemRequest,
 ) -> Result<Value, Refusal> {
-    let system = find(
-        &*api.read().await?,
-        Kind::FileSystem,
-        &request.file_system_id,
-    )?;
+    let system = request.find(api).await?;
     Ok(json!({"LifecyclePolicies": system.lifecycle}))
 }
 
