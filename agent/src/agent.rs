@@ -43,7 +43,7 @@ use crate::streams::Streams;
 use crate::subnet::{SubnetTaken, settle};
 use crate::task_endpoint::{Stats, TaskEndpoint};
 use crate::usage;
-use crate::volumes::Volumes;
+use crate::volumes::{EFS_MOUNTS, Volumes, remove_if_empty};
 use host_parts::HostParts;
 
 /// The last report arrives within so long.
@@ -377,6 +377,7 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
     for directory in [config.run_dir(), config.data_dir.clone()] {
         remove_directory(&directory)?;
     }
+    remove_if_empty(Path::new(EFS_MOUNTS));
     Ok(())
 }
 

@@ -67,6 +67,9 @@ struct Owner {
 /// The extension of a directory that is not complete yet.
 const DRAFT: &str = "new";
 
+/// Contains the EFS mount points of every agent on this host.
+pub(crate) const EFS_MOUNTS: &str = "/run/roadstead-efs";
+
 /// The volumes of one agent.
 #[derive(Debug, Clone)]
 pub(crate) struct Volumes {
@@ -334,7 +337,20 @@ impl Volumes {
 /// Returns the directory of a container's EFS mounts. It is outside the data directory, so that nothing measures or deletes
 /// files through a mount.
 pub(crate) fn mount_points(container: &ContainerId) -> PathBuf {
-    Path::new("/run/roadstead-efs").join(container.to_string())
+    Path::new(EFS_MOUNTS).join(container.to_string())
+}
+
+/// Removes a directory only if it is empty, so it cannot delete files through a mount.
+pub(crate) fn remove_if_empty(directory: &Path) {
+    if let Err(error) = fs::remove_dir(directory)
+        && !matches!(
+            error.kind(),
+            io::ErrorKind::NotFound | io::ErrorKind::DirectoryNotEmpty
+        )
+    {
+        let path = directory.display();
+        warn!(%path, error = with_causes(&error), "cannot remove a directory");
+    }
 }
 
 /// A part of a path, and nothing that leads elsewhere.

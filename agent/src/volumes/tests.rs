@@ -169,3 +169,15 @@ fn volumes_from_shares_the_volumes_of_an_image() {
         ]
     );
 }
+
+#[test]
+fn the_directory_of_mount_points_is_removed_only_when_empty() {
+    let run = tempfile::tempdir().unwrap();
+    let mounts = run.path().join("efs");
+    let container = mounts.join("a1-0");
+    fs::create_dir_all(&container).unwrap();
+    remove_if_empty(&mounts);
+    fs::remove_dir(&container).expect("another agent's mount point remains");
+    remove_if_empty(&mounts);
+    assert!(!mounts.exists());
+}
