@@ -306,12 +306,18 @@ impl Volumes {
         let name = volume.name.as_deref().unwrap_or_default();
         if let Some(efs) = &volume.efs_volume_configuration {
             let id = efs.file_system_id();
+            // A Docker volume of the task can be named after a remote file system.
+            let is_remote = task
+                .file_systems
+                .iter()
+                .any(|mount| mount.volume() == name && mount.device.is_some());
             return Source::Efs {
                 volume: name.to_owned(),
                 point: mount_points(&ContainerId::new(&task.id, container)).join(name),
                 local: task
                     .volume_generations
                     .get(id)
+                    .filter(|_| !is_remote)
                     .map(|generation| self.shared(id, *generation)),
             };
         }

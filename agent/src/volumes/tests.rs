@@ -3,7 +3,8 @@ use crate::task::Image;
 use crate::task::fixture::{desired, now};
 use roadstead_client::proto::agent::DesiredTask;
 use roadstead_client::proto::ecs::{
-    HostVolumeProperties, LinuxParameters, MountPoint, Tmpfs, VolumeFrom,
+    EfsVolumeConfiguration, FileSystemMount, HostVolumeProperties, LinuxParameters, MountPoint,
+    Tmpfs, VolumeFrom,
 };
 
 fn volume(name: &str) -> Volume {
@@ -180,4 +181,31 @@ fn the_directory_of_mount_points_is_removed_only_when_empty() {
     fs::remove_dir(&container).expect("another agent's mount point remains");
     remove_if_empty(&mounts);
     assert!(!mounts.exists());
+}
+
+#[test]
+fn a_shared_volume_does_not_replace_a_remote_file_system_of_the_same_name() {
+    let mut desired = desired("a1", &["app"]);
+    desired.volumes = vec![Volume {
+        efs_volume_configuration: Some(EfsVolumeConfiguration {
+            file_system_id: Some("fs-1".into()),
+            ..EfsVolumeConfiguration::default()
+        }),
+        ..volume("data")
+    }];
+    desired.containers[0].mount_points = vec![point("data", "/data", None)];
+    desired.volume_generations = [("fs-1".to_owned(), 7)].into();
+    for (device, is_local) in [(None, true), (Some("nas:/a".to_owned()), false)] {
+        desired.file_systems = vec![FileSystemMount {
+            volume: Some("data".into()),
+            device,
+            ..FileSystemMount::default()
+        }];
+        let task = Task::admit(&desired, now()).unwrap();
+        let mounts = Volumes::new("/v".into()).mounts(&task, 0);
+        assert_eq!(
+            matches!(mounts[0].source, Source::Efs { local: Some(_), .. }),
+            is_local
+        );
+    }
 }
