@@ -21,6 +21,8 @@ use crate::api::{Api, operations};
 use crate::error::{Refusal, fault};
 use crate::store::document;
 
+const MAX_PAGE_SIZE: usize = 100;
+
 operations! {
     [aws(Efs)] {
         CreateFileSystem: file_system::create, write(Global(Operator)).also(needs::to_create_file_system);
@@ -98,7 +100,7 @@ fn page(
     if size == Some(0) {
         return Err(invalid("The page size must be at least 1."));
     }
-    let size = size.unwrap_or(100).min(100) as usize;
+    let size = size.map_or(MAX_PAGE_SIZE, |size| MAX_PAGE_SIZE.min(size as usize));
     let rest = items.split_off(start);
     let page = Vec::from_iter(rest.values().take(size));
     Ok(without_nulls(

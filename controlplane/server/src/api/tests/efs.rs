@@ -153,6 +153,22 @@ async fn file_systems_are_paged_and_deleted_after_their_mount_targets() {
 }
 
 #[tokio::test]
+async fn access_points_continue_after_a_full_page() {
+    let server = Server::start().await;
+    let (id, _) = create(&server, "a").await;
+    for number in 0..102 {
+        let point = json!({"ClientToken": format!("token-{number}"), "FileSystemId": id});
+        efs(&server, "CreateAccessPoint", point).await;
+    }
+    let first = efs(&server, "DescribeAccessPoints", json!({})).await;
+    let next = json!({"NextToken": first["NextToken"]});
+    let rest = efs(&server, "DescribeAccessPoints", next).await;
+    assert_eq!(first["AccessPoints"].as_array().unwrap().len(), 100);
+    assert_eq!(rest["AccessPoints"].as_array().unwrap().len(), 2);
+    assert!(rest["NextToken"].is_null());
+}
+
+#[tokio::test]
 async fn protections_and_existing_exports_need_an_admin() {
     let server = Server::start().await;
     let encrypted = json!({"CreationToken": "a", "Encrypted": true});

@@ -8,7 +8,9 @@ use roadstead_core::document::file_system::{AccessPoint, PosixUser, RootDirector
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Kind, change, check_token, conflict, find, invalid, page, tag, without_nulls};
+use super::{
+    Kind, MAX_PAGE_SIZE, change, check_token, conflict, find, invalid, page, tag, without_nulls,
+};
 use crate::api::Api;
 use crate::convert::tag::{Tag, pairs, told};
 use crate::error::{Refusal, fault};
@@ -143,17 +145,22 @@ pub(super) async fn describe(
         (None, Some(id)) => vec![find(&state, Kind::FileSystem, id)?],
         (None, None) => document::all(&state)?,
     };
-    let mut items = BTreeMap::new();
+    let mut points = BTreeMap::new();
     for system in &systems {
         for (id, point) in &system.access_points {
-            if only.is_none_or(|only| only == id) {
-                items.insert(id.clone(), description(&state, &system.id, id, point));
+            if *id >= request.next_token && only.is_none_or(|only| only == id) {
+                points.insert(id, (&system.id, point));
             }
         }
     }
+    // There can be 120,000. Describe one page, and one more for the next token.
+    let items = points
+        .into_iter()
+        .take(MAX_PAGE_SIZE + 1)
+        .map(|(id, (system, point))| (id.clone(), description(&state, system, id, point)));
     page(
         ["AccessPoints", "NextToken"],
-        items,
+        items.collect(),
         &request.next_token,
         request.max_results,
     )
