@@ -51,12 +51,13 @@ pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, 
     })
 }
 
-/// Returns the newest task that runs, rather a healthy one.
+/// Returns the newest running task. Prefers a connected host first, and then a task that is not unhealthy.
 fn best(tasks: &[Task]) -> Option<&Task> {
     let running = |task: &&Task| task.last_status.as_deref() == Some("RUNNING");
     let rank = |task: &Task| {
         let sick = task.health_status.as_deref() == Some("UNHEALTHY");
-        (!sick, task.started_at.unwrap_or_default())
+        let is_reachable = task.connectivity() != "DISCONNECTED";
+        (is_reachable, !sick, task.started_at.unwrap_or_default())
     };
     let running = tasks.iter().filter(running);
     running.max_by(|one, other| {
@@ -92,5 +93,22 @@ mod tests {
         ];
         assert_eq!(best(&tasks).map(id).as_deref(), Some("new"));
         assert!(best(&tasks[3..]).is_none());
+    }
+
+    #[test]
+    fn a_task_on_a_disconnected_host_is_the_last_choice() {
+        let task = |connectivity: &str, health: &str, started_at| Task {
+            last_status: Some("RUNNING".to_owned()),
+            connectivity: Some(connectivity.to_owned()),
+            health_status: Some(health.to_owned()),
+            started_at: Some(started_at),
+            ..Task::default()
+        };
+        let tasks = [
+            task("CONNECTED", "UNHEALTHY", 1.0),
+            task("DISCONNECTED", "HEALTHY", 2.0),
+        ];
+        assert_eq!(best(&tasks), tasks.first());
+        assert_eq!(best(&tasks[1..]), tasks.last());
     }
 }
