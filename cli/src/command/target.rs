@@ -1,4 +1,4 @@
-//! Finds the task that people mean by its id, its ARN, or the name of its service.
+//! Finds a task by its ID, its ARN, its service's name or its replica name.
 
 use roadstead_client::proto::ecs::{ListTasksRequest, Task};
 
@@ -6,16 +6,51 @@ use super::short_id;
 use super::task::{AT_ONCE, describe};
 use crate::connection::{Connection, every_page};
 use crate::error::Error;
+use crate::output::task::replica_name;
 
-/// Returns the id of a task, or that of the newest running task of a service.
+/// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
 ///
 /// # Errors
-/// Fails when neither is there.
+/// Fails if no task matches.
 pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, Error> {
     let described = describe(connection, vec![name.to_owned()]).await?;
     if let Some(task) = described.tasks.first() {
         return Ok(id(task));
     }
+    if let Some(tasks) = service_tasks(connection, name).await? {
+        return best(&tasks).map(id).ok_or_else(|| {
+            Error::Unfit(format!(
+                "service {name} has no running task; see `ctl service events {name}`"
+            ))
+        });
+    }
+    if let Some(service) = service_of_replica(name)
+        && let Some(mut tasks) = service_tasks(connection, service).await?
+    {
+        tasks.retain(|task| replica_name(task) == Some(name));
+        return best(&tasks).map(id).ok_or_else(|| {
+            Error::Unfit(format!(
+                "service {service} has no running replica named {name}; see `ctl task list --service {service}`"
+            ))
+        });
+    }
+    let id = short_id::task(connection, name.to_owned()).await?;
+    if id != name {
+        return Ok(id);
+    }
+    Err(Error::Unfit(format!(
+        "no task or service named {name}; see `ctl task list` and `ctl service list`"
+    )))
+}
+
+/// Returns `pg` for `pg-1`.
+fn service_of_replica(name: &str) -> Option<&str> {
+    let (service, number) = name.rsplit_once('-')?;
+    (!service.is_empty() && number.parse::<u32>().is_ok()).then_some(service)
+}
+
+/// Returns `None` if the service does not exist.
+async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec<Task>>, Error> {
     let listed = every_page(async |next_token| {
         let request = ListTasksRequest {
             cluster: connection.cluster.clone(),
@@ -30,13 +65,7 @@ pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, 
     });
     let arns = match listed.await {
         Err(Error::Refused { exception, .. }) if exception == "ServiceNotFoundException" => {
-            let id = short_id::task(connection, name.to_owned()).await?;
-            if id != name {
-                return Ok(id);
-            }
-            return Err(Error::Unfit(format!(
-                "no task or service named {name}; see `ctl task list` and `ctl service list`"
-            )));
+            return Ok(None);
         }
         listed => listed?,
     };
@@ -44,11 +73,7 @@ pub(super) async fn task(connection: &Connection, name: &str) -> Result<String, 
     for some in arns.chunks(AT_ONCE) {
         tasks.extend(describe(connection, some.to_vec()).await?.tasks);
     }
-    best(&tasks).map(id).ok_or_else(|| {
-        Error::Unfit(format!(
-            "service {name} has no running task; see `ctl service events {name}`"
-        ))
-    })
+    Ok(Some(tasks))
 }
 
 /// Returns the newest running task. Prefers a connected host first, and then a task that is not unhealthy.
@@ -75,6 +100,14 @@ fn id(task: &Task) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replica_name_is_a_service_name_and_a_number() {
+        assert_eq!(service_of_replica("shop-pg-12"), Some("shop-pg"));
+        for name in ["pg", "pg-", "-1", "shop-pg"] {
+            assert_eq!(service_of_replica(name), None, "{name}");
+        }
+    }
 
     #[test]
     fn the_newest_task_that_runs_and_is_well_is_meant() {

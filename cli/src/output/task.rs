@@ -1,9 +1,37 @@
 //! Tasks and their containers, for people.
 
 use roadstead_client::proto::ecs::{Container, Task};
+use roadstead_core::state::task::Task as StoredTask;
 use roadstead_core::wording;
 
-use super::grid::{fields, grid, joined, number, short, text, time};
+use super::grid::{ABSENT, fields, grid, joined, number, short, table, text, time};
+
+/// Returns the name of a numbered replica, such as `db-0`.
+pub(crate) fn replica_name(task: &Task) -> Option<&str> {
+    let mut attributes = task.attributes.iter();
+    let attribute =
+        attributes.find(|attribute| attribute.name() == StoredTask::REPLICA_NAME_ATTRIBUTE)?;
+    attribute.value.as_deref()
+}
+
+/// Formats one row for each task. Appends a column of replica names if any task has one.
+fn task_grid<const COLUMNS: usize>(
+    tasks: &[Task],
+    headings: [&str; COLUMNS],
+    rows: impl Iterator<Item = [String; COLUMNS]>,
+) -> String {
+    if tasks.iter().all(|task| replica_name(task).is_none()) {
+        return grid(headings, rows);
+    }
+    let mut headings = Vec::from(headings);
+    headings.push("REPLICA");
+    let rows = rows.zip(tasks).map(|(row, task)| {
+        let mut row = Vec::from(row);
+        row.push(replica_name(task).unwrap_or(ABSENT).to_owned());
+        row
+    });
+    table(&headings, rows)
+}
 
 /// Returns one row for each task.
 pub(crate) fn tasks(tasks: &[Task]) -> String {
@@ -18,7 +46,8 @@ pub(crate) fn tasks(tasks: &[Task]) -> String {
             short(task.container_instance_arn.as_ref()),
         ]
     });
-    grid(
+    task_grid(
+        tasks,
         [
             "TASK",
             "TASK DEFINITION",
@@ -59,7 +88,7 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
         ]
     });
     let headings = ["TASK", "TASK DEFINITION", "STOPPED", "EXIT CODE", "REASON"];
-    grid(headings, rows)
+    task_grid(&tasks, headings, rows)
 }
 
 /// Returns one task with its containers, and why it stopped if it did.
@@ -86,6 +115,7 @@ pub(crate) fn task(task: &Task) -> String {
             ("Stopped reason", text(stop_reason(task).as_ref())),
         ]
         .into_iter()
+        .chain(replica_name(task).map(|name| ("Replica", name.to_owned())))
         .chain(gpus),
     );
     let rows = task.containers.iter().map(|container| {
@@ -140,4 +170,28 @@ fn ports(container: &Container) -> Vec<String> {
         )
     });
     bindings.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_client::proto::ecs::Attribute;
+
+    use super::*;
+
+    #[test]
+    fn only_a_list_with_a_replica_has_the_replica_column() {
+        let replica = Task {
+            attributes: vec![Attribute {
+                name: Some(StoredTask::REPLICA_NAME_ATTRIBUTE.to_owned()),
+                value: Some("pg-1".to_owned()),
+            }],
+            ..Task::default()
+        };
+        let list = tasks(&[replica, Task::default()]);
+        let column = list
+            .lines()
+            .filter_map(|line| line.split_whitespace().next_back());
+        assert_eq!(Vec::from_iter(column), ["REPLICA", "pg-1", "-"]);
+        assert!(!tasks(&[Task::default()]).contains("REPLICA"));
+    }
 }

@@ -156,6 +156,9 @@ start_client()
 wait_for_standbys()
 members = run(block("patronictl list").splitlines()[0].removeprefix("$ "))
 contains(members, "Leader", "Sync Standby", "Replica")
+for name in ("pg-0", "pg-1", "pg-2"):
+    contains(ctl("task list"), name)
+    contains(ctl(f"exec {name} --container patroni -- cat /run/patroni.yaml"), f"name: {name}")
 check_ports()
 follow("edit-config")
 eventually(lambda: sql("SHOW work_mem") == "16MB")
@@ -182,8 +185,8 @@ with writes() as receipts:
 
     replica, host = power_off_primary(receipts)
     with no_loss(receipts, "the host is replaced"):
-        survivor = next(task for owner, task in healthy_tasks().items() if owner != instance(host))
-        follow("member remove", replica, f"HOST={instance(host)} TASK={survivor}")
+        wait_for_agent(host, connected=False)
+        follow("member remove", replica, f"HOST={instance(host)}")
         # The cleanup expects every agent to be running. This one stays cut off from the network.
         fault("start_agent", host)
         wait_for_standbys()

@@ -57,7 +57,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     let connected = instance.is_some_and(|instance| instance.agent_connected);
     ecs::Task {
         attachments: attachment(task).into_iter().collect(),
-        attributes: Vec::new(),
+        attributes: replica_attribute(task).into_iter().collect(),
         availability_zone: instance
             .and_then(|instance| instance.attribute("ecs.availability-zone"))
             .map(str::to_owned),
@@ -115,6 +115,13 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         task_definition_arn: Some(arns.task_definition(&task.task_definition)),
         version: i64::try_from(task.version).ok(),
     }
+}
+
+fn replica_attribute(task: &Task) -> Option<ecs::Attribute> {
+    task.replica_name().map(|name| ecs::Attribute {
+        name: Some(Task::REPLICA_NAME_ATTRIBUTE.to_owned()),
+        value: Some(name),
+    })
 }
 
 /// The address of a task in network mode `awsvpc`, where tools of ECS look for it.

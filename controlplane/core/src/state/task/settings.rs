@@ -107,6 +107,9 @@ impl ClusterState {
 }
 
 impl Task {
+    /// The task attribute in which the API returns [`Self::replica_name`].
+    pub const REPLICA_NAME_ATTRIBUTE: &str = "roadstead.replica-name";
+
     /// Returns the name that a numbered replica shares with its replacements, such as `db-0`.
     #[must_use]
     pub fn replica_name(&self) -> Option<String> {
