@@ -27,8 +27,7 @@ says "No changes." terraform plan -detailed-exitcode
 refuses 3 "serves on port" ctl task run shop --file run.json --wait
 
 says "12 destroyed" terraform destroy -auto-approve
-# A backup needs an active cluster.
-ctl cluster create shop
+says "$file_system" ctl volume copies
 ctl volume backup "$file_system" files.tar
 says "drwxr-x--- 1000/2000" tar --list --verbose --numeric-owner --file files.tar
 [ "$(tar --extract --to-stdout --file files.tar)" = $'written\nwritten' ] || fail "the file does not have one line from each task"

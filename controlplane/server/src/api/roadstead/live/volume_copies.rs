@@ -1,5 +1,7 @@
 //! The copies of shared volumes that hosts have on disk, whether or not the state knows them.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
 use roadstead_core::principal::Principal;
@@ -22,10 +24,20 @@ pub(super) async fn list(
     let reign = api.services.reigns.current()?;
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
-    state.active_cluster(&cluster)?;
+    // A deleted cluster no longer borrows hosts, but its volumes stay on them.
+    let volume_hosts: BTreeSet<&ContainerInstanceId> = state
+        .volumes
+        .iter()
+        .filter(|(id, _)| id.cluster == cluster)
+        .map(|(_, volume)| &volume.container_instance)
+        .collect();
+    if volume_hosts.is_empty() {
+        state.active_cluster(&cluster)?;
+    }
     let hosts = state.container_instances.values();
     let hosts = hosts.filter(|one| {
-        state.may_use_hosts(&cluster, &one.cluster) && one.status != InstanceStatus::Inactive
+        (state.may_use_hosts(&cluster, &one.cluster) || volume_hosts.contains(&one.id))
+            && one.status != InstanceStatus::Inactive
     });
     let usage = &api.services.metrics.usage;
     let asked = hosts.map(async |host| (host, usage.volume_copies(&reign, &host.id).await));

@@ -50,7 +50,6 @@ pub(super) async fn open_volume(
     client: Half<ToAgent>,
 ) -> Result<Half<ToClient>, Status> {
     let cluster = name::cluster(Some(cluster));
-    state.active_cluster(&cluster).map_err(Refusal::from)?;
     let (volume, purpose) = match asked {
         Asked::Read(read) => reading(state, cluster, read),
         Asked::Write(write) => writing(state, cluster, write, id::volume_generation()),
@@ -143,6 +142,10 @@ fn reading(
         cluster,
         name: read.name.clone(),
     };
+    // Volumes outlive their cluster, and must stay readable for backups.
+    if !state.volumes.contains_key(&id) {
+        state.active_cluster(&id.cluster)?;
+    }
     let volume = state.volume(&id)?;
     if !read.in_use {
         state.unused(&id)?;
@@ -166,6 +169,7 @@ fn writing(
         cluster,
         name: write.name.clone(),
     };
+    state.active_cluster(&id.cluster)?;
     id.check()?;
     state.unused(&id)?;
     let instance = host(state, &id, &write.container_instance)?;
@@ -265,4 +269,33 @@ async fn restore(node: &Node, volume: &Files) -> Result<Option<String>, Refusal>
     };
     let restored = node.write(restored).await?;
     Ok(restored.err().map(|rejection| rejection.message))
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_core::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn reading_a_volume_needs_no_active_cluster() {
+        let (mut state, cluster) = (ClusterState::default(), ClusterName::new("shop"));
+        let read = ReadVolume {
+            name: "data".to_owned(),
+            ..ReadVolume::default()
+        };
+        assert!(reading(&state, cluster.clone(), &read).is_err());
+        let id = VolumeId {
+            cluster: cluster.clone(),
+            name: read.name.clone(),
+        };
+        let volume = Volume {
+            container_instance: ContainerInstanceId::new("a"),
+            generation: 1,
+            created_at: Timestamp(0),
+            protection: Arc::default(),
+        };
+        state.volumes.insert(id, volume);
+        assert!(reading(&state, cluster, &read).is_ok());
+    }
 }
