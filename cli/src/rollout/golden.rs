@@ -269,11 +269,11 @@ fn a_rollout_without_load_balancer_says_what_it_waits_for() {
         lines,
         [
             "    0.0s  deploying web:2 to web (4 tasks)",
-            "    0.0s  waiting for health checks; a task without one can take up to 40 s"
+            "    0.0s  waiting for the new tasks to become healthy; see `ctl why web`"
         ]
     );
     let frame = live::frame(&rollout(), &running, Duration::ZERO, false);
-    assert!(frame.contains("  waiting for health checks"), "{frame}");
+    assert!(frame.contains("  waiting for the new tasks"), "{frame}");
 }
 
 /// The elapsed time is aligned to the right; the expectations stand without the common margin.

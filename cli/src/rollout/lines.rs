@@ -50,7 +50,7 @@ impl Lines {
             )
         }));
         lines.extend(self.health(view, ours));
-        lines.extend(progress::waits_for_health(ours, view).map(str::to_owned));
+        lines.extend(progress::waits_for_health(ours, view));
         let is_old = |task: &&TaskView| task.deployment() != deployment;
         let mut old = view.tasks.iter().filter(is_old);
         if ours.rollout_state() != "FAILED" && old.any(|task| task.desired_status() == "STOPPED") {

@@ -145,10 +145,7 @@ pub(crate) fn newest_failure(deployment: &Deployment) -> Option<&str> {
 
 /// Returns why a deployment goes on whose tasks all run, if only their health is waited for and no load balancer tells it. It also
 /// goes on until the old tasks have stopped; their states tell that.
-pub(crate) fn waits_for_health(
-    deployment: &Deployment,
-    view: &ServiceView,
-) -> Option<&'static str> {
+pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> Option<String> {
     let wanted = deployment.desired_count.unwrap_or(0);
     let runs = wanted > 0 && deployment.running_count == Some(wanted);
     let going = deployment.rollout_state.as_deref() == Some("IN_PROGRESS");
@@ -159,8 +156,15 @@ pub(crate) fn waits_for_health(
             .tasks
             .iter()
             .any(|task| task.deployment == deployment.id && !task.healthy());
-    (runs && going && is_checking && !stops && !bakes && target_health(view).is_empty())
-        .then_some("waiting for health checks; a task without one can take up to 40 s")
+    (runs && going && is_checking && !stops && !bakes && target_health(view).is_empty()).then(
+        || {
+            let service = view
+                .service
+                .as_ref()
+                .map_or("SERVICE", Service::service_name);
+            format!("waiting for the new tasks to become healthy; see `ctl why {service}`")
+        },
+    )
 }
 
 /// Returns a line about a failure, with what helps where that is known.
