@@ -1,5 +1,8 @@
 //! Turns a request into a job, or explains why it cannot run.
 
+mod failover;
+mod restore;
+
 use std::time::Duration;
 
 use super::group::Group;
@@ -7,10 +10,9 @@ use super::placement::{self, CAPABILITY};
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::volume::{Job, JobKind, Part, Phase, Repository, RepositoryId, Snapshot, Store};
 use crate::{ClusterState, Rejection, Timestamp};
+pub use restore::find_snapshot;
 
 const MAX_MANUAL_SNAPSHOTS: usize = 100;
-/// With the default agent timeout, a host may have been cut off this long before it is marked as disconnected.
-const DETECTION_TIME: Duration = Duration::from_millis(2500);
 /// An agent that cannot reach the control plane stops pruning within this time.
 const PRUNE_LEASE: Duration = Duration::from_secs(15);
 
@@ -134,165 +136,6 @@ impl Planner<'_> {
         })
     }
 
-    /// Restores a snapshot in place, or as the volume `new_name`.
-    pub fn restore(
-        &self,
-        id: &VolumeId,
-        snapshot: Option<&str>,
-        new_name: Option<&str>,
-        on: Option<&ContainerInstanceId>,
-    ) -> Result<Job, Rejection> {
-        let state = self.state;
-        let source = self.readable_snapshot(id, snapshot)?;
-        let Some(name) = new_name else {
-            let host = self.running_host(id)?;
-            if on.is_some_and(|on| on != host) {
-                return reject("A snapshot is restored in place on the volume's own host. Leave out --instance, or restore it as a new volume with --as.".to_owned());
-            }
-            self.check_no_standalone_task(id)?;
-            let others = Group::around(state, id).volumes.into_iter().skip(1);
-            let warnings = others
-                .map(|other| {
-                    format!(
-                        "Volume {} is used together with {}, but keeps its current data.",
-                        other.name, id.name
-                    )
-                })
-                .collect();
-            return Ok(Job {
-                warnings,
-                ..self.job(JobKind::Restore, host, vec![self.part(id, Some(source))])
-            });
-        };
-        let target = VolumeId {
-            cluster: id.cluster.clone(),
-            name: name.to_owned(),
-        };
-        target.check()?;
-        if state.volumes.contains_key(&target) {
-            return reject(format!(
-                "Volume {name} already exists. Choose another name, or leave out --as to restore in place."
-            ));
-        }
-        let own = Some(&state.volume(id)?.container_instance).filter(|host| {
-            state
-                .container_instances
-                .get(*host)
-                .is_some_and(|host| host.takes_tasks())
-        });
-        let host = self.reader(source.0, on.or(own))?;
-        Ok(self.job(
-            JobKind::Restore,
-            &host,
-            vec![self.part(&target, Some(source))],
-        ))
-    }
-
-    pub fn drill(&self, id: &VolumeId, snapshot: Option<&str>) -> Result<Job, Rejection> {
-        let source = self.readable_snapshot(id, snapshot)?;
-        Ok(self.job(
-            JobKind::Drill,
-            &self.reader(source.0, None)?,
-            vec![self.part(id, Some(source))],
-        ))
-    }
-
-    pub fn failover(
-        &self,
-        id: &VolumeId,
-        snapshot: Option<&str>,
-        to: Option<&ContainerInstanceId>,
-    ) -> Result<Job, Rejection> {
-        let state = self.state;
-        let from = state.volume(id)?.container_instance.clone();
-        if state.is_connected(&from) {
-            return reject(format!(
-                "Host {} is connected, so a failover would lose data needlessly. Run `ctl volume move {}` instead.",
-                state.host_name(&from),
-                id.name
-            ));
-        }
-        let group = Group::around(state, id);
-        let mut repositories = group
-            .volumes
-            .iter()
-            .flat_map(|volume| state.repositories_of(volume));
-        if !self.is_forced
-            && repositories.any(|repository| {
-                self.is_reachable(repository) && super::schedule::is_outdated(state, repository)
-            })
-        {
-            return reject("The list of snapshots is being refreshed after the restore of the control plane. Try again in a moment, or use --force.".to_owned());
-        }
-        let (repository, chosen) = self.readable_snapshot(id, snapshot)?;
-        let before_disconnection = |at| {
-            state
-                .container_instances
-                .get(&from)
-                .map(|host| host.connection_changed_at.since(at))
-        };
-        if self.is_automatic
-            && group
-                .volumes
-                .iter()
-                .filter_map(|id| {
-                    before_disconnection(state.volumes[id].protection.lease_changed_at?)
-                })
-                .any(|time| time < DETECTION_TIME)
-        {
-            return reject("It was turned on just before the host disconnected, so the host may not have paused its tasks.".to_owned());
-        }
-        let lost_writes = before_disconnection(chosen.taken_at);
-        if self.is_automatic && lost_writes > state.volumes[id].protection.policy().max_age() {
-            return reject(format!(
-                "The newest snapshot of volume {} is stale, so you must decide whether to use it.",
-                id.name
-            ));
-        }
-        let mut warnings = Vec::from_iter(self.left_behind(&group)?);
-        if let Some((other, newer)) = state
-            .newest_off_host_snapshot(id)
-            .filter(|(_, newest)| snapshot.is_none() && newest.taken_at > chosen.taken_at)
-        {
-            warnings.push(self.unless_forced(format!(
-                "The newer snapshot {:.8} is on {}, which is disconnected.",
-                newer.id,
-                state.store_name(&other.store)
-            ))?);
-        }
-        let mut parts = vec![self.part(id, Some((repository, chosen)))];
-        for other in &group.volumes[1..] {
-            let usable = state
-                .snapshots_of(other)
-                .into_iter()
-                .filter(|(repository, snapshot)| {
-                    !snapshot.is_damaged && self.is_reachable(repository)
-                });
-            let closest =
-                usable.min_by_key(|(_, snapshot)| snapshot.taken_at.0.abs_diff(chosen.taken_at.0));
-            match closest {
-                Some((_, snapshot)) if snapshot.taken_at == chosen.taken_at => {}
-                Some(_) => warnings.push(self.unless_forced(format!(
-                    "The snapshot of volume {} is from another moment than that of {}.",
-                    other.name, id.name
-                ))?),
-                None => warnings.push(self.unless_forced(format!(
-                    "Volume {} is used together with {} but has no snapshot, so it starts empty.",
-                    other.name, id.name
-                ))?),
-            }
-            parts.push(self.part(other, closest));
-        }
-        Ok(Job {
-            warnings,
-            ..self.job(
-                JobKind::Failover { from },
-                &placement::destination(state, &group, to)?,
-                parts,
-            )
-        })
-    }
-
     pub(super) fn prune(&self, repository: &Repository) -> Result<Job, Rejection> {
         let own = self.running_host(&repository.id.volume).ok();
         let host = self.reader(repository, repository.store.host().or(own))?;
@@ -356,73 +199,6 @@ impl Planner<'_> {
         }
     }
 
-    /// Chooses a host that reads a repository. By default it is not the volume's own host, which a real restore would not have.
-    fn reader(
-        &self,
-        repository: &Repository,
-        wanted: Option<&ContainerInstanceId>,
-    ) -> Result<ContainerInstanceId, Rejection> {
-        let (state, id) = (self.state, &repository.id.volume);
-        let own = state
-            .volumes
-            .get(id)
-            .map(|volume| &volume.container_instance);
-        let any = || {
-            let capable = state
-                .container_instances
-                .values()
-                .filter(|host| host.agent_connected && host.attribute(CAPABILITY).is_some());
-            let allowed = capable.filter(|host| {
-                repository.is_deleted || state.may_use_hosts(&id.cluster, &host.cluster)
-            });
-            allowed
-                .min_by_key(|host| (!host.takes_tasks(), Some(&host.id) == own))
-                .map(|host| &host.id)
-        };
-        match wanted.or(repository.store.host()).or_else(any) {
-            Some(host) if state.is_connected(host) => {
-                self.check_version(host).map(|()| host.clone())
-            }
-            Some(host) => reject(format!("Host {} is disconnected.", state.host_name(host))),
-            None => reject("No host is connected that could read the snapshot.".to_owned()),
-        }
-    }
-
-    fn is_reachable(&self, repository: &Repository) -> bool {
-        repository
-            .store
-            .host()
-            .is_none_or(|host| self.state.is_connected(host))
-    }
-
-    /// Returns the named snapshot, or the newest one that can be restored.
-    fn readable_snapshot(
-        &self,
-        id: &VolumeId,
-        wanted: Option<&str>,
-    ) -> Result<(&Repository, &Snapshot), Rejection> {
-        self.state.volume(id)?;
-        let found = match wanted.filter(|wanted| !wanted.eq_ignore_ascii_case("latest")) {
-            Some(prefix) => Some(find_snapshot(self.state, id, prefix)?),
-            None => self
-                .state
-                .snapshots_of(id)
-                .into_iter()
-                .filter(|(_, snapshot)| !snapshot.is_damaged)
-                .min_by_key(|(repository, _)| !self.is_reachable(repository)),
-        };
-        match found {
-            Some(found) if self.is_reachable(found.0) => Ok(found),
-            Some((repository, snapshot)) => reject(format!(
-                "Snapshot {:.8} of volume {} is on {}, which is disconnected.",
-                snapshot.id,
-                id.name,
-                self.state.store_name(&repository.store)
-            )),
-            None => reject(format!("Volume {} has no intact snapshot.", id.name)),
-        }
-    }
-
     /// Nothing would start a standalone task again.
     pub(super) fn check_no_standalone_task(&self, id: &VolumeId) -> Result<(), Rejection> {
         match self
@@ -451,30 +227,6 @@ impl Planner<'_> {
         } else {
             reject(format!("{warning} To accept that, use --force."))
         }
-    }
-}
-
-/// Finds a volume's snapshot by the start of its ID.
-pub fn find_snapshot<'a>(
-    state: &'a ClusterState,
-    id: &VolumeId,
-    prefix: &str,
-) -> Result<(&'a Repository, &'a Snapshot), Rejection> {
-    state.volume(id)?;
-    let mut found = state.snapshots_of(id);
-    found.retain(|(_, snapshot)| {
-        !prefix.is_empty() && snapshot.id.starts_with(&prefix.to_ascii_lowercase())
-    });
-    match found[..] {
-        [only] => Ok(only),
-        [] => reject(format!(
-            "Volume {} has no snapshot '{prefix:.64}'. List its snapshots with `ctl volume snapshots {0}`.",
-            id.name
-        )),
-        _ => reject(format!(
-            "Several snapshots of volume {} start with {prefix}. Give more of the ID.",
-            id.name
-        )),
     }
 }
 

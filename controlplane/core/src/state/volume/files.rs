@@ -1,0 +1,193 @@
+//! Switches a volume to other files, and tells hosts which files to delete.
+
+use std::sync::Arc;
+
+use super::policy::Protection;
+use super::{Volume, VolumeFiles, unknown};
+use crate::id::{ContainerInstanceId, TaskId, VolumeId};
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::task::{LastStatus, StopCode};
+use crate::{ClusterState, Event, Rejection, Timestamp};
+
+/// How long a host that is away may still learn that a volume was removed.
+const REMOVED_FOR_MS: i64 = 30 * 24 * 3600 * 1000;
+
+impl ClusterState {
+    /// Points a volume at other files, and creates it if necessary. It keeps its settings and snapshots.
+    pub(crate) fn replace_files(
+        &mut self,
+        id: &VolumeId,
+        host: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    ) {
+        let is_capable = self
+            .container_instances
+            .get(&host)
+            .is_some_and(|host| host.attribute(crate::volumes::CAPABILITY).is_some());
+        let old = self.volumes.remove(id);
+        let mut protection = old.as_ref().map_or_else(
+            || Protection {
+                is_on_by_default: is_capable,
+                ..Protection::default()
+            },
+            |old| Protection::clone(&old.protection),
+        );
+        // Otherwise an older server may be applying this command, and must reach the same state.
+        if is_capable {
+            protection.former_hosts.extend(
+                old.map(|old| old.container_instance)
+                    .filter(|former| *former != host),
+            );
+            protection
+                .kept_copies
+                .retain(|copy| copy.generation != generation);
+            protection = Protection {
+                changed_at: Some(at),
+                found_empty_at: None,
+                snapshot_failure: None,
+                store_failures: 0,
+                move_failure: None,
+                ..protection
+            };
+        }
+        self.volumes.insert(
+            id.clone(),
+            Volume {
+                container_instance: host,
+                generation,
+                created_at: at,
+                protection: protection.into(),
+            },
+        );
+    }
+
+    pub(in crate::state) fn remove_volume(
+        &mut self,
+        id: &VolumeId,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.unused(id)?;
+        let Some(volume) = self.volumes.remove(id) else {
+            return Err(unknown(id));
+        };
+        for copy in &volume.protection.kept_copies {
+            self.discard_files(copy.clone(), at);
+        }
+        self.discard(volume.removed(id), at);
+        self.change_repositories(id, |repository| {
+            (repository.is_deleted, repository.needs_prune) = (true, true);
+        });
+        Ok(vec![Event::VolumeRemoved(id.clone())])
+    }
+
+    /// Gives a volume other files. Its host removes the ones it had.
+    pub(in crate::state) fn restore_volume(
+        &mut self,
+        id: VolumeId,
+        container_instance: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        id.check()?;
+        self.unused(&id)?;
+        self.check_volume_host(&id, &container_instance)?;
+        if let Some(replaced) = self.files_of(&id) {
+            self.discard(replaced, at);
+        }
+        self.replace_files(&id, container_instance, generation, at);
+        Ok(vec![Event::VolumeRestored(id)])
+    }
+
+    /// Points a volume at another copy, and stops the tasks that are waiting for it so that their replacements get that copy.
+    pub(in crate::state) fn use_volume_copy(
+        &mut self,
+        id: VolumeId,
+        container_instance: ContainerInstanceId,
+        generation: u64,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        id.check()?;
+        self.check_volume_host(&id, &container_instance)?;
+        let waiting: Vec<TaskId> = self.tasks_with_volume(&id).cloned().collect();
+        let has_started = |task: &TaskId| {
+            let mut containers = self.tasks[task].containers.iter();
+            containers.any(|one| one.last_status != LastStatus::Pending)
+        };
+        if waiting.iter().any(has_started) {
+            self.unused(&id)?;
+        }
+        let reason = format!("Volume {} was switched to another copy", id.name);
+        let mut events = self.stop_tasks(&waiting, StopCode::UserInitiated, &reason, at)?;
+        self.removed_volumes.remove(&VolumeFiles {
+            container_instance: container_instance.clone(),
+            name: id.name.clone(),
+            generation,
+        });
+        self.touch_instance(&container_instance);
+        let previous = self.files_of(&id);
+        self.change_protection(&id, |protection| protection.kept_copies.extend(previous));
+        self.replace_files(&id, container_instance, generation, at);
+        events.push(Event::VolumeRestored(id));
+        Ok(events)
+    }
+
+    pub(super) fn check_volume_host(
+        &self,
+        id: &VolumeId,
+        host: &ContainerInstanceId,
+    ) -> Result<(), Rejection> {
+        let of_cluster = |one: &Arc<ContainerInstance>| {
+            self.may_use_hosts(&id.cluster, &one.cluster) && one.status != InstanceStatus::Inactive
+        };
+        if self.container_instances.get(host).is_some_and(of_cluster) {
+            return Ok(());
+        }
+        Err(Rejection::client(format!(
+            "Container instance {host} has left cluster {}.",
+            id.cluster
+        )))
+    }
+
+    /// Has a host remove files, unless they have become a volume.
+    pub(in crate::state) fn discard_files(
+        &mut self,
+        files: VolumeFiles,
+        at: Timestamp,
+    ) -> Vec<Event> {
+        let is_volume = |(id, volume): (&VolumeId, &Volume)| {
+            id.name == files.name
+                && volume.generation == files.generation
+                && volume.container_instance == files.container_instance
+        };
+        if self.volumes.iter().any(is_volume) || self.storage.jobs.contains_key(&files.generation) {
+            return Vec::new();
+        }
+        self.discard(files.clone(), at);
+        vec![Event::VolumeFilesDiscarded(files)]
+    }
+
+    /// Tells the host of a volume that its files are not wanted any more.
+    pub(in crate::state) fn discard(&mut self, volume: VolumeFiles, at: Timestamp) {
+        self.forget_removed_volumes(|_, removed| removed.0 + REMOVED_FOR_MS < at.0);
+        if let Some(instance) = self.container_instances.get_mut(&volume.container_instance) {
+            Arc::make_mut(instance).desired_version = self.version;
+        }
+        self.removed_volumes.insert(volume, at);
+    }
+
+    /// Forgets those that no host needs to hear of any more.
+    pub(in crate::state) fn forget_removed_volumes(
+        &mut self,
+        is_over: impl Fn(&VolumeFiles, Timestamp) -> bool,
+    ) {
+        let removed = self.removed_volumes.iter();
+        let over: Vec<VolumeFiles> = removed
+            .filter(|(volume, at)| is_over(volume, **at))
+            .map(|(volume, _)| volume.clone())
+            .collect();
+        for volume in over {
+            self.removed_volumes.remove(&volume);
+        }
+    }
+}
