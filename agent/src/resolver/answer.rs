@@ -135,7 +135,9 @@ fn resolve(
             ))
         } else if let Some(zone) = private_zone::find(names, name, client) {
             private_zone::records(zone, names, name, query)
-        } else if names.zones.iter().any(|zone| within(name, zone).is_some()) {
+        } else if names.zones.iter().any(|zone| within(name, zone).is_some())
+            || is_service_without_tasks(names, name)
+        {
             None
         } else {
             return None;
@@ -154,6 +156,15 @@ fn resolve(
         }
     }
     Some(ResponseCode::ServFail)
+}
+
+/// After an empty answer for `db.default.internal`, the C library asks for `db`. If the host's name servers are unreachable, forwarding
+/// that question blocks the client for 9 s, long after the service has restarted.
+fn is_service_without_tasks(names: &Names, name: &str) -> bool {
+    let records = names
+        .records
+        .get(&format!("{name}.{}", names.search_domain));
+    records.is_some_and(|records| records.addresses.is_empty())
 }
 
 fn empty_answer(question: &Message) -> Message {
@@ -238,6 +249,7 @@ mod tests {
             zones: vec!["default.internal".to_owned()],
             records: [
                 of("db.default.internal", 1..3),
+                of("restarting.default.internal", 0..0),
                 of("many_more.default.internal", 0..1000),
             ]
             .into(),
@@ -340,6 +352,7 @@ mod tests {
             ),
             ("db.nodefault.internal.", RecordType::A, 1, None),
             ("db.", RecordType::A, 1, None),
+            ("restarting.", RecordType::A, 1, Some((NXDomain, 0))),
             ("x.y.app.corp.", RecordType::A, 5, Some((NoError, 3))),
             ("x.y.app.corp.", RecordType::A, 1, None),
             ("app.corp.", RecordType::A, 5, Some((NoError, 0))),
