@@ -146,6 +146,7 @@ for_mode() {
             need_command node nodejs "runs AWS's SDK for JavaScript"
             need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
             need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
+            need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_program minio minio-server "a bucket for images"
             need_program cosign 'cosign>=3' "signs them"
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"

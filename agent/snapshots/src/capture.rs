@@ -1,7 +1,7 @@
 //! Takes a crash-consistent snapshot, with as little work as possible while the writers are paused.
 //!
 //! 1. `store_quiet_files` stores the files that do not change while they are read. The others are *busy*.
-//! 2. `prepare_pause` copies the busy files to a local draft. With reflinks, it only flushes them.
+//! 2. `prepare_pause` copies the busy files to a local draft. With reflinks, it flushes them and prepares their clones.
 //! 3. `freeze`, during the pause, lists the directory and brings the draft up to date.
 //! 4. `finish` stores the draft's files and the listing.
 
@@ -11,18 +11,15 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use fastcdc::v2020::FastCDC;
 use parking_lot::Mutex;
 
+use crate::chunker::{Chunker, OpenFile};
 use crate::draft::Draft;
 use crate::mirror::{Mirror, converge, foreign_writer};
+use crate::reflink;
 use crate::restic::{BlobKind, Id, Origin, Repository, tree};
-use crate::source::{Entry, FileId, Source, Stamp, at_most, next_data, read_padded, regular_files};
+use crate::source::{Entry, FileId, Source, Stamp, regular_files, total_size};
 use crate::work::{Progress, cannot, parallel, unless_damaged};
-
-const MIN_CHUNK: usize = 256 << 10;
-const AVERAGE_CHUNK: usize = 512 << 10;
-const MAX_CHUNK: usize = 1 << 20;
 
 #[derive(Debug)]
 pub struct Capture<'a> {
@@ -31,6 +28,8 @@ pub struct Capture<'a> {
     progress: &'a Progress,
     /// The files whose chunks are in the repository.
     stored: HashMap<FileId, (Stamp, Vec<Id>)>,
+    /// The chunks of the previous snapshot's large files, by path.
+    previous: HashMap<Vec<u8>, Vec<Id>>,
     draft: Draft,
     /// `None` if the file system has reflinks.
     mirror: Option<Mirror>,
@@ -46,11 +45,7 @@ impl<'a> Capture<'a> {
         progress: &'a Progress,
     ) -> io::Result<Self> {
         let draft = Draft::create(scratch.to_owned())?;
-        let (original, clone) = (
-            File::create_new(scratch.join("original"))?,
-            File::create_new(scratch.join("clone"))?,
-        );
-        let mut stored = HashMap::new();
+        let (mut stored, mut previous) = (HashMap::new(), HashMap::new());
         if let Some(parent) = repository
             .snapshots()?
             .iter()
@@ -58,6 +53,9 @@ impl<'a> Capture<'a> {
         {
             // Files in a damaged part of the previous snapshot are read again.
             unless_damaged(tree::walk(repository, parent.id, &mut |entry, chunks| {
+                if chunks.len() > 1 {
+                    previous.insert(entry.path.clone(), chunks.clone());
+                }
                 if entry.is_settled
                     && chunks
                         .iter()
@@ -69,13 +67,12 @@ impl<'a> Capture<'a> {
         }
         Ok(Self {
             source: Source::open(directory)?,
-            mirror: rustix::fs::ioctl_ficlone(clone, original)
-                .is_err()
-                .then(Mirror::default),
+            mirror: (!reflink::is_supported(scratch)?).then(Mirror::default),
             listing: Vec::new(),
             repository,
             progress,
             stored,
+            previous,
             draft,
         })
     }
@@ -102,12 +99,30 @@ impl<'a> Capture<'a> {
     pub fn prepare_pause(&mut self) -> io::Result<Duration> {
         self.source.observe()?;
         if self.uses_reflinks() {
+            converge(|| self.prepare_clones())?;
             // Cloning a file waits for its dirty pages. The flush includes other volumes, so its duration predicts nothing.
             return converge(|| self.source.flush()).map(|_| Duration::ZERO);
         }
         converge(|| {
             self.source.observe()?;
             self.update_draft().map(drop)
+        })
+    }
+
+    fn prepare_clones(&self) -> io::Result<()> {
+        self.source.flush()?;
+        let listing = self.source.list()?;
+        let mut busy = self.unstored(&listing);
+        busy.retain(|entry| entry.stamp.size >= reflink::RANGE as u64);
+        self.progress.start(total_size(&busy));
+        parallel(busy, |queue| {
+            for entry in queue {
+                if let Some(original) = self.source.open_file(entry)? {
+                    reflink::prepare(&original, &self.draft.path(entry.id), self.progress)
+                        .map_err(cannot("clone", entry.path()))?;
+                }
+            }
+            Ok(())
         })
     }
 
@@ -162,7 +177,7 @@ impl<'a> Capture<'a> {
             for entry in queue {
                 self.progress.check()?;
                 let original = self.source.open_file(entry)?.ok_or_else(foreign_writer)?;
-                clone(&original, &self.draft.path(entry.id))
+                reflink::clone(&original, &self.draft.path(entry.id))
                     .map_err(cannot("clone", entry.path()))?;
             }
             Ok(())
@@ -176,19 +191,22 @@ impl<'a> Capture<'a> {
         open: &(dyn Fn(&Entry) -> io::Result<Option<File>> + Sync),
         is_unchanged: &(dyn Fn(&Entry, &File) -> io::Result<bool> + Sync),
     ) -> io::Result<HashMap<FileId, (Stamp, Vec<Id>)>> {
-        self.progress.start(
-            files
-                .iter()
-                .fold(0, |sum, entry| sum.saturating_add(entry.stamp.size)),
-        );
+        self.progress.start(total_size(&files));
         let stored = Mutex::new(HashMap::new());
         parallel(files, |queue| {
-            let mut buffer = vec![0; MAX_CHUNK];
+            let mut chunker = Chunker::new(self.repository, self.progress);
             for entry in queue {
-                if let Some(file) = open(entry)?
-                    && let Some(chunks) =
-                        self.store_file(entry, &file, &mut buffer, &|| is_unchanged(entry, &file))?
-                {
+                let Some(file) = open(entry)? else { continue };
+                let previous = self
+                    .previous
+                    .get(&entry.path)
+                    .map_or(&[][..], Vec::as_slice);
+                let opened = OpenFile {
+                    entry,
+                    file: &file,
+                    is_unchanged: &|| is_unchanged(entry, &file),
+                };
+                if let Some(chunks) = chunker.store(&opened, previous)? {
                     stored.lock().insert(entry.id, (entry.stamp, chunks));
                 }
             }
@@ -196,63 +214,4 @@ impl<'a> Capture<'a> {
         })?;
         Ok(stored.into_inner())
     }
-
-    /// Returns a file's chunks, or `None` as soon as the file changes.
-    fn store_file(
-        &self,
-        entry: &Entry,
-        file: &File,
-        buffer: &mut [u8],
-        is_unchanged: &dyn Fn() -> io::Result<bool>,
-    ) -> io::Result<Option<Vec<Id>>> {
-        let (mut chunks, mut offset, mut buffered, mut hole_chunk) = (Vec::new(), 0, 0, None);
-        while offset < entry.stamp.size {
-            let window = at_most(MAX_CHUNK, entry.stamp.size - offset);
-            let is_hole =
-                window == MAX_CHUNK && next_data(file, offset)? >= offset + MAX_CHUNK as u64;
-            let (chunk, length) = if let Some(chunk) = hole_chunk.filter(|_| is_hole) {
-                (chunk, window)
-            } else {
-                read_padded(
-                    file,
-                    &mut buffer[buffered..window],
-                    offset + buffered as u64,
-                )
-                .map_err(cannot("read", entry.path()))?;
-                let length = if is_hole {
-                    window
-                } else {
-                    FastCDC::new(&buffer[..window], MIN_CHUNK, AVERAGE_CHUNK, MAX_CHUNK)
-                        .cut(0, window)
-                        .1
-                };
-                (
-                    self.repository
-                        .add_blob(BlobKind::Data, &buffer[..length])?,
-                    length,
-                )
-            };
-            if !is_unchanged()? {
-                return Ok(None);
-            }
-            if is_hole {
-                hole_chunk = Some(chunk);
-            }
-            chunks.push(chunk);
-            buffer.copy_within(length..window, 0);
-            (offset, buffered) = (offset + length as u64, window - length);
-            self.progress.advance(length)?;
-        }
-        Ok(Some(chunks))
-    }
-}
-
-fn clone(original: &File, path: &Path) -> io::Result<()> {
-    use rustix::fs::{IFlags, ioctl_ficlone, ioctl_getflags, ioctl_setflags};
-    let copy = File::create(path)?;
-    // Databases on btrfs often disable copy-on-write, and such a file can be cloned only to another such file.
-    if ioctl_getflags(original).is_ok_and(|flags| flags.contains(IFlags::NOCOW)) {
-        ioctl_setflags(&copy, IFlags::NOCOW)?;
-    }
-    Ok(ioctl_ficlone(copy, original)?)
 }

@@ -10,8 +10,10 @@
 //! ```
 
 mod capture;
+mod chunker;
 mod draft;
 mod mirror;
+mod reflink;
 mod restic;
 mod restore;
 mod source;

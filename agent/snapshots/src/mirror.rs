@@ -15,6 +15,7 @@ use twox_hash::XxHash3_128;
 use crate::draft::{Batch, Change, Sink};
 use crate::source::{
     Entry, FileId, Source, Stamp, at_most, is_zero, next_data, read_padded, regular_files,
+    total_size,
 };
 use crate::work::{Progress, cannot, parallel};
 
@@ -132,9 +133,7 @@ impl Mirror {
         sink: &dyn Sink,
         progress: &Progress,
     ) -> io::Result<bool> {
-        let total = files
-            .iter()
-            .fold(0_u64, |sum, entry| sum.saturating_add(entry.stamp.size));
+        let total = total_size(&files);
         let (count, block) = (
             files.len(),
             at_most(SEGMENT, total / MAX_BLOCKS)

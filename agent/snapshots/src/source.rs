@@ -100,6 +100,12 @@ pub(crate) fn regular_files(listing: &[Entry]) -> impl Iterator<Item = &Entry> {
         .filter(move |entry| entry.file_type() == FileType::RegularFile && seen.insert(entry.id))
 }
 
+pub(crate) fn total_size(files: &[&Entry]) -> u64 {
+    files
+        .iter()
+        .fold(0, |sum, entry| sum.saturating_add(entry.stamp.size))
+}
+
 #[derive(Debug)]
 pub struct Source {
     root: File,

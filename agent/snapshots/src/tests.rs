@@ -86,6 +86,21 @@ fn a_second_snapshot_stores_only_changes_and_pruning_frees_the_first() -> io::Re
     Ok(())
 }
 
+#[test]
+fn a_change_in_place_does_not_shift_later_chunks() -> io::Result<()> {
+    let fixture = Fixture::new()?;
+    // Repeated data has no cut points, and the odd length makes every chunk different.
+    let mut data = noise(1, 20_001).repeat(2000);
+    fs::write(fixture.volume.join("table"), &data)?;
+    fixture.snapshot()?;
+    data[..2 << 20].copy_from_slice(&noise(2, 2 << 20));
+    fs::write(fixture.volume.join("table"), &data)?;
+    let second = fixture.snapshot()?;
+    assert!(second.added_bytes < (2 << 20) + 100_000, "{second:?}");
+    assert!(fs::read(fixture.restore(second.id)?.join("table"))? == data);
+    Ok(())
+}
+
 fn change_randomly(fixture: &Fixture, random: &mut StdRng) -> io::Result<()> {
     for _ in 0..6 {
         let [path, other] =
@@ -118,22 +133,36 @@ fn change_randomly(fixture: &Fixture, random: &mut StdRng) -> io::Result<()> {
 
 #[test]
 fn a_snapshot_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
-    let (fixture, mut random, progress) = (
-        Fixture::new()?,
-        StdRng::seed_from_u64(44),
-        Progress::default(),
-    );
-    for round in 0..12 {
+    check_freezes(&Fixture::new()?, 12)
+}
+
+#[test]
+fn a_snapshot_on_xfs_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
+    check_freezes(&Fixture::on("xfs")?, 30)
+}
+
+#[test]
+#[ignore = "needs btrfs: `make test-long`"]
+fn a_snapshot_on_btrfs_has_exactly_the_files_at_the_freeze() -> io::Result<()> {
+    check_freezes(&Fixture::on("btrfs")?, 30)?;
+    let without_copy_on_write = Fixture::on("btrfs")?;
+    shell(&without_copy_on_write.volume, "chattr +C .")?;
+    check_freezes(&without_copy_on_write, 30)
+}
+
+fn check_freezes(fixture: &Fixture, rounds: i64) -> io::Result<()> {
+    let (mut random, progress) = (StdRng::seed_from_u64(44), Progress::default());
+    for round in 0..rounds {
         let repository = fixture.repository()?;
         let mut capture =
             Capture::new(&fixture.volume, &fixture.new_path(), &repository, &progress)?;
         capture.store_quiet_files()?;
-        change_randomly(&fixture, &mut random)?;
+        change_randomly(fixture, &mut random)?;
         capture.prepare_pause()?;
-        change_randomly(&fixture, &mut random)?;
+        change_randomly(fixture, &mut random)?;
         capture.freeze()?;
         let expected = fingerprint(&fixture.volume)?;
-        change_randomly(&fixture, &mut random)?;
+        change_randomly(fixture, &mut random)?;
         assert_eq!(
             fingerprint(&fixture.restore(capture.finish(Origin {
                 taken_at_ms: round,
@@ -254,4 +283,24 @@ fn symbolic_links_lead_out_of_neither_a_source_nor_a_draft() -> io::Result<()> {
         assert!(error.to_string().ends_with("outside the volume"), "{error}");
     }
     Ok(())
+}
+
+/// The archive must never be replaced: users' repositories depend on this key derivation and layout.
+#[test]
+fn a_repository_of_version_0_3_0_is_restored_and_extended() -> io::Result<()> {
+    let fixture = Fixture::new()?;
+    let archive = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/src/tests/repository-0.3.0.tar.gz"
+    );
+    shell(fixture.root(), &format!("tar -xf '{archive}'"))?;
+    let stored = fixture.repository()?.checked_snapshots()?.remove(0);
+    assert!(stored.is_manual && !stored.is_damaged);
+    let attributes = shell(
+        &fixture.restore(stored.id)?,
+        "seq 1000 | cmp - link && stat -c '%u %g %a' tables/rows",
+    )?;
+    assert_eq!(attributes, "999 998 640\n");
+    fixture.snapshot()?;
+    fixture.restic("check --read-data").map(drop)
 }

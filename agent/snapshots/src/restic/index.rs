@@ -83,6 +83,12 @@ impl Repository {
         self.index.lock().find(kind, id).is_some()
     }
 
+    /// Returns the uncompressed length of a stored chunk.
+    pub(crate) fn chunk_length(&self, chunk: Id) -> Option<usize> {
+        let (_, _, blob) = self.index.lock().find(BlobKind::Data, chunk)?;
+        Some(blob.uncompressed_length? as usize)
+    }
+
     /// Returns a key that sorts chunks as they are stored.
     pub(crate) fn position(&self, chunk: Id) -> Option<(usize, usize)> {
         *self.index.lock().positions.get(&(BlobKind::Data, chunk))?

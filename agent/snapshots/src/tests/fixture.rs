@@ -1,6 +1,8 @@
 //! A volume and a repository in a temporary directory.
 
+use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,15 +15,42 @@ pub(super) const PASSWORD: &str = "password";
 pub(super) struct Fixture {
     root: tempfile::TempDir,
     pub volume: PathBuf,
+    /// Keeps a detached mount alive.
+    _mount: Option<File>,
 }
 
 impl Fixture {
     pub(super) fn new() -> io::Result<Self> {
         // /tmp is often a tmpfs, where no file ever counts as settled.
-        let root = tempfile::tempdir_in("/var/tmp")?;
+        Self::in_directory("/var/tmp", None)
+    }
+
+    /// Uses a new file system. Its mount is detached, so it ends with the process.
+    pub(super) fn on(file_system: &str) -> io::Result<Self> {
+        let parent = tempfile::tempdir_in("/var/tmp")?;
+        shell(
+            parent.path(),
+            &format!(
+                "truncate -s 1G disk && mkfs.{file_system} -q disk && mount --mkdir -o loop disk mount"
+            ),
+        )?;
+        let mount = File::open(parent.path().join("mount"))?;
+        shell(parent.path(), "umount --lazy mount")?;
+        Self::in_directory(
+            &format!("/proc/{}/fd/{}", std::process::id(), mount.as_raw_fd()),
+            Some(mount),
+        )
+    }
+
+    fn in_directory(directory: &str, mount: Option<File>) -> io::Result<Self> {
+        let root = tempfile::tempdir_in(directory)?;
         let volume = root.path().join("volume");
         std::fs::create_dir(&volume)?;
-        Ok(Self { root, volume })
+        Ok(Self {
+            root,
+            volume,
+            _mount: mount,
+        })
     }
 
     pub(super) fn root(&self) -> &Path {
