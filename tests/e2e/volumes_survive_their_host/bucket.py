@@ -12,6 +12,7 @@ from cluster import (
     only_on,
     shell,
     step,
+    volume,
     wait_for_agent,
     wait_for_health,
 )
@@ -32,7 +33,7 @@ os.environ["PATH"] += f":{REPOSITORY}/target/conda/bin"
 import_busybox()
 project("shop", {"compose.yaml": COMPOSE})
 only_on(0, lambda: ctl("up"))
-tables, wal = (volume["name"] for volume in query("volume list")["volumes"])
+tables, wal = (listed["name"] for listed in query("volume list")["volumes"])
 assert query(f"volume configure {tables}")["settings"]["snapshot-every"] == "15m"
 shell("echo row >/tables/1; echo record >/wal/1", "shop-db")
 
@@ -40,6 +41,12 @@ step("the services follow their volumes, also at the next `ctl up`")
 contains(ctl(f"volume move {wal}"), "archiver restarts", "db restarts")
 ctl("up")
 assert (host_of(tables), host_of(wal), shell("cat /wal/1", "shop-archiver")) == (1, 1, "record")
+
+step("`ctl up` waits for a service that was scaled to zero")
+ctl("service update shop-db --desired-count 0")
+eventually(lambda: not volume(tables).get("taskArns"))
+assert "not ready" not in ctl("up")
+assert shell("cat /tables/1", "shop-db") == "row"
 
 with running(f"minio server {ROOT}/minio --address :9000"):
     step("both volumes are snapshotted at the same moment")

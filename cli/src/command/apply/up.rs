@@ -1,6 +1,6 @@
 //! `ctl up`: builds a project's images, deploys it, and prints its URL.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use roadstead_client::proto::console::ProjectSite;
 use roadstead_core::document::project::slug;
@@ -15,6 +15,8 @@ use crate::error::Error;
 use crate::output::{self, Format};
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Up {
@@ -147,6 +149,9 @@ pub(super) async fn conclude(
         }
         order::until_issued(connection, &certificate, None).await?;
     }
+    if waits {
+        wait_for_tasks(connection, project.record.project.name()).await?;
+    }
     let status = record::get(connection, project.record.project.name()).await?;
     let main = project.site.as_ref().and_then(site::url);
     let mut urls = Vec::from_iter(
@@ -166,4 +171,30 @@ pub(super) async fn conclude(
             .try_for_each(|url| output::write_line(&format!("\n{url}")))?;
     }
     Ok(urls)
+}
+
+/// Waits for the services that lack tasks but have no deployment to follow, such as after a higher count.
+async fn wait_for_tasks(connection: &Connection, project: &str) -> Result<(), Error> {
+    let (started, mut announced) = (Instant::now(), false);
+    loop {
+        let workloads = record::get(connection, project).await?.workloads;
+        let unready = workloads
+            .into_iter()
+            .filter(|workload| workload.status() == "not ready");
+        let names = Vec::from_iter(unready.filter_map(|workload| workload.name)).join(", ");
+        if names.is_empty() {
+            return Ok(());
+        }
+        if started.elapsed() > READY_TIMEOUT {
+            eprintln!(
+                "warning: not ready after {} s: {names}; run `ctl status` for the reason",
+                READY_TIMEOUT.as_secs()
+            );
+            return Ok(());
+        }
+        if !std::mem::replace(&mut announced, true) {
+            eprintln!("waiting for the tasks of {names}");
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
