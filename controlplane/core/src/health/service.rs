@@ -127,6 +127,9 @@ pub(super) fn row(
     };
     let health = facts.health();
     let reason = (health < Health::Healthy).then(|| {
+        if health == Health::Down && sentences.is_empty() && running_tasks(state, service).0 > 0 {
+            sentences.push("No task has passed its health checks yet.".to_owned());
+        }
         sentences.push(Subject::Service(id.service.clone()).summary(state, &id.cluster));
         // The summary tells a failure only until the service is steady again.
         let failure = service

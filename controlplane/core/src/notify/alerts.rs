@@ -47,7 +47,7 @@ pub(super) fn from_problems(
     let hosts = Vec::from_iter(
         by_host
             .iter()
-            .map(|(address, rows)| wording::host(address, rows, impact(rows, &services))),
+            .map(|(address, rows)| wording::host(state, address, rows, impact(rows, &services))),
     );
     let is_open = |alert: &Alert, severity| {
         incidents.iter().any(|open| {

@@ -83,10 +83,20 @@ fn alert(row: &Row) -> Alert {
 }
 
 /// `rows` are the problems of one host's agents and servers.
-pub(super) fn host(address: &str, rows: &[Row], impact: HostImpact) -> Alert {
+pub(super) fn host(state: &ClusterState, address: &str, rows: &[Row], impact: HostImpact) -> Alert {
     let mut rows = Vec::from_iter(rows);
     rows.sort_by_key(|row| (row.health, row.kind != Kind::Instance));
-    let first = alert(rows[0]);
+    let mut first = alert(rows[0]);
+    let mut volumes = state.volumes.iter();
+    if rows[0].health == Health::Down
+        && let Some((id, _)) =
+            volumes.find(|(_, volume)| volume.container_instance.as_str() == rows[0].id)
+    {
+        first.next_step = format!(
+            "{} Before that, fail over each of its volumes: `ctl volume failover {} --cluster {}`.",
+            first.next_step, id.name, id.cluster
+        );
+    }
     let others = rows[1..]
         .iter()
         .take(MAX_LISTED)

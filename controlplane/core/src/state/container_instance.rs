@@ -376,24 +376,25 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         self.usable_instance(id)?;
         let orphans: Vec<TaskId> = self.live_tasks_on(id).map(|task| task.id.clone()).collect();
-        if !orphans.is_empty() && !force {
-            return Err(Rejection::invalid(
-                "Found running tasks on the instance. Stop them, or deregister with force.",
-            ));
-        }
-        let volumes = self.volumes.iter();
-        let volumes = volumes.filter(|(_, volume)| volume.container_instance == *id);
-        let volumes: Vec<&str> = volumes.map(|(volume, _)| volume.name.as_str()).collect();
-        if !volumes.is_empty() && !force {
-            return Err(Rejection::invalid(format!(
-                "The instance has volumes that outlive their tasks: {}. Move them with `ctl volume move`, or deregister with force.",
-                volumes.join(", ")
-            )));
-        }
         if !force {
-            self.check_snapshots_are_expendable(id)?;
+            // Every reason is given, because force overrides all of them.
+            let reasons = [
+                (!orphans.is_empty()).then(|| {
+                    "Found running tasks on the instance. Stop them, or deregister with force."
+                        .to_owned()
+                }),
+                self.stranded_volumes(id),
+                self.check_snapshots_are_expendable(id)
+                    .err()
+                    .map(|rejection| rejection.message),
+            ];
+            let reasons = Vec::from_iter(reasons.into_iter().flatten());
+            if !reasons.is_empty() {
+                return Err(Rejection::invalid(reasons.join(" ")));
+            }
         }
         self.forget_storage_on(id);
+        self.fence_lost_writers(id);
         let mut events = vec![Event::ContainerInstanceDeregistered(id.clone())];
         // Out of service first, so that the end of a critical daemon is not taken for its failure.
         self.set_container_instance_status(id, InstanceStatus::Draining)?;

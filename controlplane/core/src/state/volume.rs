@@ -88,6 +88,21 @@ impl ClusterState {
             })
     }
 
+    /// Names the volumes that would leave the cluster with a host, and says how to keep them.
+    pub(super) fn stranded_volumes(&self, host: &ContainerInstanceId) -> Option<String> {
+        let volumes = self
+            .volumes
+            .iter()
+            .filter(|(_, volume)| volume.container_instance == *host);
+        let names = Vec::from_iter(volumes.map(|(id, _)| id.name.as_str())).join(", ");
+        let command = if self.is_connected(host) {
+            "move"
+        } else {
+            "failover"
+        };
+        (!names.is_empty()).then(|| format!("The instance has volumes that outlive their tasks: {names}. Run `ctl volume {command}` for them first, or deregister with force."))
+    }
+
     pub(super) fn forget_move_failures(&mut self, host: &ContainerInstanceId) {
         for (id, volume) in &self.volumes.clone() {
             if volume.container_instance == *host && volume.protection.move_failure.is_some() {
@@ -268,7 +283,7 @@ impl Volume {
 
 fn unknown(id: &VolumeId) -> Rejection {
     Rejection::client(format!(
-        "There is no volume {} in cluster {}.",
+        "There is no volume {} in cluster {}. See `ctl volume list`.",
         id.name, id.cluster
     ))
 }

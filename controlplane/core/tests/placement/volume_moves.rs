@@ -1,5 +1,6 @@
 //! Moves, drains and failovers of volumes.
 
+use roadstead_core::Command;
 use roadstead_core::document::project::host_pin;
 use roadstead_core::health::Health;
 use roadstead_core::id::ContainerInstanceId;
@@ -205,4 +206,47 @@ fn a_group_does_not_fail_over_with_an_unprotected_volume() {
         fleet.planner().failover(&data(), None, None),
         "starts empty",
     );
+}
+
+#[test]
+fn deregistering_a_lost_host_fences_its_writer_for_a_later_failover() {
+    let mut fleet = Fleet::with_database(&[]);
+    fleet.run_jobs_for(60);
+    let task = fleet.wanted("db").remove(0);
+    fleet.set_agent_connected("a", false);
+    let (id, at) = (&task.container_instance, fleet.now);
+    let deregister = |force| Command::DeregisterContainerInstance {
+        id: id.clone(),
+        force,
+        at,
+    };
+    assert_rejected(fleet.state.apply(deregister(false)), "ctl volume failover");
+    fleet.apply(deregister(true));
+    fleet.start_job(fleet.planner().failover(&data(), None, None));
+    fleet.run_jobs_for(5);
+    assert_eq!(fleet.task_hosts("db"), ["c"]);
+    assert!(fleet.state.storage.fences.contains_key(&task.id));
+}
+
+#[test]
+fn a_failover_does_not_undo_a_restore_silently() {
+    let mut fleet = Fleet::with_database(&[]);
+    fleet.run_jobs_for(70);
+    fleet.start_job(fleet.planner().restore(&data(), None, None, None));
+    fleet.run_jobs_for(10);
+    fleet.set_agent_connected("a", false);
+    assert_rejected(
+        fleet.planner().failover(&data(), None, None),
+        "can undo that restore",
+    );
+    assert!(
+        fleet
+            .planner()
+            .failover(&data(), Some("latest"), None)
+            .is_ok()
+    );
+    fleet.set_agent_connected("a", true);
+    fleet.run_jobs_for(60);
+    fleet.set_agent_connected("a", false);
+    assert!(fleet.planner().failover(&data(), None, None).is_ok());
 }

@@ -69,12 +69,18 @@ pub(crate) fn snapshot(
     state: &ClusterState,
     (repository, snapshot): (&Repository, &Snapshot),
 ) -> VolumeSnapshot {
+    let is_down = repository
+        .store
+        .host()
+        .is_some_and(|host| !state.is_connected(host));
     VolumeSnapshot {
         id: Some(snapshot.id.clone()),
         volume: Some(repository.id.volume.name.clone()),
         taken_at: Some(seconds(snapshot.taken_at)),
         age_seconds: Some(clock::now().since(snapshot.taken_at).as_secs()),
-        location: Some(state.store_name(&repository.store)),
+        location: Some(
+            state.store_name(&repository.store) + if is_down { " (disconnected)" } else { "" },
+        ),
         size_bytes: Some(snapshot.bytes),
         added_bytes: Some(snapshot.added_bytes),
         pause_ms: snapshot.pause_ms,

@@ -35,6 +35,7 @@ impl ClusterState {
         );
         // Otherwise an older server may be applying this command, and must reach the same state.
         if is_capable {
+            protection.restored_at = old.is_some().then_some(at);
             protection.former_hosts.extend(
                 old.map(|old| old.container_instance)
                     .filter(|former| *former != host),

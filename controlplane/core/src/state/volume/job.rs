@@ -268,6 +268,13 @@ impl ClusterState {
                 for id in &tasks {
                     let task = Arc::make_mut(&mut self.tasks[id]);
                     task.draining_until = task.draining_until.min(Some(at.after(MAX_DRAIN)));
+                    // DNS has no other task to offer, so waiting for cached answers to expire would only extend the downtime.
+                    if task.draining_until.is_some()
+                        && task.settings.replica.is_none()
+                        && self.target_groups_of(&self.tasks[id]).next().is_none()
+                    {
+                        events.extend(self.finish_drain(id)?);
+                    }
                 }
             }
             (Phase::Stopping, Phase::Finishing) if tasks.is_empty() => self.notify_hosts(job),

@@ -15,6 +15,8 @@ use crate::{ClusterState, Event, Rejection, Timestamp};
 
 /// Clients poll for the result of the job that they started.
 const KEPT_RESULTS: usize = 100;
+const MISSING_REPOSITORY: &str =
+    "the repository is missing; check that its disk is mounted, or delete its snapshots";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
@@ -70,7 +72,12 @@ impl ClusterState {
             {
                 return Err(Rejection::stale("the volume's tasks have not stopped"));
             }
-(Outcome::Succeeded { listings, .. }, None) if self.has_vanished(&job, &listings) => Outcome::Failed { message: "the repository is missing; check that its disk is mounted, or delete its snapshots".to_owned(), cause: Cause::Other },
+            (Outcome::Succeeded { listings, .. }, None) if self.has_vanished(&job, &listings) => {
+                Outcome::Failed {
+                    message: MISSING_REPOSITORY.to_owned(),
+                    cause: Cause::Other,
+                }
+            }
             (outcome, _) => outcome,
         };
         self.notify_hosts(&job);
@@ -244,19 +251,23 @@ impl ClusterState {
             job.volume().name,
             self.host_name(host)
         );
-        let mut events = Vec::from_iter(
-            self.tasks_of_job(job)
-                .iter()
-                .filter_map(|task| self.fence(task, &reason, at)),
-        );
+        let mut events = Vec::from_iter(self.tasks_of_job(job).iter().filter_map(|task| {
+            self.fence(task);
+            self.end_task(task, StopCode::UserInitiated, &reason, at)
+        }));
         for part in &job.parts {
             self.announce_switch(job, part, host, at);
-            let created_at = self
-                .volumes
-                .get(&part.volume)
-                .map_or(at, |volume| volume.created_at);
+            let (created_at, restored_at) =
+                self.volumes.get(&part.volume).map_or((at, None), |volume| {
+                    (volume.created_at, volume.protection.restored_at)
+                });
             self.replace_files(&part.volume, host.clone(), job.id, at);
             self.volumes[&part.volume].created_at = created_at;
+            if job.kind != JobKind::Restore {
+                self.change_protection(&part.volume, |protection| {
+                    protection.restored_at = restored_at;
+                });
+            }
             match part.files.clone() {
                 // A forced move skips a directory that is missing, perhaps only because its disk is not mounted.
                 Some(old) if matches!(job.kind, JobKind::Move { .. }) && !job.is_forced => {
@@ -271,8 +282,22 @@ impl ClusterState {
         events
     }
 
-    fn fence(&mut self, id: &TaskId, reason: &str, at: Timestamp) -> Option<Event> {
-        let task = self.tasks.get(id)?;
+    /// Fences the tasks with volumes on a disconnected host that is being deregistered. A later failover would no longer find them.
+    pub(in crate::state) fn fence_lost_writers(&mut self, host: &ContainerInstanceId) {
+        // Without the capability, an older server may be applying this command, and must reach the same state.
+        let is_lost = self.container_instances.get(host).is_some_and(|host| {
+            !host.agent_connected && host.attribute(crate::volumes::CAPABILITY).is_some()
+        });
+        let writers = self
+            .live_tasks_on(host)
+            .filter(|task| is_lost && !self.volumes_of(task).is_empty());
+        for task in Vec::from_iter(writers.map(|task| task.id.clone())) {
+            self.fence(&task);
+        }
+    }
+
+    fn fence(&mut self, id: &TaskId) {
+        let task = &self.tasks[id];
         let bound = task
             .containers
             .iter()
@@ -289,7 +314,6 @@ impl ClusterState {
         Arc::make_mut(&mut self.storage)
             .fences
             .insert(id.clone(), fence);
-        self.end_task(id, StopCode::UserInitiated, reason, at)
     }
 
     /// Adds an event to the volume's services, and moves their `sameInstance` pins.

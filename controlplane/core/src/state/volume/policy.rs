@@ -45,6 +45,9 @@ pub struct Protection {
     pub lease_changed_at: Option<Timestamp>,
     /// When a drill last restored it.
     pub drilled_at: Option<Timestamp>,
+    /// When a user last replaced its data. Earlier snapshots have the replaced data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restored_at: Option<Timestamp>,
     pub former_hosts: BTreeSet<ContainerInstanceId>,
     /// The files that a restore or a failover replaced. They are deleted with the volume.
     pub kept_copies: BTreeSet<VolumeFiles>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Planner, reject};
 use crate::Rejection;
 use crate::id::{ContainerInstanceId, VolumeId};
-use crate::state::volume::{Job, JobKind};
+use crate::state::volume::{Job, JobKind, Snapshot};
 use crate::volumes::group::Group;
 use crate::volumes::{is_outdated, placement};
 
@@ -23,7 +23,7 @@ impl Planner<'_> {
         let from = state.volume(id)?.container_instance.clone();
         if state.is_connected(&from) {
             return reject(format!(
-                "Host {} is connected, so a failover would lose data needlessly. Run `ctl volume move {}` instead.",
+                "Host {} is connected, so a failover would lose data needlessly. Run `ctl volume move {}` instead. If you have just powered the host off, try again in 15 seconds.",
                 state.host_name(&from),
                 id.name
             ));
@@ -40,31 +40,15 @@ impl Planner<'_> {
             return reject("The list of snapshots is being refreshed after the restore of the control plane. Try again in a moment, or use --force.".to_owned());
         }
         let (repository, chosen) = self.readable_snapshot(id, snapshot)?;
-        let before_disconnection = |at| {
-            state
-                .container_instances
-                .get(&from)
-                .map(|host| host.connection_changed_at.since(at))
-        };
-        if self.is_automatic
-            && group
-                .volumes
-                .iter()
-                .filter_map(|id| {
-                    before_disconnection(state.volumes[id].protection.lease_changed_at?)
-                })
-                .any(|time| time < DETECTION_TIME)
-        {
-            return reject("It was turned on just before the host disconnected, so the host may not have paused its tasks.".to_owned());
-        }
-        let lost_writes = before_disconnection(chosen.taken_at);
-        if self.is_automatic && lost_writes > state.volumes[id].protection.policy().max_age() {
-            return reject(format!(
-                "The newest snapshot of volume {} is stale, so you must decide whether to use it.",
-                id.name
-            ));
+        if self.is_automatic {
+            self.check_automatic_failover(id, &group, chosen)?;
         }
         let mut warnings = Vec::from_iter(self.left_behind(&group)?);
+        if let Some(restored) = group.volumes.iter().find(|id| {
+            snapshot.is_none() && state.volumes[*id].protection.restored_at > Some(chosen.taken_at)
+        }) {
+            warnings.push(self.unless_forced(format!("Volume {} was restored after snapshot {:.8} was taken, so the failover can undo that restore.", restored.name, chosen.id))?);
+        }
         if let Some((other, newer)) = state
             .newest_off_host_snapshot(id)
             .filter(|(_, newest)| snapshot.is_none() && newest.taken_at > chosen.taken_at)
@@ -106,5 +90,31 @@ impl Planner<'_> {
                 parts,
             )
         })
+    }
+
+    fn check_automatic_failover(
+        &self,
+        id: &VolumeId,
+        group: &Group<'_>,
+        chosen: &Snapshot,
+    ) -> Result<(), Rejection> {
+        let (state, volume) = (self.state, self.state.volume(id)?);
+        let host = state.container_instances.get(&volume.container_instance);
+        let before_disconnection = |at| host.map(|host| host.connection_changed_at.since(at));
+        if group
+            .volumes
+            .iter()
+            .filter_map(|id| before_disconnection(state.volumes[id].protection.lease_changed_at?))
+            .any(|time| time < DETECTION_TIME)
+        {
+            return reject("It was turned on just before the host disconnected, so the host may not have paused its tasks.".to_owned());
+        }
+        if before_disconnection(chosen.taken_at) > volume.protection.policy().max_age() {
+            return reject(format!(
+                "The newest snapshot of volume {} is stale, so you must decide whether to use it.",
+                id.name
+            ));
+        }
+        Ok(())
     }
 }

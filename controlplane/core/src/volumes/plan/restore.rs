@@ -134,6 +134,9 @@ impl Planner<'_> {
                 id.name,
                 self.state.store_name(&repository.store)
             )),
+            None if self.state.snapshots_of(id).is_empty() => {
+                reject(format!("Volume {} has no snapshot.", id.name))
+            }
             None => reject(format!("Volume {} has no intact snapshot.", id.name)),
         }
     }

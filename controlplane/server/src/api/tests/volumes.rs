@@ -81,7 +81,7 @@ async fn invalid_and_unknown_jobs_are_rejected() {
     };
     assert_rejected(
         server.grpc(&rpc::CancelVolumeJob.0, &request).await,
-        "has no running job",
+        UNKNOWN,
     );
     let request = DescribeVolumeJobRequest {
         cluster: None,

@@ -175,9 +175,10 @@ pub(super) async fn cancel(api: &Api, request: VolumeRequest) -> Result<VolumeJo
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
         api.read().await?,
     );
-    let job = state
-        .job_of(&id)
-        .ok_or_else(|| Rejection::client(format!("Volume {} has no running job.", id.name)))?;
+    let Some(job) = state.job_of(&id) else {
+        state.volume(&id)?;
+        return Err(Rejection::client(format!("Volume {} has no running job.", id.name)).into());
+    };
     // An automatic job counts as failed, or it would start again immediately.
     let cause = if job.is_automatic {
         Cause::Other
