@@ -281,6 +281,8 @@ fn for_argument(command: &Command, typed: &str) -> Option<String> {
 fn example(command: &Command) -> Option<String> {
     let help = command.get_after_help()?.to_string();
     let line = help
+        .rsplit("Examples:")
+        .next()?
         .lines()
         .map(str::trim)
         .find(|line| line.contains("ctl "))?;

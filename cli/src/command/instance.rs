@@ -341,6 +341,9 @@ async fn set_status(
         response.container_instances.len(),
         response.failures.as_slice(),
     );
+    if status == "DRAINING" {
+        super::volume::drain::explain(connection, &response.container_instances).await;
+    }
     let addresses = addresses(connection).await;
     show_found(connection, &response, found, |response| {
         output::instance::instances(&response.container_instances, &addresses)

@@ -4,6 +4,7 @@ mod backup;
 mod bucket;
 mod configure;
 mod copies;
+pub(super) mod drain;
 mod free;
 pub(super) mod job;
 mod relocate;
@@ -164,7 +165,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .console(async |mut console| console.remove_volume(request.clone()).await)
                 .await?;
             connection.show(&response, |_| {
-                format!("volume {name} is deleted; its host will delete the files")
+                format!("volume {name} is deleted; the cluster's hosts will delete its files and snapshots")
             })
         }
     }

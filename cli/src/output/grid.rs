@@ -62,7 +62,7 @@ pub(super) fn joined(values: &[String]) -> String {
 }
 
 /// Returns the last part of an ARN: the name or id that people use.
-pub(super) fn short(arn: Option<&String>) -> String {
+pub(crate) fn short(arn: Option<&String>) -> String {
     last_part(&text(arn)).to_owned()
 }
 

@@ -1,4 +1,4 @@
-"""Measures snapshots and moves of PostgreSQL. Host 0 has XFS, and host 1 has the machine's own file system.
+"""Measures snapshots and moves of PostgreSQL. Host 0 has XFS or VOLUME_FILE_SYSTEM, and host 1 has the machine's own file system.
 
 VOLUME_SCALES lists pgbench's scale factors; 330 is 5 GB. VOLUME_ROUNDS is the number of measurements of each kind.
 """
@@ -47,15 +47,22 @@ def compare(case):
     report(case=case, **measure_snapshot(), **measure_restic())
 
 
+def set_autovacuum(value):
+    sql(f"ALTER SYSTEM SET autovacuum = {value}")
+    sql("SELECT pg_reload_conf()")
+
+
 def transactions():
     return int(sql("SELECT count(*) FROM pgbench_history"))
 
 
-give_disk(0, "xfs", f"{1000 + 60 * max(SCALES)}M")
+give_disk(0, os.environ.get("VOLUME_FILE_SYSTEM", "xfs"), f"{1000 + 60 * max(SCALES)}M")
 deploy(1, memory=512 + 24 * max(SCALES))
 ctl("volume configure shop-db --snapshot-every off --snapshot-max-pause 1m")
 run(f"{RESTIC} init")
 for scale in SCALES:
+    # Otherwise the files can change between Roadstead's snapshot and restic's.
+    set_autovacuum("off")
     for steps in ("dtg", "vp"):
         shell(f"pgbench -iq -I {steps} -s {scale}", "client")
     compare("first snapshot")
@@ -64,6 +71,7 @@ for scale in SCALES:
         starts = (scale * (10_000 * part + 1000 * number) for part in range(10))
         sql(f"UPDATE pgbench_accounts SET filler = md5(random()::text) WHERE {' OR '.join(f'aid BETWEEN {first + 1} AND {first + scale * 100}' for first in starts)}")
         compare("1% of rows changed")
+    set_autovacuum("on")
     with load("-c 4") as receipts:
         for _ in range(2):
             file_system = run(f"findmnt -no FSTYPE -T {files('shop-db')}").strip()

@@ -67,21 +67,22 @@ async fn protected_volumes(connection: &Connection) -> Result<Vec<String>, Error
     let mut names = Vec::new();
     for volume in volume::list(connection).await?.volumes {
         if volume.protection.iter().any(|protection| {
-            protection.snapshot_every_seconds.is_some()
-                || protection.newest_off_host_snapshot.is_some()
+            // A new volume is healthy until its first snapshot is overdue.
+            protection.newest_off_host_snapshot.is_some()
+                || protection.snapshot_every_seconds.is_some()
+                    && ["down", "degraded"].contains(&protection.health())
         }) {
             names.extend(volume.name);
         } else {
             eprintln!(
-                "warning: skipping volume {}, which has no scheduled or off-host snapshots",
+                "warning: skipping volume {}, which has no off-host snapshot",
                 volume.name()
             );
         }
     }
     if names.is_empty() {
         return Err(Error::Unfit(
-            "no volume has scheduled or off-host snapshots; to test a local snapshot, use --volume"
-                .to_owned(),
+            "no volume has an off-host snapshot; to test a local snapshot, use --volume".to_owned(),
         ));
     }
     Ok(names)

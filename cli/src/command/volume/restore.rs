@@ -82,6 +82,12 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
         };
         return super::snapshot::restore(connection, request, yes).await;
     };
+    let is_snapshot = file == "latest" || file.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if is_snapshot && !Path::new(&file).exists() {
+        return Err(Error::Unfit(format!(
+            "there is no file {file}; to restore a snapshot, use `--snapshot {file}`"
+        )));
+    }
     send(
         connection,
         name,
