@@ -34,6 +34,7 @@ const MOST_PASSED_ON: usize = 512;
 const MOST_CONNECTIONS: usize = 256;
 const LARGEST_QUESTION: usize = 4096;
 const IDLE: Duration = Duration::from_secs(10);
+const SHORT_NAME_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Runs the resolver on the files in `directory`, until another one takes its place or the agent is removed.
 ///
@@ -150,6 +151,10 @@ impl Resolver {
             Answer::Own(answer) => Ok(answer),
             Answer::PassOn { failure } => {
                 Ok(self.pass_on(question, protocol).await.unwrap_or(failure))
+            }
+            Answer::PassOnBriefly { failure } => {
+                let answer = timeout(SHORT_NAME_TIMEOUT, self.pass_on(question, protocol)).await;
+                Ok(answer.ok().flatten().unwrap_or(failure))
             }
             Answer::Follow { question, draft } => {
                 draft.complete(self.pass_on(&question, protocol).await.as_deref())

@@ -25,6 +25,11 @@ pub(super) enum Answer {
     PassOn {
         failure: Vec<u8>,
     },
+    /// After an empty answer for `db.default.internal`, the C library asks for `db`. Unreachable name servers must not block the client
+    /// until long after that service has restarted.
+    PassOnBriefly {
+        failure: Vec<u8>,
+    },
     /// A private zone's CNAME leads to a name that is not ours. Clients expect their resolver to follow it.
     Follow {
         question: Vec<u8>,
@@ -96,12 +101,18 @@ pub(super) fn to(
     } else {
         question.max_payload().min(LARGEST_DATAGRAM)
     };
-    let draft = Draft {
+    let mut draft = Draft {
         message,
         max_bytes: max_bytes.into(),
     };
     Ok(match code {
         Some(_) => Answer::Own(draft.encode()?),
+        None if draft.message.answers.is_empty() && is_short_service_name(names, query) => {
+            draft.message.metadata.response_code = ResponseCode::NXDomain;
+            Answer::PassOnBriefly {
+                failure: draft.encode()?,
+            }
+        }
         None if draft.message.answers.is_empty() => Answer::PassOn {
             failure: draft.encode()?,
         },
@@ -135,9 +146,7 @@ fn resolve(
             ))
         } else if let Some(zone) = private_zone::find(names, name, client) {
             private_zone::records(zone, names, name, query)
-        } else if names.zones.iter().any(|zone| within(name, zone).is_some())
-            || is_service_without_tasks(names, name)
-        {
+        } else if names.zones.iter().any(|zone| within(name, zone).is_some()) {
             None
         } else {
             return None;
@@ -158,13 +167,9 @@ fn resolve(
     Some(ResponseCode::ServFail)
 }
 
-/// After an empty answer for `db.default.internal`, the C library asks for `db`. If the host's name servers are unreachable, forwarding
-/// that question blocks the client for 9 s, long after the service has restarted.
-fn is_service_without_tasks(names: &Names, name: &str) -> bool {
-    let records = names
-        .records
-        .get(&format!("{name}.{}", names.search_domain));
-    records.is_some_and(|records| records.addresses.is_empty())
+fn is_short_service_name(names: &Names, query: &Query) -> bool {
+    let name = query.name.to_ascii().to_ascii_lowercase();
+    names.records.contains_key(&(name + &names.search_domain))
 }
 
 fn empty_answer(question: &Message) -> Message {
@@ -249,7 +254,6 @@ mod tests {
             zones: vec!["default.internal".to_owned()],
             records: [
                 of("db.default.internal", 1..3),
-                of("restarting.default.internal", 0..0),
                 of("many_more.default.internal", 0..1000),
             ]
             .into(),
@@ -296,7 +300,25 @@ mod tests {
         .ok()?
         {
             Answer::Own(bytes) => Some(Message::from_vec(&bytes).unwrap()),
-            Answer::PassOn { .. } | Answer::Follow { .. } => None,
+            Answer::PassOn { .. } | Answer::PassOnBriefly { .. } | Answer::Follow { .. } => None,
+        }
+    }
+
+    #[test]
+    fn the_short_name_of_a_service_is_passed_on_only_briefly() {
+        for (name, is_brief) in [("DB.", true), ("other.", false), ("db.example.", false)] {
+            let answer = to(
+                &question(name, RecordType::A),
+                &names(),
+                Ipv4Addr::LOCALHOST.into(),
+                Protocol::Udp,
+                0,
+            );
+            assert_eq!(
+                matches!(answer.unwrap(), Answer::PassOnBriefly { .. }),
+                is_brief,
+                "{name}"
+            );
         }
     }
 
@@ -352,7 +374,6 @@ mod tests {
             ),
             ("db.nodefault.internal.", RecordType::A, 1, None),
             ("db.", RecordType::A, 1, None),
-            ("restarting.", RecordType::A, 1, Some((NXDomain, 0))),
             ("x.y.app.corp.", RecordType::A, 5, Some((NoError, 3))),
             ("x.y.app.corp.", RecordType::A, 1, None),
             ("app.corp.", RecordType::A, 5, Some((NoError, 0))),
