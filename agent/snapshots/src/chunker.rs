@@ -14,8 +14,7 @@ use crate::source::{Entry, at_most, next_data, read_padded};
 use crate::work::{Progress, cannot};
 
 const MIN_CHUNK: usize = 256 << 10;
-const AVERAGE_CHUNK: usize = 512 << 10;
-const MAX_CHUNK: usize = 1 << 20;
+const MAX_CHUNK: usize = 512 << 10;
 /// A gap is read twice, so it is stored while it is still in the page cache.
 const MAX_GAP: u64 = 64 << 20;
 
@@ -121,7 +120,7 @@ impl<'a> Chunker<'a> {
                 let data = &mut self.buffer[..window];
                 file.read(&mut data[buffered..], offset + buffered as u64)?;
                 let (_, length) =
-                    FastCDC::new(data, MIN_CHUNK, AVERAGE_CHUNK, MAX_CHUNK).cut(0, window);
+                    FastCDC::new(data, MIN_CHUNK, MIN_CHUNK, MAX_CHUNK).cut(0, window);
                 (
                     self.repository.add_blob(BlobKind::Data, &data[..length])?,
                     length,

@@ -32,6 +32,9 @@ use crate::work::damage;
 
 const PACK_BYTES: usize = 8 << 20;
 const COMPRESSION_LEVEL: i32 = 3;
+/// Three times slower, and about 5% smaller. A job uses it for its first [`STRONG_BYTES`], which covers most incremental snapshots.
+const STRONG_LEVEL: i32 = 6;
+const STRONG_BYTES: u64 = 256 << 20;
 /// The first byte of a compressed JSON file.
 const COMPRESSED: u8 = 2;
 /// restic needs an irreducible polynomial for its own chunker, which this crate does not use.
@@ -46,6 +49,7 @@ pub struct Repository {
     /// One for each [`BlobKind`].
     builders: [Mutex<PackBuilder>; 2],
     written_bytes: AtomicU64,
+    compressed_bytes: AtomicU64,
 }
 
 impl std::fmt::Debug for Repository {
@@ -63,6 +67,7 @@ impl Repository {
             index: Mutex::default(),
             builders: Default::default(),
             written_bytes: AtomicU64::new(0),
+            compressed_bytes: AtomicU64::new(0),
         };
         repository.load_index()?;
         Ok(repository)
@@ -92,9 +97,7 @@ impl Repository {
     }
 
     fn append(&self, kind: BlobKind, id: Id, data: &[u8]) -> io::Result<()> {
-        let encrypted = self
-            .key
-            .encrypt(&zstd::bulk::compress(data, COMPRESSION_LEVEL)?);
+        let encrypted = self.key.encrypt(&self.compress(data)?);
         // A bit that flips in memory here would otherwise go unnoticed until a restore.
         if pack::decode(&self.key, &encrypted, Some(data.len()))? != data {
             return Err(io::Error::other(
@@ -109,6 +112,16 @@ impl Repository {
         let full = std::mem::take(&mut *builder);
         drop(builder);
         self.write_pack(full)
+    }
+
+    fn compress(&self, data: &[u8]) -> io::Result<Vec<u8>> {
+        if self.compressed_bytes.fetch_add(data.len() as u64, Relaxed) >= STRONG_BYTES {
+            return zstd::bulk::compress(data, COMPRESSION_LEVEL);
+        }
+        let mut compressor = zstd::bulk::Compressor::new(STRONG_LEVEL)?;
+        // In hashes and IDs, shorter matches occur by chance and cost more than they save.
+        compressor.set_parameter(zstd::zstd_safe::CParameter::MinMatch(6))?;
+        compressor.compress(data)
     }
 
     fn write_pack(&self, builder: PackBuilder) -> io::Result<()> {
