@@ -2,8 +2,9 @@
 
 use roadstead_core::Command;
 use roadstead_core::document::project::host_pin;
-use roadstead_core::health::Health;
+use roadstead_core::health::{self, Health};
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::notify;
 use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::volume::VolumeChange::{AdvanceJob, StartJob};
@@ -249,4 +250,26 @@ fn a_failover_does_not_undo_a_restore_silently() {
     fleet.run_jobs_for(60);
     fleet.set_agent_connected("a", false);
     assert!(fleet.planner().failover(&data(), None, None).is_ok());
+}
+
+#[test]
+fn the_notification_of_a_lost_host_advises_a_failover() {
+    let (mut fleet, mut tracker) = (Fleet::with_database(&[]), notify::Tracker::default());
+    fleet.set_agent_connected("a", false);
+    for _ in 0..12 {
+        fleet.skip_seconds(5);
+        let rows = health::rows(&fleet.state, &health::Observed::default(), fleet.now);
+        for command in tracker.decide(&fleet.state, health::problems(rows), &[], fleet.now) {
+            fleet.apply(command);
+        }
+    }
+    let incidents = notify::incidents(&fleet.state);
+    let host = incidents
+        .iter()
+        .find(|incident| incident.alert.host.is_some())
+        .unwrap();
+    assert!(
+        host.alert.next_step.contains("ctl volume failover data"),
+        "{host:?}"
+    );
 }
