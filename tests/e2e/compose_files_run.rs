@@ -50,6 +50,7 @@ async fn says(url: &Url, expected: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn as_tutorials_have_them() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     for image in ["postgres", "redis", "guestbook"] {

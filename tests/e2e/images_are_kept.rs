@@ -105,6 +105,7 @@ async fn three_servers_are_one_registry_by_the_specification_and_by_ecr() -> any
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn pushes_and_pulls_outlive_servers_and_the_collection_of_garbage() -> anyhow::Result<()> {
     let mut site = Site::new(3, 0).await?;
     let leader = site.hosts.leader().await?;

@@ -5,6 +5,7 @@ use roadstead_tests::load::{Load, Options};
 use roadstead_tests::web::{self, WEB, Web};
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn ten_rollouts_of_ten_tasks_under_constant_load_lose_no_request() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let client = &cluster.client;

@@ -58,6 +58,7 @@ async fn outlive_certificates(hosts: &Hosts) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow::Result<()> {
     let mut hosts = five(&[
         "--certificate-lifetime",
