@@ -139,7 +139,7 @@ fn pause_too_long(spec: &VolumeJobSpec, captures: &[&mut Capture<'_>]) -> io::Er
     let alternative = if captures.iter().all(|capture| capture.uses_reflinks()) {
         ""
     } else {
-        ", or put the agent's data directory on XFS or btrfs"
+        ", or put the agent's data directory on XFS"
     };
     io::Error::other(format!(
         "the tasks would be paused for more than {} s; raise the limit with `ctl volume configure --snapshot-max-pause`{alternative}",
