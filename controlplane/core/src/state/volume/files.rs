@@ -9,7 +9,7 @@ use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{LastStatus, StopCode};
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
-/// How long a host that is away may still learn that a volume was removed.
+/// How long a deletion is remembered for a disconnected host.
 const REMOVED_FOR_MS: i64 = 30 * 24 * 3600 * 1000;
 
 impl ClusterState {
@@ -82,7 +82,7 @@ impl ClusterState {
         Ok(vec![Event::VolumeRemoved(id.clone())])
     }
 
-    /// Gives a volume other files. Its host removes the ones it had.
+    /// Replaces a volume's files, and deletes the old ones.
     pub(in crate::state) fn restore_volume(
         &mut self,
         id: VolumeId,
@@ -150,7 +150,7 @@ impl ClusterState {
         )))
     }
 
-    /// Has a host remove files, unless they have become a volume.
+    /// Discards files, unless a volume or a job uses them.
     pub(in crate::state) fn discard_files(
         &mut self,
         files: VolumeFiles,
@@ -168,7 +168,7 @@ impl ClusterState {
         vec![Event::VolumeFilesDiscarded(files)]
     }
 
-    /// Tells the host of a volume that its files are not wanted any more.
+    /// Marks files for deletion by their host.
     pub(in crate::state) fn discard(&mut self, volume: VolumeFiles, at: Timestamp) {
         self.forget_removed_volumes(|_, removed| removed.0 + REMOVED_FOR_MS < at.0);
         if let Some(instance) = self.container_instances.get_mut(&volume.container_instance) {
@@ -177,7 +177,7 @@ impl ClusterState {
         self.removed_volumes.insert(volume, at);
     }
 
-    /// Forgets those that no host needs to hear of any more.
+    /// Forgets the pending deletions that match `is_over`.
     pub(in crate::state) fn forget_removed_volumes(
         &mut self,
         is_over: impl Fn(&VolumeFiles, Timestamp) -> bool,
