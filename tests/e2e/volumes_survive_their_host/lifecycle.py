@@ -67,6 +67,12 @@ fault("power_on", 1)
 wait_for_agent(1)
 assert (host_of(), shell("cat /data/note"), (lost / "note").read_text()) == (0, "three", "four\n")
 
+step("a drain warns if the volume cannot move")
+contains(ctl(f"instance drain {instance(1)} {instance(0)}"), "warning: volume data", "has not moved")
+ctl("volume configure data --move-on-drain off")
+contains(ctl(f"instance drain {instance(0)}"), "warning: volume data stays")
+ctl(f"instance activate {instance(0)} {instance(1)}")
+
 step("deleting the volume deletes all copies and snapshots")
 ctl("service update counter --desired-count 0")
 eventually(lambda: not volume().get("taskArns"))
