@@ -3,6 +3,8 @@
 //! Such a server stops at a command that it does not know, and silently leaves out a field that it does not know. Servers say their
 //! format since 11; one that says none counts as format 1, the only older one that was released.
 
+mod format_13;
+
 use crate::Command;
 use crate::action::name_of;
 use crate::document::acme::Order;
@@ -21,7 +23,7 @@ use crate::state::target_group::Elsewhere;
 use crate::state::task_definition::NewTaskDefinition;
 
 /// The format that this version writes.
-pub const FORMAT: u32 = 12;
+pub const FORMAT: u32 = 13;
 
 const COMMANDS_OF_FORMAT_1: &str = "\
     NameControlPlane NameSealingKey CreateJoinToken DeleteJoinToken AdmitServer DismissServer Forget CreateCluster DeleteCluster \
@@ -37,6 +39,10 @@ const COMMANDS_OF_FORMAT_1: &str = "\
 pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
     if format >= FORMAT {
         return None;
+    }
+    let new = format_13::unknown_before(command);
+    if new.is_some() || format >= 12 {
+        return new;
     }
     let new = new_in_format_12(command);
     if new.is_some() || format >= 11 {
