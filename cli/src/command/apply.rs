@@ -23,6 +23,7 @@ mod project;
 mod record;
 pub(super) mod regions;
 mod remarks;
+mod revisions;
 mod rollouts;
 pub(super) mod scaling;
 mod short;

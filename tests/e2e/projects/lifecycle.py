@@ -75,6 +75,8 @@ def changes_under_load():
     assert https("shop.test").startswith("v2")
     assert workloads()["shop-web"]["desiredCount"] == 2
     contains(ctl("exec shop-web -- env"), "db://app:rotated@db")
+    foreign = {"family": "shop-report", "containerDefinitions": [{"name": "report", "image": "foreign", "memory": 16}]}
+    ctl("task-definition register -", stdin=json.dumps(foreign))
     contains(ctl("schedule run shop-report --wait"), "report v2")
     contains(ctl("logs"), "migrated v2", "report v2")
     assert "migrated" not in ctl("logs report")

@@ -7,6 +7,7 @@ use roadstead_client::proto::elb::{
 };
 
 use super::plan::{Action, Change};
+use super::revisions::Revisions;
 use crate::command::service::safety;
 use crate::command::{name, secret, task_definition};
 use crate::connection::Connection;
@@ -20,6 +21,7 @@ pub(super) async fn carry_out(
     connection: &Connection,
     change: Change,
     before: Option<Service>,
+    revisions: &mut Revisions,
 ) -> Result<Option<Begun>, Error> {
     let cluster = connection.cluster.clone();
     match change.action {
@@ -66,7 +68,14 @@ pub(super) async fn carry_out(
                 .await?;
         }
         Action::Register(request) => {
-            task_definition::register(connection, *request).await?;
+            let response = task_definition::register(connection, *request).await?;
+            let registered = response.task_definition.ok_or_else(|| {
+                Error::Unfit(format!(
+                    "the control plane did not return the new revision of {}",
+                    change.name
+                ))
+            })?;
+            revisions.add_registered(&change.name, registered.task_definition_arn());
         }
         Action::CreateTargetGroup(request) => {
             connection

@@ -8,6 +8,7 @@ use super::carry_out::carry_out;
 use super::plan::{Action, Change};
 use super::project::{Job, Project};
 use super::record;
+use super::revisions::Revisions;
 use super::rollouts::Rollouts;
 use super::{Plan, about};
 use crate::command::{task, task_definition};
@@ -36,13 +37,16 @@ pub(super) async fn run(
         });
     }
     record.add_planned(project, &plan.changes);
+    let mut revisions = Revisions::from_found(&plan.found);
     for change in &plan.changes {
         if change.action != Action::CreateCluster {
             record.save(connection, project.is_up).await?;
         }
         Box::pin(await_dependencies(project, change, rollouts)).await?;
-        if let Action::RunJob(job) = &change.action {
-            let revision = Box::pin(run_job(connection, job)).await?;
+        let mut pinned = change.clone();
+        revisions.pin(&mut pinned.action);
+        if let Action::RunJob(job) = &pinned.action {
+            let revision = Box::pin(run_job(connection, &change.name, job)).await?;
             record
                 .project
                 .completed_jobs
@@ -51,7 +55,7 @@ pub(super) async fn run(
         }
         let before = plan.found.services.get(&change.name).cloned();
         rollouts.add(
-            Box::pin(carry_out(connection, change.clone(), before))
+            Box::pin(carry_out(connection, pinned, before, &mut revisions))
                 .await
                 .map_err(|error| about(change, error))?,
         );
@@ -83,10 +87,9 @@ async fn await_dependencies(
 }
 
 /// Runs a job until it succeeds or has no restarts left, and returns its revision.
-async fn run_job(connection: &Connection, job: &Job) -> Result<String, Error> {
-    let family = job.run.task_definition();
+async fn run_job(connection: &Connection, family: &str, job: &Job) -> Result<String, Error> {
     check_not_running(connection, family).await?;
-    let definition = task_definition::describe(connection, family)
+    let definition = task_definition::describe(connection, job.run.task_definition())
         .await?
         .task_definition
         .unwrap_or_default();

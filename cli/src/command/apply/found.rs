@@ -8,7 +8,9 @@ use roadstead_client::proto::ecs::{
 };
 use roadstead_client::proto::elb::{Listener, LoadBalancer, Rule, TargetGroup};
 
+use super::plan::prune::belongs_to;
 use super::project::Project;
+use super::record::Record;
 use crate::command::{cluster, load_balancer, name, service, target_group, task_definition};
 use crate::connection::Connection;
 use crate::error::Error;
@@ -113,20 +115,52 @@ pub(super) async fn find(
         found.scaled =
             super::record::unless_unavailable(Box::pin(scaled(connection, project)).await)?;
         if !project.schedules.is_empty() || project.record.names("schedule").next().is_some() {
-            let request = ListSchedulesRequest {
-                cluster: connection.cluster.clone(),
-            };
-            let listed = connection
-                .schedules(async |mut client| client.list_schedules(request.clone()).await)
-                .await?;
-            found.schedules = listed
-                .schedules
-                .into_iter()
-                .map(|schedule| (schedule.name().to_owned(), schedule))
-                .collect();
+            found.schedules = schedules(connection).await?;
         }
     }
     Ok(found)
+}
+
+async fn schedules(connection: &Connection) -> Result<BTreeMap<String, Schedule>, Error> {
+    let request = ListSchedulesRequest {
+        cluster: connection.cluster.clone(),
+    };
+    let listed = connection
+        .schedules(async |mut client| client.list_schedules(request.clone()).await)
+        .await?;
+    Ok(listed
+        .schedules
+        .into_iter()
+        .map(|schedule| (schedule.name().to_owned(), schedule))
+        .collect())
+}
+
+/// Returns the revisions that a project's services, schedules and completed jobs use.
+pub(super) async fn deployed_definitions(
+    connection: &Connection,
+    record: &Record,
+) -> Result<Vec<TaskDefinition>, Error> {
+    let mut references = BTreeSet::from_iter(record.project.completed_jobs.values().cloned());
+    if has_cluster(connection).await? {
+        let services = service::all(connection).await?.into_iter();
+        let own = services.filter(|service| belongs_to(service, record.project.name()));
+        references.extend(own.filter_map(|service| service.task_definition));
+    }
+    if record.names("schedule").next().is_some() {
+        let mut schedules = schedules(connection).await?;
+        let own = record
+            .names("schedule")
+            .filter_map(|name| schedules.remove(name));
+        references.extend(own.filter_map(|schedule| schedule.run_task?.task_definition));
+    }
+    let mut definitions = Vec::new();
+    for reference in references {
+        match task_definition::describe(connection, &reference).await {
+            Err(Error::Refused { exception, .. }) if exception == "ClientException" => {}
+            response => definitions.extend(response?.task_definition),
+        }
+    }
+    Ok(definitions)
 }
 
 async fn scaled(connection: &Connection, project: &Project) -> Result<BTreeSet<String>, Error> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
+use roadstead_client::proto::ecs::TaskDefinition;
 use roadstead_client::proto::stream::InspectImage;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::to_client::Message;
@@ -10,8 +11,7 @@ use roadstead_client::proto::stream::to_client::Message;
 use super::compose::image_volumes::{self, DeclaredVolumes};
 use super::project::Project;
 use super::record::{self, unless_unavailable};
-use super::{colocation, view};
-use crate::command::task_definition;
+use super::{colocation, found, view};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::last_part;
@@ -36,14 +36,18 @@ pub(super) async fn keep_volumes(
         .buffer_unordered(CONCURRENT_IMAGES)
         .collect()
         .await;
+    let deployed = if results.values().any(Result::is_err) {
+        Box::pin(found::deployed_definitions(connection, &project.record)).await?
+    } else {
+        Vec::new()
+    };
     let mut declared = DeclaredVolumes::new();
     for definition in &project.task_definitions {
         for container in &definition.container_definitions {
             let paths = match results.get(container.image()) {
                 Some(Ok(paths)) => paths.clone(),
                 Some(Err(_)) => {
-                    deployed_paths(connection, project, definition.family(), container.name())
-                        .await?
+                    deployed_paths(project, &deployed, definition.family(), container.name())
                 }
                 None => continue,
             };
@@ -135,21 +139,17 @@ async fn inspect(connection: &Connection, image: &str, host: &str) -> Result<Vec
     Ok(paths)
 }
 
-async fn deployed_paths(
-    connection: &Connection,
+fn deployed_paths(
     project: &Project,
+    deployed: &[TaskDefinition],
     family: &str,
     container: &str,
-) -> Result<Vec<String>, Error> {
-    let deployed = match task_definition::describe(connection, family).await {
-        Err(Error::Refused { exception, .. }) if exception == "ClientException" => None,
-        response => response?.task_definition,
-    };
-    let containers = deployed
+) -> Vec<String> {
+    deployed
         .iter()
-        .flat_map(|definition| &definition.container_definitions);
-    Ok(containers
+        .filter(|definition| definition.family() == family)
+        .flat_map(|definition| &definition.container_definitions)
         .filter(|other| other.name() == container)
         .flat_map(|other| image_volumes::mounted_paths(project, other))
-        .collect())
+        .collect()
 }

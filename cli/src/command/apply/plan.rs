@@ -162,8 +162,16 @@ fn task_definition(request: &RegisterTaskDefinitionRequest, found: &Found) -> Ch
     let register = Action::Register(Box::new(request.clone()));
     match (found.newest.get(family), found.next.get(family)) {
         (Some(newest), Some(next)) => {
-            let differences =
-                difference::between(&content(newest), &content(next), Scope::Everything);
+            let (current, wanted) = (content(newest), content(next));
+            let mut differences = difference::between(&current, &wanted, Scope::Everything);
+            // The list of differences ignores order and empty values, but only an identical revision is reused.
+            if differences.is_empty() && current != wanted {
+                differences.push(Difference {
+                    path: "revision".to_owned(),
+                    from: Some(newest.name()),
+                    to: Some(next.name()),
+                });
+            }
             Change::unless_equal("task definition", family, differences, register)
         }
         _ => Change::of("task definition", family, register),

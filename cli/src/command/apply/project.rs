@@ -80,7 +80,7 @@ impl Project {
 /// A task that must succeed once for each revision, before the services are updated.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Job {
-    /// It names a family.
+    /// It names a family until `Revisions::pin` adds the revision.
     pub(super) run: RunTaskRequest,
     pub(super) restarts: u32,
 }

@@ -7,6 +7,7 @@ use super::{Action, Change, prune, service};
 use crate::command::apply::difference::{self, Scope};
 use crate::command::apply::found::Found;
 use crate::command::apply::project::Project;
+use crate::output::arn::last_part;
 
 pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change> {
     let mut changes = Vec::new();
@@ -49,11 +50,10 @@ pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change
         ));
     }
     for wanted in &project.schedules {
-        let summary = |expression: &str,
-                       timezone: &Option<String>,
-                       run: &Option<RunTaskRequest>| {
-            serde_json::json!({"schedule": expression, "timezone": timezone, "placementConstraints": run.as_ref().map(|run| &run.placement_constraints)})
-        };
+        let family = wanted
+            .run_task
+            .as_ref()
+            .map(RunTaskRequest::task_definition);
         changes.push(match found.schedules.get(wanted.name()) {
             None => Change::of(
                 "schedule",
@@ -63,15 +63,20 @@ pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change
             Some(current) => {
                 let before = summary(
                     current.schedule_expression(),
-                    &current.timezone,
-                    &current.run_task,
+                    current.timezone.as_deref(),
+                    current.run_task.as_ref(),
+                    current
+                        .run_task
+                        .as_ref()
+                        .map(RunTaskRequest::task_definition),
                 );
                 let differences = difference::between(
                     &before,
                     &summary(
                         wanted.schedule_expression(),
-                        &wanted.timezone,
-                        &wanted.run_task,
+                        wanted.timezone.as_deref(),
+                        wanted.run_task.as_ref(),
+                        Some(service::revision(family, found).as_str()),
                     ),
                     Scope::Everything,
                 );
@@ -101,4 +106,19 @@ pub(super) fn plan(project: &Project, found: &Found, prunes: bool) -> Vec<Change
     });
     changes.extend(removed.map(|name| Change::of("schedule", name, Action::DeleteSchedule)));
     changes
+}
+
+/// Returns the settings of a schedule that the file decides.
+fn summary(
+    expression: &str,
+    timezone: Option<&str>,
+    run: Option<&RunTaskRequest>,
+    task_definition: Option<&str>,
+) -> serde_json::Value {
+    serde_json::json!({
+        "schedule": expression,
+        "timezone": timezone,
+        "placementConstraints": run.map(|run| &run.placement_constraints),
+        "taskDefinition": task_definition.map(last_part),
+    })
 }

@@ -193,7 +193,7 @@ pub(super) fn removed_routes(project: &Project, found: &Found, planned: &[Change
     changes
 }
 
-pub(super) fn belongs_to(service: &Service, project: &str) -> bool {
+pub(in crate::command::apply) fn belongs_to(service: &Service, project: &str) -> bool {
     let mark = |tag: &&Tag| tag.key.as_deref() == Some(PROJECT);
     let mark = service.tags.iter().find(mark);
     mark.is_some_and(|tag| tag.value.as_deref() == Some(project))

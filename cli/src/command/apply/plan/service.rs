@@ -123,7 +123,7 @@ pub(super) fn plan(project: &Project, wanted: &CreateServiceRequest, found: &Fou
         }));
     }
     request.service = Some(name.to_owned());
-    // The family alone: its newest revision is the one that is wanted, also when another number was foreseen.
+    // The revision's number is certain only after its registration, so `Revisions::pin` adds it.
     request.task_definition.clone_from(&wanted.task_definition);
     let update = Action::UpdateService(Box::new(request));
     Change::unless_equal("service", name, differences, update)
