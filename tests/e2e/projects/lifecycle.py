@@ -13,6 +13,7 @@ from harness import (
     query,
     requests,
     run,
+    running,
     workloads,
 )
 
@@ -93,6 +94,11 @@ def preview():
     assert [https(host)[:2] for host in ("pr-7.shop.test", "shop.test")] == ["v3", "v2"]
     assert ctl("exec shop-pr-7-db -- ls /data").split() == ["v3"]
     contains(ctl("exec shop-pr-7-web -- sh -c 'nc -w 1 shop-db 8080 </dev/null'", code=1), "timed out")
+    # This script shares the first host's network, as a task in `host` mode does.
+    address = ctl("exec shop-pr-7-db -- hostname -i").split()[-1]
+    run(f"curl -sS --max-time 1 {address}:8080", code=28)
+    with running("ctl port-forward shop-pr-7-db 18080:8080"):
+        eventually(lambda: "200" in run("curl -s --max-time 5 -o /dev/null -w %{http_code} 127.0.0.1:18080", code=None))
     contains(ctl("up --project shop-pr-7", code=1), "is a preview of shop")
     ctl("up --preview pr-7 --expires 1s --no-wait")
     eventually(lambda: "pr-7" not in ctl("ps --all"))

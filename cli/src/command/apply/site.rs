@@ -175,6 +175,9 @@ pub(super) fn route(
 ) -> Result<(), String> {
     let (service, port) = choose_target(project, site)?;
     let group = register(project, service, port)?;
+    if is_preview {
+        ports::keep_only(project, &group);
+    }
     let (http_port, https_port) = (site.http_port.unwrap_or(80), site.https_port.unwrap_or(443));
     let name = ports::short_name(&slug(project.record.project.name()));
     let forward = [ports::forward(&group)];

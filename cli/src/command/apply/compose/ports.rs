@@ -286,3 +286,33 @@ pub(in crate::command::apply) fn forward(group: &str) -> Action {
 fn protocol(is_http: bool) -> String {
     if is_http { "HTTP" } else { "TCP" }.to_owned()
 }
+
+/// Removes every target group except one, with its port mapping. Hosts, and so tasks in `host` mode, can connect to a mapped port.
+pub(in crate::command::apply) fn keep_only(project: &mut Project, group: &str) {
+    project.target_groups.retain(|other| other.name() == group);
+    for service in &mut project.services {
+        service
+            .load_balancers
+            .retain(|target| target.target_group_arn() == group);
+        let port = service
+            .load_balancers
+            .first()
+            .map(|target| target.container_port);
+        let definitions = project
+            .task_definitions
+            .iter_mut()
+            .filter(|definition| definition.family == service.task_definition);
+        for definition in definitions {
+            for container in &mut definition.container_definitions {
+                container
+                    .port_mappings
+                    .retain(|mapping| Some(mapping.container_port) == port);
+            }
+            if let Some(extensions) = &mut definition.roadstead {
+                extensions.optional_ports.clear();
+                // Only a request through a load balancer can wake a service.
+                extensions.idle_timeout_seconds.take_if(|_| port.is_none());
+            }
+        }
+    }
+}

@@ -349,6 +349,31 @@ fn a_preview_shares_no_data_network_or_port() {
 }
 
 #[test]
+fn a_preview_maps_only_the_port_of_its_site() {
+    let file = "services:
+  web: {image: a, ports: ['80:80', '9229:9229']}
+  admin: {image: a, ports: ['81:81'], x-roadstead: {idle_timeout: 1m}}
+  db: {image: a, ports: ['5432:5432']}";
+    let (mut project, _) = convert_with(file, |context| context.is_preview = true).unwrap();
+    let site = ProjectSite {
+        host: Some("pr.shop.example".to_owned()),
+        ..Default::default()
+    };
+    site::route(&mut project, &site, "certificate", true).unwrap();
+    let definitions = view::definitions(&project).to_string();
+    assert!(
+        !["9229", "5432", "admin-81", "idleTimeout"]
+            .iter()
+            .any(|word| definitions.contains(word)),
+        "{definitions}"
+    );
+    let mappings = project
+        .containers()
+        .flat_map(|container| &container.port_mappings);
+    assert_eq!(Vec::from_iter(mappings), [&ports::mapping(80)]);
+}
+
+#[test]
 fn a_host_name_does_not_pick_a_loopback_port() {
     let (mut project, _) = convert(&web("ports: ['127.0.0.1:8080:80']")).unwrap();
     let mut site = ProjectSite {

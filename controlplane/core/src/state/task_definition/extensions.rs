@@ -60,7 +60,7 @@ pub struct NetworkMembership {
 pub enum NetworkAccess {
     /// The task is in the default security group, whose rules decide all traffic beyond the network.
     Open,
-    /// Only the network's tasks, hosts and load balancers can connect to the task.
+    /// Only the network's tasks can connect to the task. Hosts and load balancers reach only its mapped and published ports.
     #[default]
     Isolated,
     /// In addition, the task can connect only to the network's tasks.

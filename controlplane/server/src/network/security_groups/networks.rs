@@ -1,14 +1,19 @@
 //! Enforces named networks with generated security groups.
+//!
+//! A task in `host` mode has the same address as its host and that host's load balancer. Hosts are therefore admitted only to the ports
+//! that a load balancer can need. Container health checks and `ctl port-forward` connect from inside the task's network namespace.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
+use roadstead_core::resources::Protocol;
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::extensions::{NetworkAccess, NetworkMembership};
 use roadstead_proto::agent::security_group_rule::Peer;
 use roadstead_proto::agent::{Cidr, PublishedPorts, SecurityGroupRule};
 
 use super::SecurityGroups;
+use super::in_force::{TCP, UDP};
 use crate::network::named::memberships;
 
 /// Its members are the hosts and the load balancers.
@@ -31,7 +36,6 @@ impl SecurityGroups {
                     vec![
                         rule(false, Peer::Group(id.clone())),
                         rule(true, Peer::Group(id.clone())),
-                        rule(false, Peer::Group(HOSTS.to_owned())),
                     ]
                 });
             self.rules
@@ -46,6 +50,11 @@ impl SecurityGroups {
                     .collect()
             });
         }
+        for range in ports_for_hosts(state, task) {
+            self.rules
+                .entry(range.group_id())
+                .or_insert_with(|| vec![range.rule()]);
+        }
         self.groups_of(state, task)
     }
 
@@ -54,6 +63,7 @@ impl SecurityGroups {
         let has = |access| networks.iter().any(|network| network.access == access);
         let mut groups =
             BTreeSet::from_iter(networks.iter().map(|network| group_id(task, network)));
+        groups.extend(ports_for_hosts(state, task).iter().map(PortRange::group_id));
         if networks.is_empty() || has(NetworkAccess::Open) {
             groups.extend(self.effective(
                 self.subnets.vpc(&task.settings.subnets),
@@ -79,6 +89,76 @@ fn group_id(task: &Task, network: &NetworkMembership) -> String {
     format!("network:{}/{}", task.cluster, network.name)
 }
 
+/// Consecutive container ports that hosts can connect to. Each range is a group with one rule.
+#[derive(Debug)]
+struct PortRange {
+    protocol: u32,
+    first: u32,
+    last: u32,
+}
+
+impl PortRange {
+    fn group_id(&self) -> String {
+        format!("{HOSTS}:{}:{}-{}", self.protocol, self.first, self.last)
+    }
+
+    fn rule(&self) -> SecurityGroupRule {
+        SecurityGroupRule {
+            egress: false,
+            protocol: Some(self.protocol),
+            from: Some(self.first),
+            to: Some(self.last),
+            peer: Some(Peer::Group(HOSTS.to_owned())),
+        }
+    }
+}
+
+/// Returns the mapped, published and health-checked ports of a task in a named network.
+fn ports_for_hosts(state: &ClusterState, task: &Task) -> Vec<PortRange> {
+    let definition = state.task_definitions.get(&task.task_definition);
+    let Some(definition) = definition.filter(|_| !networks(state, task).is_empty()) else {
+        return Vec::new();
+    };
+    let mapped = definition
+        .content
+        .containers
+        .iter()
+        .flat_map(|container| &container.port_mappings)
+        .map(|mapping| (mapping.protocol, mapping.container_port));
+    let published = definition
+        .content
+        .host_ports()
+        .map(|port| (port.protocol(), port.container_port));
+    let checked = state
+        .target_groups_of(task)
+        .filter_map(|name| state.target_groups.get(name))
+        .filter_map(|group| group.spec.declared.separate_health_check_port())
+        .map(|port| (Protocol::Tcp, port));
+    to_ranges(mapped.chain(published).chain(checked).collect())
+}
+
+fn to_ranges(ports: BTreeSet<(Protocol, u16)>) -> Vec<PortRange> {
+    let mut ranges = Vec::<PortRange>::new();
+    for (protocol, port) in ports {
+        let protocol = match protocol {
+            Protocol::Tcp => TCP,
+            Protocol::Udp => UDP,
+        };
+        let port = u32::from(port);
+        match ranges.last_mut() {
+            Some(range) if range.protocol == protocol && range.last + 1 == port => {
+                range.last = port
+            }
+            Some(_) | None => ranges.push(PortRange {
+                protocol,
+                first: port,
+                last: port,
+            }),
+        }
+    }
+    ranges
+}
+
 pub(super) fn published_ports(state: &ClusterState, task: &Task) -> Vec<PublishedPorts> {
     let mut ports = BTreeMap::<_, BTreeSet<u32>>::new();
     let definition = state.task_definitions.get(&task.task_definition);
@@ -100,4 +180,27 @@ pub(super) fn published_ports(state: &ClusterState, task: &Task) -> Vec<Publishe
             guarded: !task.settings.security_groups.is_empty(),
         })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_are_admitted_only_to_the_listed_ports() {
+        let ports = [
+            (Protocol::Tcp, 80),
+            (Protocol::Tcp, 81),
+            (Protocol::Tcp, 83),
+            (Protocol::Udp, 84),
+        ];
+        let rules = to_ranges(ports.into()).into_iter().map(|range| {
+            let rule = range.rule();
+            (rule.protocol(), rule.from(), rule.to())
+        });
+        assert_eq!(
+            Vec::from_iter(rules),
+            [(TCP, 80, 81), (TCP, 83, 83), (UDP, 84, 84)]
+        );
+    }
 }
