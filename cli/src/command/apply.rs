@@ -19,6 +19,7 @@ mod images;
 pub(super) mod inspect;
 mod plan;
 mod prepare;
+mod preview;
 mod project;
 mod record;
 pub(super) mod regions;
@@ -30,6 +31,7 @@ mod short;
 mod site;
 mod source;
 pub(super) mod up;
+mod variables;
 mod view;
 
 use std::collections::BTreeSet;

@@ -93,6 +93,8 @@ def preview():
     assert query("up --preview pr-7 --expires 1h")["urls"] == ["https://pr-7.shop.test/"]
     assert [https(host)[:2] for host in ("pr-7.shop.test", "shop.test")] == ["v3", "v2"]
     assert ctl("exec shop-pr-7-db -- ls /data").split() == ["v3"]
+    assert "hunter2" not in json.dumps(query("task-definition describe shop-pr-7-web"))
+    contains(ctl("exec shop-pr-7-web -- env"), "db://app:hunter2@db")
     contains(ctl("exec shop-pr-7-web -- sh -c 'nc -w 1 shop-db 8080 </dev/null'", code=1), "timed out")
     # This script shares the first host's network, as a task in `host` mode does.
     address = ctl("exec shop-pr-7-db -- hostname -i").split()[-1]

@@ -3,6 +3,8 @@
 //! An image is tagged with its ID, so one that the registry already has is not pushed again.
 
 mod builder;
+mod context;
+mod ignore;
 
 use std::collections::BTreeSet;
 
@@ -26,6 +28,13 @@ pub(super) async fn all(
     is_dry_run: bool,
 ) -> Result<(), Error> {
     let builder = builder.map_or_else(Builder::detect, Ok)?;
+    let mut ignore_files = Vec::new();
+    for build in &project.builds {
+        let checked = context::check(build, builder, &project.boundary);
+        ignore_files.push(checked.map_err(|problem| {
+            Error::Unfit(format!("cannot build {}: {problem}", build.repository))
+        })?);
+    }
     let request = GetRegistryLoginRequest {
         host: connection.host.clone(),
     };
@@ -37,7 +46,8 @@ pub(super) async fn all(
         project
             .builds
             .iter()
-            .map(|build| builder.build(build, platform)),
+            .zip(&ignore_files)
+            .map(|(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref())),
     )?;
 
     if project.is_compose {

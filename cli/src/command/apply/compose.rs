@@ -45,6 +45,7 @@ pub(super) struct Context {
     pub(super) host_folder: PathBuf,
     /// The cluster's only host is this machine, so bind mounts need no upload.
     pub(super) is_local: bool,
+    pub(super) boundary: load::Boundary,
     pub(super) is_up: bool,
     pub(super) is_preview: bool,
     pub(super) builds_images: bool,
@@ -79,6 +80,7 @@ pub(super) fn convert(
     }
     let mut project = Project {
         is_compose: true,
+        boundary: context.boundary.clone(),
         ..Project::default()
     };
     let mut top = Fields::new("", document.clone(), &notes);
@@ -127,6 +129,16 @@ pub(super) fn secret_names(document: &Value, context: &Context) -> Vec<String> {
     entries(&document["secrets"])
         .map(|(name, _)| scope.resource_name("secrets", name))
         .collect()
+}
+
+/// Returns the sources of the file's writable bind mounts.
+pub(super) fn written_paths(document: &Value, context: &Context) -> Vec<PathBuf> {
+    let scope = Scope {
+        context,
+        document,
+        notes: &Default::default(),
+    };
+    storage::bind::written_paths(&scope, |_| true)
 }
 
 impl<'a> Scope<'a> {

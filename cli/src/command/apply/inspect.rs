@@ -159,7 +159,7 @@ pub(in crate::command) fn compose(Compose::Config(files): &Compose) -> Result<()
                 .to_owned(),
         ));
     };
-    let model = sources.load(&Default::default())?;
+    let model = sources.load(&Default::default(), &Default::default())?;
     for warning in &model.warnings {
         eprintln!("warning: {}", terminal::line(warning));
     }

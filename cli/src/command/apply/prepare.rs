@@ -1,17 +1,17 @@
 //! Turns a source into a project for one cluster. It reads from the control plane, and changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use roadstead_client::proto::console::ProjectSite;
-use roadstead_core::document::project::{slug, variables_prefix};
+use roadstead_core::document::project::slug;
 
 use super::compose::load::Sources;
-use super::compose::{self, Context, secret_variables};
-use super::project::{Project, SecretValue};
+use super::compose::{self, Context};
+use super::project::Project;
 use super::record::{self, Record};
 use super::source::Source;
-use super::{colocation, images, site, view};
+use super::{colocation, found, images, preview, site, variables, view};
 use crate::command::secret;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -52,10 +52,13 @@ pub(super) async fn project(
     let mut record = Record::fetch(&connection, name.clone()).await?;
     record::check_kind(record.stored(), None)?;
     let mut remembered = record.project.site.clone().unwrap_or_default();
+    // The record of the project that a preview copies.
+    let mut original = None;
     if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
+        // `Record::fetch` hides a denial, but a preview must know the project's secret variables.
+        record::get(&connection, &name).await?;
         let own = Record::fetch(&connection, Some(preview_name(&name, preview))).await?;
-        report_missing_variables(&record, &own, settings);
-        record = own;
+        original = Some(std::mem::replace(&mut record, own));
         record::check_kind(record.stored(), Some(&name))?;
         remembered =
             site::without_preview(record.project.site.clone(), preview).unwrap_or(remembered);
@@ -64,14 +67,23 @@ pub(super) async fn project(
     }
     remembered.host.take_if(|_| settings.forgets_host);
 
+    let original = original.as_ref();
     let mut project = match source {
         Source::Compose(sources) => {
-            Box::pin(from_compose(&connection, sources, &mut record, settings)).await?
+            Box::pin(from_compose(
+                &connection,
+                sources,
+                &mut record,
+                original,
+                settings,
+            ))
+            .await?
         }
         Source::Dockerfile(dockerfile) => {
             let site = site::merge([&settings.site, &remembered]);
             let secrets = record
                 .variables()
+                .chain(original.into_iter().flat_map(Record::variables))
                 .map(str::to_owned)
                 .chain(settings.secrets.iter().cloned());
             let sources = dockerfile.to_compose(
@@ -79,7 +91,14 @@ pub(super) async fn project(
                 site.host.is_some(),
                 Vec::from_iter(BTreeSet::from_iter(secrets)),
             )?;
-            Box::pin(from_compose(&connection, &sources, &mut record, settings)).await?
+            Box::pin(from_compose(
+                &connection,
+                &sources,
+                &mut record,
+                original,
+                settings,
+            ))
+            .await?
         }
         Source::Project(_) if settings.preview.is_some() || !settings.secrets.is_empty() => {
             return Err(Error::Unfit("--preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned()));
@@ -109,26 +128,11 @@ pub(super) async fn project(
     Ok((connection, project))
 }
 
-/// A preview must not get the project's production credentials.
-fn report_missing_variables(project: &Record, preview: &Record, settings: &Settings) {
-    let provided = BTreeSet::from_iter(
-        preview
-            .variables()
-            .chain(settings.secrets.iter().map(String::as_str)),
-    );
-    let missing =
-        Vec::from_iter(project.variables().filter(|name| !provided.contains(name))).join(",");
-    if !missing.is_empty() {
-        eprintln!(
-            "warning: a preview does not get the project's stored secrets, and uses your local values; store them with `--secret {missing}`"
-        );
-    }
-}
-
 async fn from_compose(
     connection: &Connection,
     sources: &Sources,
     record: &mut Record,
+    original: Option<&Record>,
     settings: &Settings,
 ) -> Result<Project, Error> {
     let hosts = colocation::hosts(connection, None).await?;
@@ -151,6 +155,9 @@ async fn from_compose(
         folder: sources.folder.clone(),
         host_folder,
         is_local,
+        boundary: sources
+            .boundary(settings.preview.is_some())
+            .map_err(Error::Unfit)?,
         is_up: settings.is_up,
         is_preview: settings.preview.is_some(),
         builds_images: settings.builds_images,
@@ -158,9 +165,25 @@ async fn from_compose(
         salt: record.project.salt().to_owned(),
         environment: sources.environment.clone(),
     };
-    let new_secrets = new_secret_variables(sources, &context, &settings.secrets)?;
-    context.secrets.extend(new_secrets.keys().cloned());
-    let model = sources.load(&secret_variables::placeholders(&context))?;
+    // A user who cannot list the hosts may still be on one.
+    let is_on_host =
+        hosts.is_empty() || hosts.iter().any(|host| own_name == host.ec2_instance_id());
+    let neighbour = original.filter(|_| is_on_host);
+    if let Some(project) = neighbour {
+        let definitions = Box::pin(found::deployed_definitions(connection, project)).await?;
+        context
+            .boundary
+            .add_live(&preview::written_host_paths(&definitions, &sources.folder));
+    }
+    let inherited = Vec::from_iter(original.into_iter().flat_map(Record::variables));
+    let (model, new_secrets) =
+        variables::load(sources, &mut context, &settings.secrets, &inherited)?;
+    if let Some(project) = neighbour {
+        preview::protect_data_folders(&model.document, &mut context, project);
+    }
+    if original.is_none() && !new_secrets.is_empty() {
+        preview::warn_about_plain_copies(connection, record.project.name()).await?;
+    }
     for name in compose::secret_names(&model.document, &context) {
         if secret::exists(connection, &name).await? {
             context.secrets.insert(name);
@@ -181,54 +204,4 @@ async fn from_compose(
         record.project.host_folder = Some(context.host_folder.to_string_lossy().into_owned());
     }
     Ok(project)
-}
-
-/// Reads the local values of the variables that are not stored yet. A stored value is never replaced with a local one.
-fn new_secret_variables(
-    sources: &Sources,
-    context: &Context,
-    variables: &[String],
-) -> Result<BTreeMap<String, SecretValue>, Error> {
-    let mut secrets = BTreeMap::new();
-    for variable in variables {
-        let name = format!("{}{variable}", variables_prefix(&context.prefix));
-        if context.secrets.contains(&name) {
-            eprintln!(
-                "note: {variable} is already stored; change it with `ctl secret set {name} --redeploy`"
-            );
-            continue;
-        }
-        let document = sources
-            .load(&secret_variables::placeholders(context))?
-            .document;
-        let services = document["services"].as_object().into_iter().flatten();
-        let in_services =
-            services.filter_map(|(_, service)| service["environment"][variable].as_str());
-        let values = BTreeSet::from_iter(
-            in_services
-                .chain(sources.environment.get(variable).map(String::as_str))
-                .filter(|value| !value.is_empty()),
-        );
-        let value = match Vec::from_iter(values)[..] {
-            [value]
-                if !value.contains(
-                    roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET,
-                ) =>
-            {
-                value
-            }
-            [] => {
-                return Err(Error::Unfit(format!(
-                    "--secret {variable}: the variable is not set in your environment, in .env or in a service"
-                )));
-            }
-            _ => {
-                return Err(Error::Unfit(format!(
-                    "--secret {variable}: the variable has several values, or contains another secret; store it with `ctl secret set {name}`"
-                )));
-            }
-        };
-        secrets.insert(name, SecretValue(value.into()));
-    }
-    Ok(secrets)
 }

@@ -40,6 +40,8 @@ pub(super) struct Project {
     pub(super) jobs: Vec<Job>,
     pub(super) schedules: Vec<PutScheduleRequest>,
     pub(super) builds: Vec<Build>,
+    /// Limits the files that the builds can read.
+    pub(super) boundary: super::compose::load::Boundary,
     pub(super) new_secrets: BTreeMap<String, SecretValue>,
     /// Volumes that must exist already.
     pub(super) external_volumes: BTreeSet<String>,

@@ -1,11 +1,11 @@
 //! Finds the files that describe a project: Compose files, a project file, or only a Dockerfile.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use roadstead_core::document::project::slug;
 use serde_json::json;
 
-use super::compose::load::{self, Options, Sources};
+use super::compose::load::{self, Boundary, Options, Sources};
 use super::document;
 use super::project::Project;
 use crate::error::Error;
@@ -118,8 +118,9 @@ impl Files {
         project.is_named = project.name.is_some();
         let folder = std::path::absolute(file)
             .ok()
-            .and_then(|path| path.parent().map(PathBuf::from))
+            .and_then(|path| path.parent()?.canonicalize().ok())
             .unwrap_or_default();
+        project.boundary = Boundary::new(&folder, false);
         for build in &mut project.builds {
             build.context = folder.join(&build.context).to_string_lossy().into_owned();
             build.repository = format!(

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
@@ -68,8 +68,28 @@ impl Builder {
         Ok(())
     }
 
-    /// Returns the image's ID.
-    pub(super) fn build(self, build: &Build, default_platform: Option<&str>) -> Result<String> {
+    /// Returns the paths at which the builder looks for the Dockerfile, in order.
+    pub(super) fn dockerfiles(self, build: &Build) -> Vec<PathBuf> {
+        if build.inline_dockerfile.is_some() {
+            return Vec::new();
+        }
+        let defaults = match self {
+            Self::Docker => ["Dockerfile", "dockerfile"],
+            Self::Podman | Self::Buildah => ["Containerfile", "Dockerfile"],
+        };
+        match custom_dockerfile(build) {
+            Some(path) => vec![path],
+            None => Vec::from(defaults.map(|name| Path::new(&build.context).join(name))),
+        }
+    }
+
+    /// Returns the image's ID. `ignore_file` replaces the content of the context's `.dockerignore`.
+    pub(super) fn build(
+        self,
+        build: &Build,
+        default_platform: Option<&str>,
+        ignore_file: Option<&str>,
+    ) -> Result<String> {
         eprintln!("building {} with {}", build.repository, self.program());
         let scratch = private_directory()?;
         let (id_file, inline_file) = (scratch.path().join("id"), scratch.path().join("Dockerfile"));
@@ -80,20 +100,31 @@ impl Builder {
             // The OCI format has no HEALTHCHECK.
             Self::Podman | Self::Buildah => command.args(["--layers", "--format=docker"]),
         };
+        let mut dockerfile = custom_dockerfile(build);
         if let Some(content) = &build.inline_dockerfile {
             fs::write(&inline_file, content)?;
-            command.arg("--file").arg(inline_file);
-        } else if let Some(file) = build
-            .dockerfile
-            .as_ref()
-            .filter(|file| *file != "Dockerfile")
-        {
-            let context = Path::new(&build.context);
-            command.arg("--file").arg(if context.is_absolute() {
-                context.join(file)
-            } else {
-                file.into()
-            });
+            dockerfile = Some(inline_file.clone());
+        }
+        if let Some(patterns) = ignore_file {
+            eprintln!("note: the build omits the paths that the project mounts for writing");
+            let path = scratch.path().join("Dockerfile.dockerignore");
+            fs::write(&path, patterns)?;
+            match self {
+                // Docker has no flag for this, but BuildKit prefers the ignore file beside the Dockerfile.
+                Self::Docker => {
+                    if let Some(original) =
+                        self.dockerfiles(build).iter().find(|path| path.is_file())
+                    {
+                        fs::copy(original, &inline_file)?;
+                        dockerfile = Some(inline_file);
+                    }
+                    command.env("DOCKER_BUILDKIT", "1")
+                }
+                Self::Podman | Self::Buildah => command.arg("--ignorefile").arg(path),
+            };
+        }
+        if let Some(path) = dockerfile {
+            command.arg("--file").arg(path);
         }
         command.args(
             build
@@ -187,6 +218,20 @@ impl Builder {
                 .arg(format!("docker://{name}")),
         )
     }
+}
+
+/// Returns `None` if the builder looks for its default names.
+fn custom_dockerfile(build: &Build) -> Option<PathBuf> {
+    let file = build
+        .dockerfile
+        .as_ref()
+        .filter(|file| *file != "Dockerfile")?;
+    let context = Path::new(&build.context);
+    Some(if context.is_absolute() {
+        context.join(file)
+    } else {
+        file.into()
+    })
 }
 
 fn private_directory() -> Result<tempfile::TempDir> {

@@ -13,6 +13,7 @@ use roadstead_core::document::project::files_prefix;
 use tar::{Builder, EntryType, Header};
 
 use super::Scope;
+use super::load::Boundary;
 use super::workload::Workload;
 use crate::command::apply::project::{Project, SecretValue};
 
@@ -24,6 +25,8 @@ const MAX_DEPTH: usize = 32;
 /// The size limit of a secret.
 const PART_BYTES: usize = 64 << 10;
 const ROOT: &str = "root";
+/// The kind of error for a path that the project must not read.
+pub(super) const OUT_OF_BOUNDS: io::ErrorKind = io::ErrorKind::InvalidInput;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Attributes {
@@ -58,8 +61,10 @@ impl Archive {
         path: &Path,
         read_only: bool,
         directories: &[&Path],
+        boundary: &Boundary,
         workload: &Workload,
     ) -> io::Result<Option<Self>> {
+        check(path, boundary)?;
         let is_placeholder = |entry: io::Result<fs::DirEntry>| {
             entry.is_ok_and(|entry| {
                 [".gitkeep", ".gitignore", ".keep"]
@@ -73,11 +78,14 @@ impl Archive {
             return Ok(None);
         }
         let mut packer = Packer::new(workload);
-        packer.add_path(path, Path::new(ROOT), read_only)?;
+        packer.add_path(path, Path::new(ROOT), read_only, boundary)?;
         let missing = directories
             .iter()
             .flat_map(|directory| directory.ancestors())
-            .filter(|directory| read_only && path.is_dir() && !path.join(directory).exists());
+            .filter(|directory| {
+                let source = path.join(directory);
+                read_only && path.is_dir() && (!source.exists() || boundary.is_live(&source))
+            });
         for directory in std::collections::BTreeSet::from_iter(missing) {
             packer.add(
                 &Path::new(ROOT).join(directory),
@@ -125,8 +133,18 @@ impl Packer {
         }
     }
 
-    /// Symbolic links are replaced with their targets.
-    fn add_path(&mut self, path: &Path, name: &Path, read_only: bool) -> io::Result<()> {
+    /// Symbolic links are replaced with their targets. Live files are omitted.
+    fn add_path(
+        &mut self,
+        path: &Path,
+        name: &Path,
+        read_only: bool,
+        boundary: &Boundary,
+    ) -> io::Result<()> {
+        if boundary.is_live(path) {
+            return Ok(());
+        }
+        check(path, boundary)?;
         let metadata = fs::metadata(path).map_err(|error| unreadable(path, &error))?;
         let attributes = match metadata.mode() & 0o777 {
             // The owner makes no difference here, and would differ between one checkout and the next.
@@ -138,7 +156,7 @@ impl Packer {
             _ => Attributes::from(&metadata),
         };
         if !metadata.is_dir() {
-            return self.add(name, attributes, Some(&read_file(path)?));
+            return self.add(name, attributes, Some(&read_file(path, boundary)?));
         }
         self.add(name, attributes, None)?;
         let entries = fs::read_dir(path)
@@ -151,7 +169,9 @@ impl Packer {
         children
             .iter()
             .filter(|child| *child != ".git")
-            .try_for_each(|child| self.add_path(&path.join(child), &name.join(child), read_only))
+            .try_for_each(|child| {
+                self.add_path(&path.join(child), &name.join(child), read_only, boundary)
+            })
     }
 
     fn add(
@@ -192,7 +212,14 @@ impl Packer {
     }
 }
 
-pub(super) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+fn check(path: &Path, boundary: &Boundary) -> io::Result<()> {
+    boundary
+        .check(path)
+        .map_err(|problem| io::Error::new(OUT_OF_BOUNDS, problem))
+}
+
+pub(super) fn read_file(path: &Path, boundary: &Boundary) -> io::Result<Vec<u8>> {
+    check(path, boundary)?;
     let mut content = Vec::new();
     let read = fs::metadata(path).and_then(|metadata| match metadata.is_file() {
         true => fs::File::open(path)?

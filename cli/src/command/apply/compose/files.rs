@@ -98,7 +98,7 @@ fn source(scope: &Scope<'_>, section: &str, name: &str) -> Source {
                 std::os::unix::fs::MetadataExt::mode(&metadata) & 0o111
             });
             return Source::Local(
-                archive::read_file(Path::new(&file)),
+                archive::read_file(Path::new(&file), &scope.context.boundary),
                 DEFAULT_MODE | executable,
             );
         }

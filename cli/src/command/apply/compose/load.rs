@@ -2,11 +2,12 @@
 //!
 //! | step | modules |
 //! |---|---|
-//! | find the files and the variables | `sources`, `environment` |
+//! | find the files and the variables | `sources`, `environment`, `boundary` |
 //! | validate and interpolate each file, and expand its short syntax | `normalize`, `schema`, `variables`, `scalar`, `syntax`, `ports`, `words`, `paths` |
 //! | resolve `include` and `extends`, and merge the files | `project`, `merge` |
 //! | apply profiles, env files and defaults | `services` |
 
+mod boundary;
 mod environment;
 mod merge;
 mod normalize;
@@ -28,6 +29,7 @@ use std::path::PathBuf;
 use crate::error::Error;
 use crate::input::{InputError, Problem};
 
+pub(in crate::command) use boundary::Boundary;
 pub(in crate::command) use sources::{Sources, find, is_compose};
 
 type Variables = BTreeMap<String, String>;

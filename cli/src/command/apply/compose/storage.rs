@@ -1,6 +1,6 @@
 //! Named volumes, anonymous volumes and tmpfs mounts.
 
-mod bind;
+pub(super) mod bind;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -39,7 +39,7 @@ fn convert_with(text: &str, adjust: impl Fn(&mut Context)) -> Converted {
     };
     adjust(&mut context);
     let document = sources
-        .load(&secret_variables::placeholders(&context))
+        .load(&secret_variables::placeholders(&context), &context.boundary)
         .unwrap()
         .document;
     let (mut project, notes) = super::convert(&document, &context)?;

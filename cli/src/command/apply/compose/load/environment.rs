@@ -54,6 +54,10 @@ impl EnvFile {
         Ok(Self { name, text, format })
     }
 
+    pub(super) fn path(&self) -> &Path {
+        Path::new(&self.name)
+    }
+
     /// Adds the file's variables to `output`. References are looked up in `scopes`, then in `output`.
     pub(super) fn parse(
         &self,
@@ -61,6 +65,7 @@ impl EnvFile {
         output: &mut Variables,
         state: &mut State,
     ) -> Result<(), Error> {
+        state.boundary.check(self.path()).map_err(Error::Unfit)?;
         let mut problems = Vec::new();
         if let Err(message) = state.charge(self.text.len()) {
             problems.push(Problem::new("", message));

@@ -120,6 +120,10 @@ impl Loader {
                 "the project includes or extends more than {MAX_FILES} files"
             )));
         }
+        self.state
+            .boundary
+            .check(Path::new(path))
+            .map_err(Error::Unfit)?;
         let text = input::read_text(path)?;
         self.state.charge(text.len()).map_err(Error::Unfit)?;
         File::parse(path, Path::new(path), &text)

@@ -8,7 +8,7 @@ use super::environment::{self, EnvFile, Format};
 use super::paths::{self, Scope};
 use super::project::{self, File, Loader};
 use super::state::State;
-use super::{Model, Options, Variables, invalid, merge, services, variables};
+use super::{Boundary, Model, Options, Variables, invalid, merge, services, variables};
 use crate::error::Error;
 use crate::input::{InputError, Problem, Value as Yaml};
 
@@ -39,6 +39,8 @@ pub(in crate::command) struct Sources {
     /// The variables of the process, over those of `.env`.
     pub(in crate::command) environment: Variables,
     options: Options,
+    /// Canonical, unlike the one in `options`.
+    working_dir: PathBuf,
     parsed: Vec<File>,
     /// Earlier groups override later ones.
     env_files: Vec<Vec<EnvFile>>,
@@ -108,6 +110,7 @@ pub(in crate::command) fn find(options: &Options) -> Result<Option<Sources>, Err
         files,
         environment,
         options: options.clone(),
+        working_dir,
         parsed,
         env_files,
         warnings,
@@ -115,12 +118,47 @@ pub(in crate::command) fn find(options: &Options) -> Result<Option<Sources>, Err
 }
 
 impl Sources {
+    /// Returns the limits on the files that the project can read.
+    ///
+    /// # Errors
+    /// Fails if a preview's own Compose files or env files are outside these limits.
+    pub(in crate::command) fn boundary(&self, is_preview: bool) -> Result<Boundary, String> {
+        let mut boundary = Boundary::new(&self.folder, is_preview);
+        let files = Vec::from_iter(self.files.iter().map(|name| self.working_dir.join(name)));
+        let env_files = Vec::from_iter(self.env_files.iter().flatten().map(EnvFile::path));
+        if is_preview {
+            // A link, or COMPOSE_FILE in `.env`, can move the project's folder. The working directory is the user's choice.
+            let outer = Boundary::new(&self.working_dir, true);
+            let compose_files = files.iter().map(PathBuf::as_path);
+            for path in compose_files.chain(env_files.iter().copied()) {
+                outer.check_links(path)?;
+                boundary.check_links(path)?;
+            }
+            if self.options.files.is_empty()
+                && !self.options.environment.contains_key("COMPOSE_FILE")
+            {
+                for path in files.iter().chain([&self.folder]) {
+                    outer.check(path)?;
+                }
+            }
+        }
+        for path in env_files {
+            boundary.add_selected(path);
+        }
+        Ok(boundary)
+    }
+
     /// Loads the project. `overrides` win over all other variables, also where an env file refers to them.
     ///
     /// # Errors
     /// Returns the problems of the first invalid file, or those of the merged project.
-    pub(in crate::command) fn load(&self, overrides: &Variables) -> Result<Model, Error> {
+    pub(in crate::command) fn load(
+        &self,
+        overrides: &Variables,
+        boundary: &Boundary,
+    ) -> Result<Model, Error> {
         let mut loader = Loader::default();
+        loader.state.boundary.clone_from(boundary);
         let mut variables = self.options.environment.clone();
         variables.insert(PROJECT_NAME.to_owned(), self.normalized_name());
         variables.extend(overrides.clone());

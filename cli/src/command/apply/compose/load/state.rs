@@ -1,6 +1,8 @@
-//! The size limit and the warnings that all files of a project share.
+//! The size limit, the boundary and the warnings that all files of a project share.
 
 use std::collections::BTreeSet;
+
+use super::Boundary;
 
 /// Variables, port ranges, `extends` and `include` can all multiply the size of a small file.
 const MAX_BYTES: usize = 32 << 20;
@@ -9,6 +11,7 @@ const MAX_LISTED_NAMES: usize = 10;
 #[derive(Default)]
 pub(super) struct State {
     pub(super) bytes: usize,
+    pub(super) boundary: Boundary,
     /// Treats `${NAME:?}` as `${NAME}`, while not all variables are known.
     pub(super) allow_missing: bool,
     pub(super) unset_variables: BTreeSet<String>,

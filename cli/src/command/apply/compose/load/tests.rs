@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{Error, Model, Options, Variables, find, is_compose};
+use super::{Boundary, Error, Model, Options, Variables, find, is_compose};
 
 struct Fixture {
     folder: tempfile::TempDir,
@@ -32,7 +32,9 @@ impl Fixture {
     }
 
     fn load(&self) -> Result<Model, Error> {
-        find(&self.options)?.unwrap().load(&Variables::new())
+        find(&self.options)?
+            .unwrap()
+            .load(&Variables::new(), &Boundary::default())
     }
 }
 
@@ -138,5 +140,11 @@ fn overrides_reach_derived_variables_and_included_files() {
         "networks": {"default": {}},
         "x-roadstead": {"a": 1, "b": "db/stored"},
     });
-    assert_eq!(sources.load(&overrides).unwrap().document, expected);
+    assert_eq!(
+        sources
+            .load(&overrides, &Boundary::default())
+            .unwrap()
+            .document,
+        expected
+    );
 }

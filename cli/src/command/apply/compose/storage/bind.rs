@@ -1,6 +1,6 @@
 //! Bind mounts. A path in the project's folder is uploaded, because the hosts do not have that folder.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use roadstead_client::proto::ecs::{FileArchive, HostVolumeProperties, Volume};
 use roadstead_core::state::task_definition::may_hold_data;
@@ -47,11 +47,23 @@ pub(super) fn convert(
     if source.ends_with("docker.sock") && !workload.uses_host_docker {
         report_docker_socket(scope, &mount);
     }
-    let is_written = is_written(scope, source) && may_hold_data(&source.to_string_lossy());
+    let holds_data = may_hold_data(&source.to_string_lossy());
+    let is_written =
+        holds_data && !written_paths(scope, |written| source.starts_with(written)).is_empty();
     let relative = source
         .strip_prefix(&context.folder)
         .ok()
         .filter(|_| !context.is_local || context.is_preview);
+    let is_live = context.boundary.is_live(source);
+    if is_live && !source.is_dir() {
+        return mount.fields.leave_out("", "a preview does not get a file that the project can write to; if it is configuration, deploy the project with `:ro`");
+    }
+    if context.is_preview && relative.is_none() && holds_data && !is_written {
+        return mount.fields.leave_out(
+            "",
+            "a preview does not mount a path outside the project's folder",
+        );
+    }
     let host_path = relative.map_or_else(
         || source.to_owned(),
         |relative| context.host_folder.iter().chain(relative).collect(),
@@ -70,23 +82,38 @@ pub(super) fn convert(
         .filter(|_| is_private_copy)
         .filter_map(|target| Path::new(target).strip_prefix(&mount.target).ok());
     let packed = relative
-        .filter(|_| is_private_copy || !mount.read_only)
-        .map(|_| Archive::from_path(source, mount.read_only, &Vec::from_iter(nested), workload));
+        .filter(|_| !is_live && (is_private_copy || !mount.read_only))
+        .map(|_| {
+            let nested = Vec::from_iter(nested);
+            Archive::from_path(
+                source,
+                mount.read_only,
+                &nested,
+                &context.boundary,
+                workload,
+            )
+        });
     match packed {
         Some(Ok(Some(archive))) if is_private_copy => {
-if !mount.read_only {
-    mount.fields.leave_out("", "in a preview, each task gets its own copy of these files, and loses its changes when it stops");
-}
-return archive::upload(scope, &archive, files, workload, project);
-}
+            if !mount.read_only {
+                mount.fields.leave_out("", "in a preview, each task gets its own copy of these files, and loses its changes when it stops");
+            }
+            return archive::upload(scope, &archive, files, workload, project);
+        }
         Some(Ok(Some(archive))) => {
             mount.fields.remark("", "copied to the host, and updated there unless the files have changed on the host; add `:ro` if it is configuration");
             files.host_path = Some(host_path.clone());
             archive::upload(scope, &archive, files, workload, project);
         }
+        Some(Err(problem)) if is_private_copy && problem.kind() == archive::OUT_OF_BOUNDS => {
+            mount.fields.reject("", problem.to_string());
+        }
         Some(Err(problem)) => mount.fields.leave_out("", format!("not uploaded, because {problem}; put it in the image, or at {host_path} on the host")),
         Some(Ok(None)) if !is_written => mount.fields.remark("", format!("{} is missing or empty, so {host_path} on the host is mounted", source.display())),
-        None if relative.is_none() && !context.is_local && may_hold_data(&host_path) => {
+        None if context.is_preview && (is_live || is_written) => {
+            mount.fields.remark("", "a preview gets an empty volume instead of the project's files");
+        }
+        None if relative.is_none() && !context.is_local && holds_data => {
             mount.fields.remark("", "a path outside the project's folder is not uploaded: it refers to the host that runs the task");
         }
         Some(Ok(None)) if !context.is_preview => {
@@ -103,7 +130,7 @@ return archive::upload(scope, &archive, files, workload, project);
         name: Some(path_name(&host_path)),
         ..Volume::default()
     };
-    if context.is_preview && (is_written || relative.is_some()) {
+    if context.is_preview && (is_written || is_live || relative.is_some()) {
         volume.name = Some(format!(
             "{}_{}",
             context.prefix,
@@ -139,16 +166,21 @@ fn report_docker_socket(scope: &Scope<'_>, mount: &Mount<'_>) {
     }
 }
 
-/// Returns whether a service mounts this path, or a directory above it, for writing.
-fn is_written(scope: &Scope<'_>, source: &Path) -> bool {
-    scope.services().any(|(name, service)| {
+/// Returns the matching paths that a service mounts for writing.
+pub(in crate::command::apply::compose) fn written_paths(
+    scope: &Scope<'_>,
+    matches: impl Fn(&str) -> bool,
+) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for (name, service) in scope.services() {
         let writable = items(&service["volumes"])
             .iter()
-            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true);
-        let mut paths =
-            writable.filter_map(|mount| mount["source"].as_str().zip(mount["target"].as_str()));
-        paths.any(|(written, target)| {
-            source.starts_with(written) && !is_in_image(scope, name, written, target)
-        })
-    })
+            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
+            .filter_map(|mount| mount["source"].as_str().zip(mount["target"].as_str()))
+            .filter(|(source, target)| {
+                matches(source) && !is_in_image(scope, name, source, target)
+            });
+        paths.extend(writable.map(|(source, _)| PathBuf::from(source)));
+    }
+    paths
 }
