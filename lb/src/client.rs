@@ -10,7 +10,7 @@ use rustls::ServerConnection;
 use crate::access_log::Sender;
 use crate::shared::{OpenListener, Shared};
 use crate::table::ListenerIdentity;
-use crate::tls::{ClientCertificate, Handshake};
+use crate::tls::{ClientCertificate, Handshake, Negotiated};
 use crate::upstream::Forwarded;
 
 /// A connection that was just accepted.
@@ -63,6 +63,8 @@ pub(crate) struct Client {
     pub(crate) port: u16,
     /// `http` or `https`, as in `X-Forwarded-Proto`.
     pub(crate) scheme: &'static str,
+    /// `None` without TLS.
+    pub(crate) negotiated: Option<Negotiated>,
     /// Its TLS handshake; known only if there is an access log.
     tls: Option<Handshake>,
     /// Its certificate, if the listener asks for one.
@@ -87,6 +89,7 @@ impl Client {
         let address = peer.ip().to_canonical();
         let logged = session.filter(|_| shared.access_log.is_some());
         Self {
+            negotiated: session.and_then(Negotiated::from_session),
             tls: logged.map(Handshake::of),
             certificate: session.and_then(ClientCertificate::of),
             scheme: if session.is_some() { "https" } else { "http" },

@@ -194,6 +194,7 @@ impl Control {
             host_addresses: self.host_addresses.clone(),
             bind: self.shared.config.bind.to_string(),
             shares_ports: true,
+            enforces_tls_policies: true,
             availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
         };

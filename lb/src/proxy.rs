@@ -272,7 +272,7 @@ async fn answer(
 ) -> Reply {
     let begun = responder.progress.begin();
     // Select: where listeners share a port, the host name decides whose rules, counters and log line the request gets.
-    let selected = select::for_request(&mut responder.client, &head);
+    let selected = select::for_request(&mut responder.client, &mut head);
     // Begin the log: its line is written when the record is dropped, which is after the last byte of the answer, however it ends.
     let entry = begin_entry(&responder.client, &mut head, begun);
     let mut record = Record::new(responder, &head, entry, begun);

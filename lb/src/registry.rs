@@ -250,6 +250,7 @@ impl Registry {
             web_acl: draft.web_acl.map(|acl| self.rate_counts.carry_over(acl)),
             identity: Arc::clone(&kept.identity),
             verifies_clients: draft.verifies_clients,
+            restrictions: draft.restrictions,
             shared_port,
             rules: rules.map(|rule| bind(rule, groups)).collect(),
         }

@@ -31,7 +31,7 @@ use crate::waiting::Room;
 use crate::web_acl::{IpSets, WebAcl};
 pub use error::TableError;
 pub(crate) use group::{GroupDraft, ProtocolVersion, TargetDraft};
-pub(crate) use listener::{Access, ListenerDraft, Speaks, Told};
+pub(crate) use listener::{Access, ListenerDraft, Restrictions, Speaks, Told};
 pub(crate) use shared_port::SharedPort;
 pub(crate) use udp_listener::UdpListener;
 
@@ -61,6 +61,7 @@ pub(crate) struct Listener {
     pub(crate) rules: Vec<Rule<Arc<TargetGroup>>>,
     /// Whether clients need a certificate.
     pub(crate) verifies_clients: bool,
+    pub(crate) restrictions: Option<Box<Restrictions>>,
     /// `None` if it is alone on its port and has no addresses.
     pub(crate) shared_port: Option<Arc<SharedPort>>,
 }

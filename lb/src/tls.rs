@@ -8,6 +8,7 @@ mod challenge;
 mod client_certificate;
 mod handshake;
 mod names;
+mod policy;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -39,6 +40,7 @@ use challenge::Challenges;
 pub(crate) use client_certificate::ClientCertificate;
 pub(crate) use handshake::Handshake;
 use names::Names;
+pub(crate) use policy::{Negotiated, TlsPolicy};
 pub(crate) use target::Connector;
 
 /// The protocols that a listener offers by ALPN, the better one first.
@@ -54,6 +56,8 @@ pub enum TlsError {
     UnknownCertificate { certificate: String },
     #[error("its client authority is not PEM with certificates of authorities")]
     ClientAuthority,
+    #[error("its security policy allows no supported cipher suite or key exchange group")]
+    Policy,
     /// Refused, because an operator could believe that clients are checked where they are not.
     #[error("it speaks HTTP, which has neither certificates nor a client authority")]
     Plain,
@@ -108,8 +112,8 @@ pub(crate) struct Keyring {
     provider: Arc<CryptoProvider>,
     /// Each as it was read, with the message from which it was read.
     certificates: BTreeMap<String, (lb::Certificate, Certificate)>,
-    /// By the text of the client authority.
-    authorities: BTreeMap<String, Authority>,
+    /// By the text of the client authority, and the security policy.
+    authorities: BTreeMap<(String, Option<TlsPolicy>), Authority>,
     challenges: Arc<Challenges>,
 }
 
@@ -117,9 +121,9 @@ pub(crate) struct Keyring {
 #[derive(Debug, Clone)]
 struct Authority {
     verifier: Arc<dyn ClientCertVerifier>,
-    /// Each authority has its own, because a resumed session is not checked again: a ticket from a listener that asks for no
-    /// certificate, or for one of another authority, must be worthless here. `None` if the system has no randomness; then each
-    /// session begins with a full handshake.
+    /// Each authority and security policy has its own, because a resumed session is not checked again: a ticket from a listener that
+    /// asks for no certificate, or allows another key exchange, must be worthless here. `None` if the system has no randomness; then
+    /// each session begins with a full handshake.
     tickets: Option<Arc<dyn ProducesTickets>>,
 }
 
@@ -177,12 +181,8 @@ impl Keyring {
     /// Forgets the client authorities that a table does not use. Call this only once the table is accepted: a refused table must
     /// not cost clients their tickets.
     pub(crate) fn forget_all_but(&mut self, table: &lb::Table) {
-        let listeners = table.listeners.iter();
-        let used: BTreeSet<&str> = listeners
-            .map(|listener| listener.client_authority.as_str())
-            .collect();
-        self.authorities
-            .retain(|text, _| used.contains(text.as_str()));
+        let used = BTreeSet::from_iter(table.listeners.iter().map(authority_key));
+        self.authorities.retain(|key, _| used.contains(key));
     }
 
     /// Returns the handshake of a listener of the table whose certificates were taken last; `None` for HTTP.
@@ -205,10 +205,14 @@ impl Keyring {
         });
         let certificates = certificates.collect::<Result<Vec<_>, TlsError>>()?;
         let names = Names::new(certificates).ok_or(TlsError::NoCertificate)?;
-        let authority = self.authority(&listener.client_authority)?;
-        let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
+        let authority = self.authority(listener)?;
+        let mut provider = Arc::clone(&self.provider);
+        if let Some(policy) = TlsPolicy::from_listener(listener) {
+            policy.restrict(Arc::make_mut(&mut provider));
+        }
+        let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13, &TLS12])
-            .expect("the provider has suites for both versions")
+            .map_err(|_| TlsError::Policy)?
             .with_client_cert_verifier(authority.verifier)
             .with_cert_resolver(Arc::new(ByName(names)));
         config.ignore_client_order = true;
@@ -223,15 +227,16 @@ impl Keyring {
         Ok(Some(Tls(Arc::new(config), Arc::clone(&self.challenges))))
     }
 
-    fn authority(&mut self, text: &str) -> Result<Authority, TlsError> {
-        if let Some(known) = self.authorities.get(text) {
+    fn authority(&mut self, listener: &lb::Listener) -> Result<Authority, TlsError> {
+        let key = authority_key(listener);
+        if let Some(known) = self.authorities.get(&key) {
             return Ok(known.clone());
         }
         let authority = Authority {
-            verifier: self.client_verifier(text)?,
+            verifier: self.client_verifier(&listener.client_authority)?,
             tickets: ring::Ticketer::new().ok(),
         };
-        self.authorities.insert(text.to_owned(), authority.clone());
+        self.authorities.insert(key, authority.clone());
         Ok(authority)
     }
 
@@ -249,6 +254,13 @@ impl Keyring {
             .build()
             .map_err(|_| TlsError::ClientAuthority)
     }
+}
+
+fn authority_key(listener: &lb::Listener) -> (String, Option<TlsPolicy>) {
+    (
+        listener.client_authority.clone(),
+        TlsPolicy::from_listener(listener),
+    )
 }
 
 /// Chooses the certificate for a handshake.

@@ -25,6 +25,18 @@ pub(super) fn to_origin_form(head: &mut request::Parts) {
     }
 }
 
+/// Removes the headers whose names have other characters than letters, digits and hyphens, as ALB's `drop_invalid_header_fields` does.
+pub(super) fn drop_invalid(head: &mut request::Parts) {
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    let invalid = head
+        .headers
+        .keys()
+        .filter(|name| !name.as_str().bytes().all(is_valid));
+    for name in Vec::from_iter(invalid.cloned()) {
+        head.headers.remove(name);
+    }
+}
+
 /// Lowers the `Max-Forwards` of OPTIONS and TRACE by one (RFC 9110 7.6.2).
 ///
 /// # Errors

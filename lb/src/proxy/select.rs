@@ -12,7 +12,7 @@ use super::refusal::Refusal;
 use crate::client::{Accepted, Client};
 use crate::routing::without_root;
 use crate::socket::Socket;
-use crate::table::{Listener, RoutingTable, Speaks};
+use crate::table::{Listener, Restrictions, RoutingTable, Speaks};
 use crate::tls::Tls;
 
 /// Returns the listener whose protocol a new connection uses, or `None` if no listener admits it.
@@ -54,24 +54,53 @@ pub(super) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Op
     listener.access.admits(arrival.source).then(|| tls.clone())
 }
 
-/// Points `client` at the listener of a request. It stays unchanged if the port has never been shared.
-pub(super) fn for_request(client: &mut Arc<Client>, head: &request::Parts) -> Result<(), Refusal> {
+/// Points `client` at the listener of a request, and applies that listener's restrictions. `client` stays unchanged if the port has
+/// never been shared.
+pub(super) fn for_request(
+    client: &mut Arc<Client>,
+    head: &mut request::Parts,
+) -> Result<(), Refusal> {
     let table = client.shared.table.load();
     let first = table.listener(client.listener.port);
     let is_only_listener = |first: &Listener| {
         first.shared_port.is_none() && Arc::ptr_eq(&first.identity, &client.arrival.listener)
     };
     if !client.arrival.is_selected && first.is_none_or(is_only_listener) {
-        return Ok(());
+        return match first.and_then(|only| only.restrictions.as_deref()) {
+            Some(restrictions) => restrict(restrictions, client, head, true),
+            None => Ok(()),
+        };
     }
     let listener =
         by_host(&table, client, headers::requested_host(head)).ok_or(Refusal::Misdirected)?;
     let arrival = &client.arrival;
     let is_admitted = listener.access.admits(arrival.source);
+    if let Some(restrictions) = &listener.restrictions {
+        let is_own_handshake = Arc::ptr_eq(&arrival.listener, &listener.identity);
+        restrict(restrictions, client, head, is_own_handshake)?;
+    }
     if !arrival.is_selected || !Arc::ptr_eq(&arrival.listener, &listener.identity) {
         Arc::make_mut(client).arrival.select(&listener.identity);
     }
     is_admitted.then_some(()).ok_or(Refusal::Forbidden)
+}
+
+/// The handshake alone does not enforce a security policy: it may have used another listener, or an earlier policy.
+fn restrict(
+    restrictions: &Restrictions,
+    client: &Client,
+    head: &mut request::Parts,
+    is_own_handshake: bool,
+) -> Result<(), Refusal> {
+    if let (Some(policy), Some(negotiated)) = (&restrictions.tls_policy, client.negotiated)
+        && !policy.allows(negotiated, is_own_handshake)
+    {
+        return Err(Refusal::Misdirected);
+    }
+    if restrictions.drops_invalid_headers {
+        headers::drop_invalid(head);
+    }
+    Ok(())
 }
 
 /// Returns `None` if the connection cannot serve the listener of `host`.

@@ -12,7 +12,7 @@ use super::{TableError, port, rule};
 use crate::addresses::RateLimit;
 use crate::protocol::Transport;
 use crate::routing::{Action, Condition, Rule};
-use crate::tls::{Keyring, Tls};
+use crate::tls::{Keyring, Tls, TlsPolicy};
 use crate::web_acl::{IpSets, WebAcl};
 
 /// A listener as received, checked; its rules name their groups.
@@ -27,7 +27,26 @@ pub(crate) struct ListenerDraft {
     pub(crate) rules: Vec<Rule<String>>,
     pub(crate) web_acl: Option<WebAcl>,
     pub(crate) verifies_clients: bool,
+    pub(crate) restrictions: Option<Box<Restrictions>>,
     pub(crate) claims: Claims,
+}
+
+/// The optional checks of each request. They are grouped so that a listener without any skips them in one step.
+#[derive(Debug)]
+pub(crate) struct Restrictions {
+    pub(crate) tls_policy: Option<TlsPolicy>,
+    pub(crate) drops_invalid_headers: bool,
+}
+
+impl Restrictions {
+    fn read(listener: &lb::Listener) -> Option<Box<Self>> {
+        (listener.tls_policy.is_some() || listener.drops_invalid_headers).then(|| {
+            Box::new(Self {
+                tls_policy: TlsPolicy::from_listener(listener),
+                drops_invalid_headers: listener.drops_invalid_headers,
+            })
+        })
+    }
 }
 
 impl ListenerDraft {
@@ -128,6 +147,7 @@ pub(super) fn read(
         idle_timeout_seconds: listener.idle_timeout_seconds,
         rules,
         verifies_clients: !listener.client_authority.is_empty(),
+        restrictions: Restrictions::read(listener),
         claims: Claims::read(listener)?,
     };
     Ok((port, draft))

@@ -127,7 +127,11 @@ fn tickets_outlive_a_table_and_each_client_authority_has_its_own() {
     let mut table = table(&[certificate("a", &["a.net"])]);
     let mut tickets = |table: &lb::Table, text: &str| {
         keyring.forget_all_but(table);
-        keyring.authority(text).unwrap().tickets.unwrap()
+        let listener = lb::Listener {
+            client_authority: text.to_owned(),
+            ..lb::Listener::default()
+        };
+        keyring.authority(&listener).unwrap().tickets.unwrap()
     };
     table.listeners = vec![open.clone(), checked];
     let before = (tickets(&table, ""), tickets(&table, &authority));

@@ -1,8 +1,10 @@
-//! A listener's idle timeout, TLS listeners, and health checks on a separate port.
+//! A listener's idle timeout and header filter, TLS listeners, and health checks on a separate port.
 
 use std::time::Duration;
 
-use crate::harness::{Backend, Http2, Lb, TlsClient, certificate, free_address, https, target};
+use crate::harness::{
+    Backend, Http2, Lb, TlsClient, certificate, free_address, https, target, text,
+};
 
 async fn set_idle_timeout(lb: &mut Lb, seconds: u32) {
     let revision = lb.change(|table| table.listeners[0].idle_timeout_seconds = seconds);
@@ -53,6 +55,25 @@ async fn a_tls_listener_passes_decrypted_bytes_on() {
         client.connect(lb.address).await.get("/").await.text(),
         "hello"
     );
+}
+
+#[tokio::test]
+async fn headers_with_invalid_names_are_dropped_on_request() {
+    let backend = Backend::http(|request| async move {
+        let arrived = ["x-user", "x_user"].map(|name| request.headers().contains_key(name));
+        text(format!("{arrived:?}"))
+    })
+    .await;
+    let mut lb = Lb::start(&[target("b", backend.address)]).await;
+    for (drops, expected) in [(false, "[true, true]"), (true, "[true, false]")] {
+        let revision = lb.change(|table| table.listeners[0].drops_invalid_headers = drops);
+        lb.until(|report| report.table_revision == revision).await;
+        let mut connection = lb.connect().await;
+        connection
+            .send("GET / HTTP/1.1\r\nhost: shop\r\nx-user: a\r\nx_user: b\r\n\r\n")
+            .await;
+        assert_eq!(connection.answer().await.text(), expected);
+    }
 }
 
 #[tokio::test]

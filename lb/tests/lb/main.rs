@@ -65,6 +65,8 @@ mod tcp;
 #[cfg(test)]
 mod tls;
 #[cfg(test)]
+mod tls_policies;
+#[cfg(test)]
 mod traces;
 #[cfg(test)]
 mod tunnels;
