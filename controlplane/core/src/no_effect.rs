@@ -1,5 +1,7 @@
 //! Lists the stored settings that have no effect here, for `ctl doctor`.
 
+mod listeners;
+
 use crate::ClusterState;
 use crate::alarm::Action;
 use crate::document::acme::{KEY_ALGORITHM, Order};
@@ -52,6 +54,7 @@ pub fn notes(state: &ClusterState) -> Vec<Note> {
         .chain(capacity_providers(state))
         .chain(notifications(state))
         .chain(file_systems(state))
+        .chain(listeners::security_policies(state))
         .chain(other_settings(state));
     all.filter(|note| !note.resources.is_empty()).collect()
 }

@@ -9,6 +9,7 @@ mod protocol;
 mod rule;
 mod settings;
 mod sharing;
+mod tls_policy;
 mod transform;
 
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub(super) use rule::RuleChange;
 pub(super) use rule::rule_not_found;
 pub use settings::LoadBalancerSettings;
 pub use sharing::Claims;
+pub use tls_policy::TlsPolicy;
 pub use transform::{Transform, TransformKind, check_regex};
 
 /// A named set of listeners.
@@ -128,6 +130,7 @@ impl ClusterState {
             || before.enforces_security_groups
             || settings.addresses != before.addresses
             || settings.web_acl != before.web_acl
+            || settings.drops_invalid_headers() != before.drops_invalid_headers()
             || settings.idle_timeout_seconds() != before.idle_timeout_seconds()
             || (settings.subnets != before.subnets && crate::network::vpc::has_subnets(self));
         changed.settings = settings;

@@ -20,5 +20,6 @@ mod route53;
 mod server;
 mod service_revision;
 mod shared_ports;
+mod tls_policies;
 mod volumes;
 mod vpcs;

@@ -40,6 +40,11 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
             .into_iter()
             .map(|one| lb::Listener {
                 idle_timeout_seconds: idle_timeout(state, one).unwrap_or(0),
+                drops_invalid_headers: one.protocol.is_http()
+                    && state
+                        .load_balancers
+                        .get(&one.id.load_balancer)
+                        .is_some_and(|balancer| balancer.settings.drops_invalid_headers()),
                 ..listener(&arns, &weights.in_force(one))
             })
             .flat_map(split_by_transport)
@@ -164,6 +169,15 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
         allowed_source_ips: attributes.allowed_sources.clone(),
         denied_source_ips: attributes.denied_sources.clone(),
         proxy_protocol: attributes.proxy_protocol,
+        tls_policy: listener.tls_policy().map(|policy| lb::TlsPolicy {
+            cipher_suites: policy.cipher_suites().into_iter().map(u32::from).collect(),
+            key_exchange_groups: policy
+                .key_exchange_groups()
+                .iter()
+                .copied()
+                .map(u32::from)
+                .collect(),
+        }),
         // `load_balancer_sharing` adds the names and addresses.
         ..lb::Listener::default()
     }

@@ -22,7 +22,7 @@ pub struct ListenerAttributes {
     /// Connections begin with a header of the PROXY protocol.
     #[serde(default)]
     pub proxy_protocol: bool,
-    /// The name of ELB's set of ciphers that somebody has asked for. Listeners speak TLS 1.2 and 1.3 whatever it is.
+    /// The name of ELB's security policy. `Listener::tls_policy` returns the policy in effect.
     #[serde(default)]
     pub ssl_policy: Option<String>,
     /// Whether it may take a port that another load balancer has.

@@ -12,6 +12,7 @@ const MOST_NAMES: usize = 50;
 const MOST_ATTRIBUTES: usize = 50;
 const LONGEST: usize = 1024;
 const MAX_ADDRESSES: usize = 16;
+const DROP_INVALID_HEADERS: &str = "routing.http.drop_invalid_header_fields.enabled";
 const IDLE_TIMEOUT: &str = "idle_timeout.timeout_seconds";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,11 +71,23 @@ impl LoadBalancerSettings {
         self.attributes.get(IDLE_TIMEOUT)?.parse().ok()
     }
 
+    #[must_use]
+    pub fn drops_invalid_headers(&self) -> bool {
+        self.attributes
+            .get(DROP_INVALID_HEADERS)
+            .is_some_and(|value| value == "true")
+    }
+
     /// Returns the keys of the changed attributes that are only stored.
     pub fn attributes_without_effect(&self) -> impl Iterator<Item = &String> {
-        self.attributes
-            .keys()
-            .filter(|key| !["deletion_protection.enabled", IDLE_TIMEOUT].contains(&key.as_str()))
+        self.attributes.keys().filter(|key| {
+            ![
+                "deletion_protection.enabled",
+                IDLE_TIMEOUT,
+                DROP_INVALID_HEADERS,
+            ]
+            .contains(&key.as_str())
+        })
     }
 
     /// Whether somebody has asked that it is not deleted.

@@ -8,6 +8,7 @@ pub(in crate::api) mod report;
 mod rule;
 mod tag;
 mod target_group;
+pub(in crate::api) mod tls_policy;
 
 use roadstead_core::Command;
 use roadstead_core::state::tagged::Tagged;

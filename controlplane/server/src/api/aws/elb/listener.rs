@@ -15,7 +15,7 @@ use roadstead_proto::elb::{
     RemoveListenerCertificatesRequest, RemoveListenerCertificatesResponse,
 };
 
-use super::{action, report};
+use super::{action, report, tls_policy};
 use crate::api::Api;
 use crate::api::aws::elb::tags;
 use crate::convert::within;
@@ -33,6 +33,9 @@ pub(super) async fn create(
         mutual_authentication: request.mutual_authentication.as_ref(),
     };
     let protocol = wanted.create()?;
+    if let Some(name) = &request.ssl_policy {
+        tls_policy::check(api, name, &protocol).await?;
+    }
     let load_balancer = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let port = port(request.port.unwrap_or_default())?;
     let default = action::read(api, &load_balancer, &request.default_actions, None).await?;
@@ -167,6 +170,15 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         certificates: &request.certificates,
         mutual_authentication: request.mutual_authentication.as_ref(),
     };
+    if let Some(name) = &request.ssl_policy {
+        let state = api.read().await?;
+        let listener = state.listener(&id)?;
+        // Clients repeat the stored name with every change, and an earlier version may have stored any name.
+        if listener.attributes.ssl_policy.as_ref() != Some(name) {
+            let protocol = wanted.modify(&listener.protocol)?;
+            tls_policy::check(api, name, protocol.as_ref().unwrap_or(&listener.protocol)).await?;
+        }
+    }
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     let port = request.port.map(port).transpose()?;

@@ -340,7 +340,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
         "elasticloadbalancing",
         &["ModifyLoadBalancerAttributes"],
         &["Attributes"],
-        "only `deletion_protection.enabled` and `idle_timeout.timeout_seconds` have an effect",
+        "only `deletion_protection.enabled`, `idle_timeout.timeout_seconds` and `routing.http.drop_invalid_header_fields.enabled` have an effect",
     ),
     (
         "elasticloadbalancing",
@@ -352,7 +352,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
         "elasticloadbalancing",
         &["CreateListener", "ModifyListener"],
         &["SslPolicy"],
-        "listeners always use TLS 1.2 and 1.3",
+        "a policy's restrictions apply, but there is no FIPS-validated module or post-quantum key exchange",
     ),
     (
         "ec2",

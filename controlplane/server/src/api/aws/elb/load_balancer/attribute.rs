@@ -112,6 +112,10 @@ fn check(attribute: &Attribute, defaults: Defaults) -> Result<(), Rejection> {
         let text = format!("{key} must be 1 to 4000, not '{value:.20}'");
         return Err(Rejection::validation(text));
     }
+    if key == "routing.http.drop_invalid_header_fields.enabled" && value.parse::<bool>().is_err() {
+        let text = format!("{key} must be true or false, not '{value:.20}'");
+        return Err(Rejection::validation(text));
+    }
     Ok(())
 }
 

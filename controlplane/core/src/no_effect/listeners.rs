@@ -1,0 +1,29 @@
+//! The security policies of listeners that have no effect, or only part of their effect in AWS.
+
+use super::{Note, note};
+use crate::ClusterState;
+use crate::state::load_balancer::{Listener, TlsPolicy};
+
+pub(super) fn security_policies(state: &ClusterState) -> [Note; 2] {
+    let listeners = |condition: fn(Option<TlsPolicy>) -> bool| {
+        let describe = |listener: &Listener| {
+            let name = listener.attributes.ssl_policy.as_deref()?;
+            (!name.is_empty() && condition(listener.tls_policy()))
+                .then(|| format!("{}:{} ({name})", listener.id.load_balancer, listener.port))
+        };
+        let all = state.listeners.values();
+        Vec::from_iter(all.filter_map(|listener| describe(listener))).into_iter()
+    };
+    [
+        note(
+            "unknown security policies, and policies of listeners without TLS",
+            "They restrict nothing. Set one of the policies in docs/guides/load-balancer/https.md.",
+            listeners(|policy| policy.is_none()),
+        ),
+        note(
+            "FIPS validation and post-quantum key exchange of security policies",
+            "Listeners use only the policy's cipher suites and classical key exchange groups. The TLS library is not FIPS-validated.",
+            listeners(|policy| policy.is_some_and(TlsPolicy::has_unsupported_features)),
+        ),
+    ]
+}

@@ -1,0 +1,111 @@
+//! A listener's security policy takes effect, is rejected, or is reported.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_core::state::load_balancer::{ListenerAttribute, TlsPolicy};
+use roadstead_core::{Command, no_effect};
+use roadstead_proto::lb::NodeReport;
+use serde_json::{Value, json};
+
+use super::server::Server;
+use crate::api::aws::elb::tls_policy;
+
+const CREATE: &str = "elasticloadbalancing:CreateListener";
+const MODIFY: &str = "elasticloadbalancing:ModifyListener";
+const STRICT: &str = "ELBSecurityPolicy-TLS13-1-3-2021-06";
+
+/// Creates the load balancer `web` and a certificate, and returns the request for an HTTPS listener.
+async fn listener(server: &Server, policy: &str) -> Value {
+    server
+        .ok(
+            "elasticloadbalancing:CreateLoadBalancer",
+            json!({"Name": "web"}),
+        )
+        .await;
+    let issued = rcgen::generate_simple_self_signed(["shop.example".to_owned()]).unwrap();
+    let request = json!({"Certificate": STANDARD.encode(issued.cert.pem()), "PrivateKey": STANDARD.encode(issued.signing_key.serialize_pem())});
+    let certificate = server
+        .field("acm:ImportCertificate", request, "/CertificateArn")
+        .await;
+    json!({
+        "LoadBalancerArn": "web", "Protocol": "HTTPS", "Port": 8443, "SslPolicy": policy, "Certificates": [{"CertificateArn": certificate}],
+        "DefaultActions": [{"Type": "fixed-response", "FixedResponseConfig": {"StatusCode": "200"}}],
+    })
+}
+
+fn in_effect(server: &Server) -> Option<TlsPolicy> {
+    server
+        .api
+        .newest()
+        .listeners
+        .values()
+        .next()
+        .unwrap()
+        .tls_policy()
+}
+
+#[tokio::test]
+async fn a_policy_can_be_set_and_removed_but_must_be_enforceable() {
+    let server = Server::start().await;
+    let mut request = listener(&server, "modern").await;
+    server
+        .rejects(CREATE, request.clone(), "'modern' is not supported")
+        .await;
+    request["SslPolicy"] = STRICT.into();
+    let arn = server
+        .field(CREATE, request, "/Listeners/0/ListenerArn")
+        .await;
+    assert!(in_effect(&server).unwrap().is_strict());
+
+    let problems = |enforces_tls_policies| {
+        let report = NodeReport {
+            enforces_tls_policies,
+            ..NodeReport::default()
+        };
+        tls_policy::problems(&server.api.newest(), &[report]).concat()
+    };
+    assert_eq!(problems(true), "");
+    assert!(problems(false).ends_with("listener web:8443. Run `ctl upgrade`."));
+
+    let plain =
+        json!({"ListenerArn": arn, "Protocol": "HTTP", "SslPolicy": "ELBSecurityPolicy-2016-08"});
+    server
+        .rejects(MODIFY, plain, "needs the protocol HTTPS or TLS")
+        .await;
+    let version = server.api.newest().routing_version;
+    server
+        .ok(MODIFY, json!({"ListenerArn": arn, "SslPolicy": ""}))
+        .await;
+    assert_eq!(in_effect(&server), None);
+    assert!(server.api.newest().routing_version > version);
+    assert_eq!(problems(false), "");
+}
+
+#[tokio::test]
+async fn an_unknown_policy_from_an_earlier_version_is_kept_and_listed() {
+    let server = Server::start().await;
+    let request = listener(&server, STRICT).await;
+    let arn = server
+        .field(CREATE, request, "/Listeners/0/ListenerArn")
+        .await;
+    let as_stored_by_0_3_0 = Command::ModifyListener {
+        id: server.api.newest().listeners.keys().next().unwrap().clone(),
+        protocol: None,
+        attributes: vec![ListenerAttribute::SslPolicy("modern".to_owned())],
+        default: None,
+        port: None,
+        force: false,
+    };
+    server.api.write(as_stored_by_0_3_0).await.unwrap();
+    server
+        .ok(MODIFY, json!({"ListenerArn": arn, "SslPolicy": "modern"}))
+        .await;
+    assert_eq!(in_effect(&server), None);
+    let notes = no_effect::notes(&server.api.newest());
+    assert!(
+        notes
+            .iter()
+            .any(|note| note.resources == ["web:8443 (modern)"]),
+        "{notes:?}"
+    );
+}
