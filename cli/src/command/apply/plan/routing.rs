@@ -155,6 +155,7 @@ fn listener(
                 protocol: said.protocol,
                 certificates: said.certificates,
                 mutual_authentication: said.mutual_authentication,
+                ssl_policy: said.ssl_policy,
                 attributes: said.attributes,
                 ..ModifyListenerRequest::default()
             };

@@ -166,7 +166,6 @@ impl Routing {
             "defaultActions",
             "certificates",
             "attributes",
-            "sslPolicy",
             "portRank",
         ];
         match text(&description["mutualAuthentication"]["mode"]) {
@@ -258,12 +257,6 @@ fn default_certificate(
                 "left out the additional certificates for {}",
                 others.join(", ")
             ),
-        );
-    }
-    if let Some(policy) = source.resource.description["sslPolicy"].as_str() {
-        report.note(
-            resource,
-            format!("accepts TLS 1.2 and 1.3 instead of following {policy}"),
         );
     }
     Some(Certificate {
