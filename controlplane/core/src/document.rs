@@ -70,10 +70,9 @@ pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
     state.documents.contains_key(&id::<T>(name))
 }
 
-/// Returns all documents of this kind, by their names.
+/// The same as [`readable`]. It never fails, because one unreadable document must not break the others.
 pub fn all<T: Document>(state: &ClusterState) -> Result<Vec<T>, Rejection> {
-    let documents = state.documents_of(T::KIND);
-    documents.map(|(name, text)| read(name, text)).collect()
+    Ok(readable(state))
 }
 
 /// Returns the command that puts a document in the place of the one that this state has.
@@ -99,6 +98,12 @@ pub fn removal<T: Document>(state: &ClusterState, name: &str) -> Command {
     }
 }
 
+/// Returns the name of every document of a kind, with `None` if the document is unreadable.
+pub fn each<T: Document>(state: &ClusterState) -> impl Iterator<Item = (&str, Option<T>)> {
+    let documents = state.documents_of(T::KIND);
+    documents.map(|(name, text)| (name, serde_json::from_str(text).ok()))
+}
+
 fn id<T: Document>(name: &str) -> DocumentId {
     DocumentId {
         kind: T::KIND,
@@ -112,12 +117,16 @@ fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
 
 /// A newer version may have written what this one does not understand.
 fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
-    Rejection::client(format!("{name} cannot be read: {error}."))
+    Rejection::client(format!(
+        "{name} cannot be read: {error}. Run `ctl doctor` for the next step."
+    ))
 }
 
-/// Returns all documents of a kind, without those that a newer version has written in another way.
+/// Returns the readable documents of a kind, ordered by name. `health::unreadable` reports the others.
+///
+/// Use [`each`] or [`find`] wherever a missing document would allow more than the stored one.
 pub fn readable<T: Document>(state: &ClusterState) -> Vec<T> {
-    let documents = state.documents_of(T::KIND);
-    let read = documents.filter_map(|(_, text)| serde_json::from_str(text).ok());
-    read.collect()
+    each::<T>(state)
+        .filter_map(|(_, document)| document)
+        .collect()
 }

@@ -229,10 +229,17 @@ fn managed_scaling(state: &ClusterState, provider: &str) -> ManagedScaling {
         .unwrap_or_default()
 }
 
-/// A provider that was not created through the API has the defaults.
+/// A provider that was not created through the API has the defaults. An unreadable one neither adds nor removes hosts.
 fn group_settings(state: &ClusterState, provider: &str) -> AutoScalingGroupProvider {
-    let provider = document::find::<CapacityProvider>(state, provider)
-        .ok()
-        .flatten();
-    provider.map(|provider| provider.group).unwrap_or_default()
+    match document::find::<CapacityProvider>(state, provider) {
+        Ok(provider) => provider.map(|provider| provider.group).unwrap_or_default(),
+        Err(_) => AutoScalingGroupProvider {
+            managed_scaling: Some(ManagedScaling {
+                status: Some("DISABLED".to_owned()),
+                ..ManagedScaling::default()
+            }),
+            managed_termination_protection: Some("ENABLED".to_owned()),
+            ..AutoScalingGroupProvider::default()
+        },
+    }
 }

@@ -66,10 +66,7 @@ impl Orders {
 
     async fn pass(&self, reign: &Reign) {
         let state = self.store.newest();
-        let mut orders = match document::all::<Order>(&state) {
-            Ok(orders) => orders,
-            Err(error) => return warn!(%error, "no certificate is renewed"),
-        };
+        let mut orders = document::readable::<Order>(&state);
         orders.retain(|order| order.is_due(&state, clock::now()));
         stream::iter(orders)
             .for_each_concurrent(AT_ONCE, |order| self.attempt(order, reign))

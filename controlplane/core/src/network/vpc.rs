@@ -28,24 +28,44 @@ pub fn has_subnets(state: &ClusterState) -> bool {
 pub struct Subnets {
     pub default_vpc: String,
     by_id: BTreeMap<String, Subnet>,
+    /// Includes the unreadable ACLs.
     closed_acls: BTreeSet<String>,
+    /// The IDs of the subnets and ACLs that cannot be read.
+    unreadable: BTreeSet<String>,
 }
 
 impl Subnets {
     #[must_use]
     pub fn from_state(state: &ClusterState) -> Self {
-        let subnets = document::readable::<Subnet>(state)
-            .into_iter()
-            .filter(|subnet| !subnet.is_default);
-        let acls = document::readable::<NetworkAcl>(state).into_iter();
-        Self {
+        let mut subnets = Self {
             default_vpc: default_vpc_id(state),
-            by_id: subnets.map(|subnet| (subnet.id.clone(), subnet)).collect(),
-            closed_acls: acls
-                .filter(|acl| !acl.is_open())
-                .map(|acl| acl.id)
-                .collect(),
+            by_id: BTreeMap::new(),
+            closed_acls: BTreeSet::new(),
+            unreadable: BTreeSet::new(),
+        };
+        for (id, stored) in document::each::<Subnet>(state) {
+            let subnet = stored.unwrap_or_else(|| {
+                subnets.unreadable.insert(id.to_owned());
+                // Its VPC is unknown, so it gets one of its own. Otherwise its tasks would join the default VPC.
+                Subnet {
+                    id: id.to_owned(),
+                    vpc: format!("vpc-of-{id}"),
+                    ..Subnet::default()
+                }
+            });
+            if !subnet.is_default {
+                subnets.by_id.insert(id.to_owned(), subnet);
+            }
         }
+        for (id, acl) in document::each::<NetworkAcl>(state) {
+            if acl.is_none() {
+                subnets.unreadable.insert(id.to_owned());
+            }
+            if acl.is_none_or(|acl| !acl.is_open()) {
+                subnets.closed_acls.insert(id.to_owned());
+            }
+        }
+        subnets
     }
 
     pub fn named<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = &'a Subnet> {
@@ -56,15 +76,19 @@ impl Subnets {
     #[must_use]
     pub fn vpc<'a>(&'a self, ids: &'a [String]) -> &'a str {
         self.named(ids)
-            .next()
+            .min_by_key(|subnet| self.unreadable.contains(&subnet.id))
             .map_or(&self.default_vpc, |subnet| &subnet.vpc)
     }
 
-    /// Returns the task's subnet in the zone of its host, or else its first one.
+    /// Returns the task's subnet in the zone of its host, or else its first one. An unreadable subnet may be in any zone, so it wins.
     #[must_use]
     pub fn of_task<'a>(&'a self, task: &'a Task, host: &ContainerInstance) -> Option<&'a Subnet> {
-        self.named(&task.settings.subnets)
-            .min_by_key(|subnet| zone(host) != Some(&subnet.zone))
+        self.named(&task.settings.subnets).min_by_key(|subnet| {
+            (
+                !self.unreadable.contains(&subnet.id),
+                zone(host) != Some(&subnet.zone),
+            )
+        })
     }
 
     /// Returns the subnets of a VPC that are entirely inside a range.
@@ -74,10 +98,18 @@ impl Subnets {
             .filter(move |subnet| subnet.vpc == vpc && range.contains(&subnet.range))
     }
 
-    /// Returns whether the subnet's network ACL blocks all traffic.
+    /// Returns whether all traffic of the subnet is blocked: by its network ACL, or because the subnet or the ACL is unreadable.
     #[must_use]
     pub fn is_closed(&self, subnet: &Subnet) -> bool {
-        self.closed_acls.contains(&subnet.network_acl_id())
+        self.unreadable.contains(&subnet.id) || self.closed_acls.contains(&subnet.network_acl_id())
+    }
+
+    /// Returns the ID of the subnet or its ACL, if one of them is unreadable.
+    #[must_use]
+    pub fn unreadable_id(&self, subnet: &Subnet) -> Option<String> {
+        [subnet.id.clone(), subnet.network_acl_id()]
+            .into_iter()
+            .find(|id| self.unreadable.contains(id))
     }
 
     /// Returns the addresses of the tasks in each VPC.
@@ -151,9 +183,14 @@ impl SubnetPlacement {
     }
 }
 
-/// Returns the first ID that names a subnet from `CreateSubnet`.
+/// Returns the first ID that names a subnet from `CreateSubnet`, or an unreadable one.
 pub(crate) fn first_created<'a>(state: &ClusterState, subnets: &'a [String]) -> Option<&'a String> {
-    subnets.iter().find(|id| created(state, id).is_some())
+    subnets
+        .iter()
+        .find(|id| match document::find::<Subnet>(state, id) {
+            Ok(stored) => stored.is_some_and(|subnet| !subnet.is_default),
+            Err(_) => true,
+        })
 }
 
 /// Rejects a created subnet for a task without its own address, because neither isolation nor the subnet's ACL would apply.
@@ -178,8 +215,9 @@ pub fn check_one_vpc(
 ) -> Result<(), Rejection> {
     let mut vpcs = BTreeMap::new();
     for id in subnets {
+        let subnet = document::find::<Subnet>(state, id)?.filter(|subnet| !subnet.is_default);
         vpcs.insert(
-            created(state, id).map_or_else(|| default_vpc_id(state), |subnet| subnet.vpc),
+            subnet.map_or_else(|| default_vpc_id(state), |subnet| subnet.vpc),
             id.as_str(),
         );
     }

@@ -269,6 +269,12 @@ fn acl_problem(subnets: &Subnets, ids: &[String], owner: &str) -> Option<String>
     let subnet = subnets
         .named(ids)
         .find(|subnet| subnets.is_closed(subnet))?;
+    if let Some(id) = subnets.unreadable_id(subnet) {
+        return Some(format!(
+            "All traffic of {owner} in {} is blocked, because {id} cannot be read.",
+            subnet.id
+        ));
+    }
     Some(format!(
         "Network ACL {} blocks all traffic of {owner} in {}. Add an inbound and an outbound entry that allow all traffic.",
         subnet.network_acl_id(),

@@ -13,7 +13,7 @@ use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::join::Role;
 use roadstead_core::state::registry::{Blob, Location};
 use roadstead_core::state::service::{DeploymentChange, PrefetchChange};
-use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_core::{ClusterState, Command, Exception, Rejection, document};
 use roadstead_proto::agent::blobs_server::Blobs;
 use roadstead_proto::agent::image_sources_server::ImageSources;
 use roadstead_proto::agent::{
@@ -75,8 +75,8 @@ impl ForAgents {
         let is_here = state
             .repository(&name.repository)
             .is_ok_and(|contents| contents.image(&name.reference).is_ok());
-        let demands_keys =
-            Repository::find(&state, &name.repository).is_ok_and(|one| one.signing_keys.is_some());
+        let demands_keys = document::find::<Repository>(&state, &name.repository)?
+            .is_some_and(|repository| repository.signing_keys.is_some());
         if is_at_ecr(&written) && !is_here && !demands_keys {
             return Ok(None);
         }

@@ -1,6 +1,5 @@
 //! Tells an agent how to mount the EFS volumes of a task, or why the task may not mount them.
 
-use roadstead_core::ClusterState;
 use roadstead_core::document::file_system::{FileSystem, Storage};
 use roadstead_core::id::VolumeId;
 use roadstead_core::network::mount_targets;
@@ -8,6 +7,7 @@ use roadstead_core::principal::{Principal, Session};
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_core::state::task_definition::{EfsVolume, TaskDefinition};
+use roadstead_core::{ClusterState, document};
 use roadstead_proto::ecs::FileSystemMount;
 
 use crate::access::{file_system, task_role};
@@ -63,6 +63,10 @@ impl Resolver<'_> {
                 self.authorize(&system, mount)?;
                 self.locate(&system, mount)?;
                 self.apply_access_point(&system, mount)
+            }
+            // Mounting it as a file system of AWS would skip its policy and security groups.
+            None if document::is_there::<FileSystem>(self.state, &self.volume.file_system_id) => {
+                Err("cannot be read; run `ctl doctor`".to_owned())
             }
             None if self.volume.is_local => Err("has been deleted".to_owned()),
             None => self.in_aws(mount),

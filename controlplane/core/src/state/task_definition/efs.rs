@@ -100,14 +100,15 @@ impl NewTaskDefinition {
     /// Records which file systems are shared volumes. Call it before registering the definition.
     pub fn resolve_file_systems(&mut self, state: &ClusterState) -> Result<(), Rejection> {
         let is_local = |id: &str| {
-            FileSystem::find(state, id).is_some_and(|system| system.storage == Storage::Local)
+            let stored = crate::document::find::<FileSystem>(state, id);
+            stored.map(|system| system.is_some_and(|system| system.storage == Storage::Local))
         };
         for volume in &mut self.volumes {
             let name = &volume.name;
             match &mut volume.source {
-                VolumeSource::Efs(efs) => efs.is_local = is_local(&efs.file_system_id),
+                VolumeSource::Efs(efs) => efs.is_local = is_local(&efs.file_system_id)?,
                 // It would bypass the file system's policy and security groups.
-                VolumeSource::Docker(_) if is_local(name) => {
+                VolumeSource::Docker(_) if is_local(name)? => {
                     return refuse(format!(
                         "Volume '{name}' is an EFS file system. Mount it with 'efsVolumeConfiguration'."
                     ));

@@ -3,6 +3,7 @@
 use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId};
 use roadstead_core::resources::Resources;
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_core::{Command, arn, no_effect};
@@ -311,4 +312,23 @@ async fn access_points_policies_and_security_groups_apply_to_a_mount() {
             "mount target",
         )
         .await;
+}
+
+#[tokio::test]
+async fn an_unreadable_file_system_is_not_mounted() {
+    let server = Server::start().await;
+    join(&server, 1).await;
+    let (name, _) = create(&server, "a").await;
+    assert_eq!(
+        mount(&server, &json!({"fileSystemId": name})).await.error,
+        None
+    );
+    let mut state = roadstead_core::ClusterState::clone(&server.api.newest());
+    let kind = DocumentKind::FileSystem;
+    state
+        .documents
+        .insert(DocumentId { kind, name }, "?".into());
+    let task = state.tasks.values().next().unwrap();
+    let denied = mounts(&state, task, &state.task_definitions[&task.task_definition]).remove(0);
+    assert!(denied.error().contains("cannot be read"), "{denied:?}");
 }

@@ -26,9 +26,9 @@ const EVERYONE: [&str; 2] = ["0.0.0.0/0", "::/0"];
 struct Rules(BTreeMap<String, Vec<Rule>>);
 
 impl Rules {
-    /// If the groups cannot be read, none of them admits anyone.
+    /// An unreadable group has no entry, so it admits no client.
     fn from_state(state: &ClusterState) -> Self {
-        let stored = document::all::<SecurityGroup>(state).unwrap_or_default();
+        let stored = document::readable::<SecurityGroup>(state);
         let groups = unchanged_defaults(state).chain(stored);
         Self(groups.map(|group| (group.id, group.rules)).collect())
     }
