@@ -66,6 +66,7 @@ pub(crate) mod task;
 pub(crate) mod task_definition;
 pub(crate) mod token;
 mod top;
+mod unreadable;
 mod upgrade;
 mod volume;
 mod why;
@@ -312,7 +313,7 @@ Examples:
 Examples:
   ctl doctor
   ctl doctor -o json")]
-    Doctor,
+    Doctor(unreadable::Args),
     /// Inject real faults, and check that the cluster recovers.
     Drill(drill::Drill),
     /// Parsed as part of `args::Server`.
@@ -435,7 +436,10 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Backup(backup) => Box::pin(backup::run(connection, backup)).await,
         Command::Restore(restore) => Box::pin(backup::restore::run(connection, restore)).await,
         Command::Upgrade(upgrade) => Box::pin(upgrade::run(connection, upgrade)).await,
-        Command::Doctor => Box::pin(doctor::run(connection)).await,
+        Command::Doctor(args) => match args.record {
+            Some(name) => Box::pin(unreadable::delete(connection, name, args.yes)).await,
+            None => Box::pin(doctor::run(connection)).await,
+        },
         Command::Drill(drill) => Box::pin(drill::run(connection, drill)).await,
         Command::Status => Box::pin(status::run(connection)).await,
     }

@@ -8,12 +8,14 @@ mod instance;
 mod jobs;
 mod service;
 mod task;
+pub mod unreadable;
 mod volume;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
+use crate::state::document::DocumentId;
 use crate::{ClusterState, Timestamp};
 use serde::Serialize;
 
@@ -161,6 +163,8 @@ pub struct Observed {
     pub alarms: Vec<String>,
     /// The instances whose tasks would not all fit elsewhere, each with the group of such a task.
     pub without_room: BTreeMap<ContainerInstanceId, String>,
+    /// From [`unreadable::Scanner`].
+    pub unreadable: Vec<DocumentId>,
 }
 
 /// A member of the control plane.
@@ -195,6 +199,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     let mut failures = BTreeMap::new();
     let mut rows = control_plane::rows(state, observed, now);
     rows.extend(jobs::rows(state));
+    rows.extend(observed.unreadable.iter().map(unreadable::row));
     rows.extend(
         state
             .volumes

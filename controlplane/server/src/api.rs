@@ -14,6 +14,7 @@ mod tests;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use roadstead_core::health::unreadable::Scanner;
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::principal::Principal;
 use roadstead_core::state::access_key::AccessKey;
@@ -55,6 +56,7 @@ pub(crate) struct Services {
     pub(crate) log_relay: LogRelay,
     pub(crate) streams: StreamRelay,
     pub(crate) resumption: Resumption,
+    pub(crate) unreadable: parking_lot::Mutex<Scanner>,
     pub(crate) stop: CancellationToken,
 }
 

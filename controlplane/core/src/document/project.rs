@@ -156,18 +156,18 @@ pub fn host_pin(instance: &str) -> String {
     format!("attribute:roadstead.instance-id == '{instance}'")
 }
 
-/// Returns a project whose bind mounts or volumes are on this host.
+/// Returns a project whose bind mounts or volumes are on this host. An unreadable project counts if it mentions the host.
 pub(crate) fn with_data_on(state: &ClusterState, host: &ContainerInstanceId) -> Option<String> {
     let mut mentioning = state
         .documents_of(DocumentKind::Project)
         .filter(|(_, text)| text.contains(host.as_str()));
-    mentioning
-        .find_map(|(_, text)| {
-            serde_json::from_str(text)
-                .ok()
-                .filter(|project: &Project| project.hosts.values().any(|id| id == host.as_str()))
-        })
-        .map(|project| project.name)
+    mentioning.find_map(|(key, text)| match serde_json::from_str::<Project>(text) {
+        Ok(project) => {
+            let is_on_host = project.hosts.values().any(|id| id == host.as_str());
+            is_on_host.then_some(project.name)
+        }
+        Err(_) => Some(key.to_owned()),
+    })
 }
 
 /// The prefix of the secrets that a project uses as variables.

@@ -21,5 +21,6 @@ mod server;
 mod service_revision;
 mod shared_ports;
 mod tls_policies;
+mod unreadable;
 mod volumes;
 mod vpcs;

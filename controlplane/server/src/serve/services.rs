@@ -47,6 +47,7 @@ pub(crate) fn start(
         log_relay: LogRelay::default(),
         streams: StreamRelay::default(),
         resumption: Resumption::default(),
+        unreadable: parking_lot::Mutex::default(),
         stop: stop.clone(),
         metrics,
         reigns,

@@ -1,12 +1,15 @@
 //! Collects the observations that `roadstead_core::health` judges, for the console, `ctl status` and `ctl doctor`.
 
+use std::sync::Arc;
+
 use roadstead_core::alarm::Action;
-use roadstead_core::document;
-use roadstead_core::health::{self, Health, Observed, Row, Server};
+use roadstead_core::health::{self, Health, Observed, Row, Server, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::state::document::DocumentId;
+use roadstead_core::{ClusterState, Command, Rejection, document};
 use roadstead_proto::console::{
-    DescribeControlPlaneRequest, ListProblemsRequest, ListProblemsResponse, Problem,
-    QueryMetricsRequest,
+    DeleteUnreadableRecordRequest, DeleteUnreadableRecordResponse, DescribeControlPlaneRequest,
+    ListProblemsRequest, ListProblemsResponse, Problem, QueryMetricsRequest,
 };
 
 use super::{control_plane, metrics};
@@ -22,6 +25,7 @@ use crate::error::Refusal;
 operations! {
     [grpc(console::console_rpc)] {
         ListProblems: list, by_request(requirement);
+        DeleteUnreadableRecord: delete_unreadable, write(Global(Admin));
     }
 }
 
@@ -67,6 +71,33 @@ async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsRes
     })
 }
 
+/// The resource's own operations cannot delete it, because they read it first.
+async fn delete_unreadable(
+    api: &Api,
+    request: DeleteUnreadableRecordRequest,
+) -> Result<DeleteUnreadableRecordResponse, Refusal> {
+    let (state, name) = (api.read().await?, request.name());
+    let mut ids = find_unreadable(api, Arc::clone(&state)).await.into_iter();
+    let Some(id) = ids.find(|id| unreadable::label(id) == name) else {
+        let message =
+            format!("'{name:.200}' is not an unreadable record. `ctl status` lists their names.");
+        return Err(Rejection::invalid(message).into());
+    };
+    let before = state.documents.get(&id).map(ToString::to_string);
+    api.write(Command::ChangeDocument {
+        id,
+        before,
+        after: None,
+    })
+    .await?;
+    Ok(DeleteUnreadableRecordResponse {})
+}
+
+async fn find_unreadable(api: &Api, state: Arc<ClusterState>) -> Vec<DocumentId> {
+    let services = Arc::clone(&api.services);
+    blocking(move || services.unreadable.lock().scan(&state)).await
+}
+
 /// Returns the services, tasks, instances, certificates and alarms that are down or degraded, the worst first.
 ///
 /// `DescribeControlPlane` reports on the servers and load balancers, and asking them again would double the wait for one that is gone.
@@ -87,6 +118,7 @@ pub(crate) async fn observe(api: &Api) -> Observed {
 }
 
 async fn observe_clusters(api: &Api, observed: &mut Observed) {
+    observed.unreadable = find_unreadable(api, api.newest()).await;
     let traffic = observe_traffic(api, observed).await;
     note_failure(observed, "metrics", traffic);
     let alarms = observe_alarms(api, observed).await;

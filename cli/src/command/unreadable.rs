@@ -1,0 +1,29 @@
+//! `ctl doctor --delete-unreadable`
+
+use roadstead_client::proto::console::DeleteUnreadableRecordRequest;
+
+use super::confirm;
+use crate::connection::Connection;
+use crate::error::Error;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Delete a stored record that is reported as unreadable, instead of running the checks.
+    #[arg(long = "delete-unreadable", value_name = "KIND/NAME")]
+    pub(super) record: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(long, requires = "record")]
+    pub(super) yes: bool,
+}
+
+pub(super) async fn delete(connection: &Connection, name: String, yes: bool) -> Result<(), Error> {
+    let question = format!("Permanently delete {name}, with any restrictions that it contains");
+    confirm::ask(&question, yes)?;
+    let request = DeleteUnreadableRecordRequest {
+        name: Some(name.clone()),
+    };
+    let response = connection
+        .console(async |mut console| console.delete_unreadable_record(request.clone()).await)
+        .await?;
+    connection.show(&response, |_| format!("deleted {name}"))
+}
