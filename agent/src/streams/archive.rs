@@ -3,6 +3,7 @@
 //! Anything that a copy does not preserve is recorded in [`Warnings`], so that `ctl` can print it.
 
 mod content;
+mod limits;
 mod warnings;
 pub(super) mod xattr;
 
@@ -24,6 +25,8 @@ use tar::{Builder, EntryType, Header};
 
 use content::Content;
 pub use content::extract_content;
+pub(crate) use limits::check_room;
+pub use limits::{Limited, Limits};
 pub use warnings::{Warning, Warnings};
 
 /// A kernel file is read into memory, because a tar header needs the size first.

@@ -6,24 +6,18 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Component, Path, PathBuf};
 
 use nix::sys::stat::Mode;
-use nix::sys::statvfs::statvfs;
 use nix::unistd::{mkfifo, syncfs};
 use roadstead_client::proto::stream::{End, ReadVolume, WriteVolume};
 use roadstead_client::with_causes;
-use tar::{Archive, Entry, EntryType};
+use tar::{Entry, EntryType};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use super::archive::xattr::Xattrs;
-use super::archive::{Warning, Warnings, extracted_path, set_mtime};
+use super::archive::{Limits, Warning, Warnings, check_room, extracted_path, set_mtime};
 use super::files::{self, carry_out};
 use super::{Incoming, Outgoing, failed};
 use crate::volumes::{Volumes, is_name};
-
-/// This part of the disk stays free: databases run there too.
-const RESERVE: u64 = 20;
-/// Of a large disk no more stays free than this, or one with gigabytes left would take no file.
-const LARGEST_RESERVE: u64 = 1 << 30;
 
 /// Sends all files of a volume.
 pub(super) async fn read(
@@ -98,27 +92,9 @@ fn keep(draft: &Path, directory: &Path) -> io::Result<()> {
     fs::File::open(volume)?.sync_all()
 }
 
-/// Fails when a file would leave the host's other tasks too little room.
-fn check_room(directory: &Path, size: u64) -> io::Result<()> {
-    let disk = statvfs(directory)?;
-    let bytes = |blocks| blocks * disk.fragment_size();
-    fits(size, bytes(disk.blocks_available()), bytes(disk.blocks()))
-}
-
-fn fits(size: u64, free: u64, whole: u64) -> io::Result<()> {
-    let reserve = (whole / RESERVE).min(LARGEST_RESERVE);
-    if free >= size.saturating_add(reserve) {
-        return Ok(());
-    }
-    let (size, free, reserve) = (size.div_ceil(1 << 20), free >> 20, reserve >> 20);
-    Err(io::Error::other(format!(
-        "the disk of its host has {free} MiB free, the next file takes {size} MiB, and {reserve} MiB must stay; make room there"
-    )))
-}
-
 /// Unpacks an archive with its file attributes, and waits until it is on the disk.
 fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
-    let mut archive = Archive::new(archive);
+    let (mut archive, mut limits) = Limits::open(archive);
     archive.set_preserve_permissions(true);
     archive.set_preserve_ownerships(true);
     let unfit = |error: io::Error| {
@@ -131,7 +107,9 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
     let mut directories = Vec::new();
     for entry in archive.entries().map_err(unfit)? {
         found = true;
-        match add(entry.map_err(unfit)?, directory, &mut warnings)? {
+        let mut entry = entry.map_err(unfit)?;
+        check_room(directory, limits.admit(&mut entry)?)?;
+        match add(entry, directory, &mut warnings)? {
             Some(attributes) if attributes.is_directory => directories.push(attributes),
             Some(attributes) => attributes.apply(&mut warnings)?,
             None => {}
@@ -185,12 +163,6 @@ fn add(
 ) -> io::Result<Option<Attributes>> {
     let name = entry.path()?.into_owned();
     let entry_type = entry.header().entry_type();
-    // Holes use no disk space.
-    let size = match entry_type {
-        EntryType::GNUSparse => entry.header().entry_size()?,
-        _ => entry.size(),
-    };
-    check_room(directory, size)?;
     match entry_type {
         EntryType::Directory if is_top(&name) => set_owner_and_mode(directory, entry.header())?,
         EntryType::Directory

@@ -1,7 +1,7 @@
 //! Unpacks what a client sends into a container. The files belong to its root, as with `docker cp`.
 
 use std::fs::{self, File, Permissions};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
 
@@ -12,7 +12,9 @@ use tar::{Entry, EntryType};
 use super::Archive;
 use super::root::{self, Root};
 use crate::streams::Outgoing;
-use crate::streams::archive::{Warning, Warnings, extract_content, set_file_mtime, set_mtime};
+use crate::streams::archive::{
+    Limits, Warning, Warnings, extract_content, set_file_mtime, set_mtime,
+};
 
 pub(super) fn run(
     root: &Root,
@@ -24,12 +26,13 @@ pub(super) fn run(
     client
         .opened_blocking(files.directory)
         .map_err(|_| io::ErrorKind::BrokenPipe)?;
-    let mut archive = tar::Archive::new(archive);
+    let (mut archive, mut limits) = Limits::open(archive);
     let mut warnings = Warnings::default();
     // Creating a file changes its directory's modification time, so those times are set last.
     let mut directories = Vec::new();
     for entry in archive.entries()? {
         let mut entry = entry?;
+        limits.admit(&mut entry)?;
         let path = if files.directory {
             below(&copy, &entry.path()?)?
         } else {
@@ -105,7 +108,7 @@ enum Outcome {
     Skipped,
 }
 
-fn add(root: &Root, entry: &mut Entry<'_, Archive>, path: &Path) -> io::Result<Outcome> {
+fn add(root: &Root, entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result<Outcome> {
     let mode = entry.header().mode()? & 0o7777;
     let mtime = entry.header().mtime()?;
     match entry.header().entry_type() {

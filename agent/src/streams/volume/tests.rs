@@ -12,7 +12,6 @@ use super::*;
 use crate::streams::archive::{ArchiveKind, Packer};
 
 const MIB: u64 = 1 << 20;
-const GIB: u64 = 1 << 30;
 
 /// Packs the named entries of `source` and restores them. Returns the copy, and the warnings of both steps.
 fn round_trip(source: &Path, names: &[&str], kind: ArchiveKind) -> (TempDir, Vec<String>) {
@@ -38,17 +37,6 @@ fn header(directory: &Path, entry_type: EntryType) -> Header {
     header.set_metadata(&directory.metadata().unwrap());
     header.set_entry_type(entry_type);
     header
-}
-
-#[test]
-fn a_twentieth_of_a_small_disk_stays_free_and_a_gibibyte_of_a_large_one() {
-    fits(50 * MIB, 150 * MIB, 2000 * MIB).unwrap();
-    let refused = fits(51 * MIB, 150 * MIB, 2000 * MIB).unwrap_err();
-    let expected = "has 150 MiB free, the next file takes 51 MiB, and 100 MiB must stay";
-    assert!(refused.to_string().contains(expected), "{refused}");
-    fits(GIB, 2 * GIB, 1000 * GIB).unwrap();
-    fits(GIB + 1, 2 * GIB, 1000 * GIB).unwrap_err();
-    fits(u64::MAX, 2 * GIB, 1000 * GIB).unwrap_err();
 }
 
 #[test]
@@ -159,4 +147,17 @@ fn a_sparse_file_in_pax_format_is_rejected() {
     let bytes = builder.into_inner().unwrap();
     let error = unpack(bytes.as_slice(), copy.path()).unwrap_err();
     assert!(error.to_string().contains("--format=gnu"), "{error}");
+}
+
+#[test]
+fn nothing_is_extracted_from_an_entry_that_is_nested_too_deeply() {
+    let copy = tempdir().unwrap();
+    let mut builder = Builder::new(Vec::new());
+    let mut header = header(copy.path(), EntryType::Regular);
+    let name = format!("{}file", "d/".repeat(257));
+    builder.append_data(&mut header, name, io::empty()).unwrap();
+    let bytes = builder.into_inner().unwrap();
+    let error = unpack(bytes.as_slice(), copy.path()).unwrap_err();
+    assert!(error.to_string().contains("limit of 256 levels"), "{error}");
+    assert_eq!(fs::read_dir(copy.path()).unwrap().count(), 0);
 }

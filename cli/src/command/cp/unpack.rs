@@ -7,12 +7,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use roadstead_agent::streams::archive::{
-    Warning, Warnings, extract_content, extracted_path, set_file_mtime, set_mtime,
+    Limits, Warning, Warnings, extract_content, extracted_path, set_file_mtime, set_mtime,
 };
-use tar::Archive;
 
 use crate::error::Error;
-use crate::output::terminal;
 
 /// Decides where the copy of `source` goes, as `cp` does: into a directory that is there, else by the name that was given.
 pub(super) fn copy_path(
@@ -26,7 +24,7 @@ pub(super) fn copy_path(
         let name = name.filter(|_| !source.ends_with("/."));
         return Ok(name.map_or_else(|| destination.to_owned(), |name| destination.join(name)));
     }
-    let shown = terminal::plain(&destination.to_string_lossy());
+    let shown = destination.display();
     if directory && destination.exists() {
         return Err(Error::Unfit(format!(
             "cannot copy a directory to {shown}: it is a file"
@@ -46,25 +44,23 @@ pub(super) fn copy_path(
 
 /// Extracts an archive. The files now belong to the user, so they lose their setuid and setgid bits.
 pub(super) fn run(archive: impl Read, place: &Path, directory: bool) -> Result<Warnings, Error> {
-    let mut archive = Archive::new(archive);
     let unpacked = if directory {
-        tree(&mut archive, place)
+        tree(archive, place)
     } else {
-        file(&mut archive, place)
+        file(archive, place)
     };
-    unpacked.map_err(|error| {
-        let text = format!("cannot write {}: {error}", place.display());
-        Error::Unfit(terminal::plain(&text))
-    })
+    unpacked.map_err(|error| Error::Unfit(format!("cannot write {}: {error}", place.display())))
 }
 
-fn tree(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<Warnings> {
+fn tree(archive: impl Read, place: &Path) -> io::Result<Warnings> {
+    let (mut archive, mut limits) = Limits::open(archive);
     let is_new = !place.exists();
     fs::create_dir_all(place)?;
     let place = place.canonicalize()?;
     let (mut warnings, mut directories) = (Warnings::default(), BTreeMap::new());
     for entry in archive.entries()? {
         let mut entry = entry?;
+        limits.admit(&mut entry)?;
         let name = entry.path()?.into_owned();
         let path = extracted_path(&place, &name);
         if entry.header().entry_type().is_dir() {
@@ -93,9 +89,11 @@ fn tree(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<Warnings> 
     Ok(warnings)
 }
 
-fn file(archive: &mut Archive<impl Read>, place: &Path) -> io::Result<Warnings> {
+fn file(archive: impl Read, place: &Path) -> io::Result<Warnings> {
+    let (mut archive, mut limits) = Limits::open(archive);
     let entry = archive.entries()?.next();
     let mut entry = entry.ok_or(io::ErrorKind::UnexpectedEof)??;
+    limits.admit(&mut entry)?;
     let mut file = File::create(place)?;
     extract_content(&mut entry, &mut file)?;
     let mut warnings = Warnings::default();

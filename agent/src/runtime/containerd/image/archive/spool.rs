@@ -6,7 +6,11 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
+use crate::streams::archive::check_room;
+
 const MAGIC: usize = 6;
+/// The free space is checked before each part of this size.
+const PART_BYTES: u64 = 8 << 20;
 const GZIP: &[u8] = &[0x1f, 0x8b];
 /// What Docker loads too, and this does not.
 const OTHERS: [(&[u8], &str); 3] = [
@@ -29,25 +33,31 @@ pub(super) fn readable_anywhere(path: &Path, room: &Path) -> io::Result<File> {
         file.rewind()?;
         return Ok(file);
     }
-    let mut whole = BufReader::new(magic.chain(file));
-    let mut copy = unseen(room)?;
-    if gzip {
-        io::copy(&mut MultiGzDecoder::new(whole), &mut copy)?;
+    let whole = BufReader::new(magic.chain(file));
+    let mut source: Box<dyn Read + '_> = if gzip {
+        Box::new(MultiGzDecoder::new(whole))
     } else {
-        io::copy(&mut whole, &mut copy)?;
+        Box::new(whole)
+    };
+    let directory = if room.is_dir() {
+        room.to_owned()
+    } else {
+        std::env::temp_dir()
+    };
+    let mut copy = unseen(&directory)?;
+    loop {
+        check_room(&directory, PART_BYTES)?;
+        if io::copy(&mut Read::take(&mut source, PART_BYTES), &mut copy)? == 0 {
+            break;
+        }
     }
     copy.rewind()?;
     Ok(copy)
 }
 
 /// Makes a file without a name.
-fn unseen(room: &Path) -> io::Result<File> {
-    let name = format!("import-{}", std::process::id());
-    let path = if room.is_dir() {
-        room.join(name)
-    } else {
-        std::env::temp_dir().join(name)
-    };
+fn unseen(directory: &Path) -> io::Result<File> {
+    let path = directory.join(format!("import-{}", std::process::id()));
     let file = OpenOptions::new()
         .read(true)
         .write(true)
