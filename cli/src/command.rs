@@ -453,7 +453,7 @@ pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
     // Into memory first: the generator panics when its output fails, such as into a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut args::visible_tree(), "ctl", &mut script);
-    crate::output::write_line(&String::from_utf8_lossy(&script))
+    crate::output::write_exact(&String::from_utf8_lossy(&script))
 }
 
 /// Writes a manual page for each command.

@@ -259,8 +259,23 @@ impl Connection {
         table: impl FnOnce(&T) -> String,
     ) -> Result<(), Error> {
         match self.format {
-            Format::Json => output::write_line(&output::json(message)?),
+            Format::Json => output::write_json(message),
             Format::Table => output::write_line(&table(message)),
+        }
+    }
+
+    /// Like [`Self::show`], for a value that scripts read, such as a secret. Control characters are not escaped.
+    ///
+    /// # Errors
+    /// Fails when standard output is closed.
+    pub(crate) fn show_exact<T: Serialize>(
+        &self,
+        message: &T,
+        value: impl FnOnce(&T) -> String,
+    ) -> Result<(), Error> {
+        match self.format {
+            Format::Json => output::write_json(message),
+            Format::Table => output::write_exact(&value(message)),
         }
     }
 }

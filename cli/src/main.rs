@@ -9,6 +9,12 @@
 //! spelling                                             suggestions for misspelt names
 //! error                                                what is said, and the exit code, when it fails
 
+#![warn(clippy::print_stdout)]
+
+// Comes first, because its `eprint!` and `eprintln!` apply only to the modules after it.
+#[macro_use]
+mod output;
+
 mod args;
 mod command;
 mod config;
@@ -20,7 +26,6 @@ mod error;
 mod input;
 mod join;
 mod logging;
-mod output;
 mod rollout;
 mod runtime;
 mod spelling;

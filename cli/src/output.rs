@@ -2,6 +2,11 @@
 //!
 //! A view is a pure function from messages to text. `output/golden.rs` holds what each of them
 //! gives for fixed messages, so that a change of it is seen in review.
+//!
+//! `terminal` escapes control characters in all output, except that of [`write_json`] and [`write_exact`].
+
+#[macro_use]
+pub(crate) mod terminal;
 
 pub(crate) mod access_key;
 pub(crate) mod action;
@@ -29,7 +34,6 @@ pub(crate) mod secret;
 pub(crate) mod service;
 pub(crate) mod task;
 pub(crate) mod task_definition;
-pub(crate) mod terminal;
 pub(crate) mod token;
 pub(crate) mod volume;
 
@@ -50,19 +54,35 @@ pub(crate) enum Format {
     Json,
 }
 
-/// Returns a message as the AWS CLI would print it.
+/// Writes a message as the AWS CLI would print it.
 ///
 /// # Errors
-/// Fails when the message has no JSON form.
-pub(crate) fn json<T: Serialize>(message: &T) -> Result<String, Error> {
-    Ok(serde_json::to_string_pretty(message)?)
+/// Fails when the message has no JSON form, or standard output is closed.
+pub(crate) fn write_json<T: Serialize>(message: &T) -> Result<(), Error> {
+    write_exact(&serde_json::to_string_pretty(message)?)
 }
 
-/// Writes one text and a line end to standard output.
+/// Writes a text for people and a newline to standard output, with control characters escaped.
 ///
 /// # Errors
 /// Fails when standard output is closed.
 pub(crate) fn write_line(text: &str) -> Result<(), Error> {
+    write_exact(&terminal::paragraphs(text))
+}
+
+/// Replaces the contents of the terminal with a text, with control characters escaped.
+///
+/// # Errors
+/// Fails when standard output is closed.
+pub(crate) fn write_screen(text: &str) -> Result<(), Error> {
+    write_exact(&format!("\x1b[H\x1b[J{}", terminal::paragraphs(text)))
+}
+
+/// Writes a text and a newline without escaping. Use it only for data: JSON, secret values, logs and scripts.
+///
+/// # Errors
+/// Fails when standard output is closed.
+pub(crate) fn write_exact(text: &str) -> Result<(), Error> {
     let mut stdout = io::stdout().lock();
     writeln!(stdout, "{text}")?;
     stdout.flush()?;

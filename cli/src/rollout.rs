@@ -142,7 +142,7 @@ pub(crate) async fn follow_primary(
     let (receipt, outcome) = watched(connection, &primary(service), options).await;
     if connection.format == Format::Json {
         // One object, whatever comes of it: what was counted so far, and the state that was seen last.
-        output::write_line(&output::json(&receipt)?)?;
+        output::write_json(&receipt)?;
     }
     outcome
 }
@@ -226,7 +226,7 @@ fn state(service: &Service) -> Option<String> {
 fn show_nothing_started(format: Format, service: &Service, current: &Rollout) -> Result<(), Error> {
     if format == Format::Json {
         let receipt = Receipt::nothing(current, state(service));
-        return output::write_line(&output::json(&receipt)?);
+        return output::write_json(&receipt);
     }
     output::write_line(&format!(
         "service {} is updated; no new deployment was needed ({}, desired count {})",

@@ -13,7 +13,6 @@ use tonic::{Status, Streaming};
 
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::terminal;
 
 /// What is read, and sent, at once.
 pub(crate) const CHUNK: usize = 32 << 10;
@@ -143,8 +142,8 @@ async fn begin(
 
 /// Returns why a stream did not do what it was for.
 pub(crate) fn failure(end: End) -> Option<Error> {
-    let failure = end.failure.map(|text| terminal::plain(&text));
-    let code = end.exit_code.unwrap_or_else(|| failure.is_some().into());
+    let End { exit_code, failure } = end;
+    let code = exit_code.unwrap_or_else(|| failure.is_some().into());
     (code != 0 || failure.is_some()).then(|| Error::Ended {
         code: u8::try_from(code).unwrap_or(u8::MAX),
         failure,

@@ -64,8 +64,7 @@ async fn keep_looking(
         let rates = Rates::between(&before, &after);
         before = after;
         if live {
-            // From the top left, and without what stood there before.
-            output::write_line(&format!("\x1b[H\x1b[J{}", page::page(&rates)))?;
+            output::write_screen(&page::page(&rates))?;
         } else {
             return connection.show(&rates, page::page);
         }

@@ -198,9 +198,7 @@ async fn apply_in(
     let plan = Box::pin(survey(connection, &mut project, flags)).await?;
     let definitions = flags.dry_run.then(|| view::definitions(&project));
     if connection.format == Format::Table {
-        definitions
-            .iter()
-            .try_for_each(|definitions| output::write_line(&output::json(definitions)?))?;
+        definitions.iter().try_for_each(output::write_json)?;
         output::write_line(&view::text(&plan.changes))?;
     }
     plan.verify(connection, flags).await?;
@@ -229,7 +227,7 @@ async fn apply_in(
             definitions,
             urls,
         };
-        output::write_line(&output::json(&report)?)?;
+        output::write_json(&report)?;
     }
     outcome.map(|()| rollouts)
 }

@@ -12,7 +12,6 @@ use super::access_key;
 use crate::connection::Connection;
 use crate::context::{self, Environment};
 use crate::error::Error;
-use crate::output;
 
 /// Terraform refuses other names of regions than AWS's. Every region leads to the same control plane.
 const REGION: &str = "us-east-1";
@@ -127,7 +126,7 @@ pub(super) async fn run(command: &Command, connection: &Connection) -> Result<()
         node_extra_ca_certs: bundle.clone(),
         ssl_cert_file: bundle,
     };
-    connection.show(&variables, exports)
+    connection.show_exact(&variables, exports)
 }
 
 /// Returns what a shell reads. What else would choose an account is taken back.
@@ -219,7 +218,7 @@ fn path(control_plane: &str) -> Result<PathBuf, Error> {
 }
 
 fn keep(path: &Path, key: &Kept) -> std::io::Result<()> {
-    let text = output::json(key).map_err(std::io::Error::other)?;
+    let text = serde_json::to_string_pretty(key).map_err(std::io::Error::other)?;
     write(path, text.as_bytes())
 }
 

@@ -205,14 +205,14 @@ pub(super) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Er
 
 fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
     let contents = Opened::new(file, key)?.read(roadstead_server::backup::verify)?;
-    output::write_line(&match format {
-        Format::Json => output::json(&contents)?,
-        Format::Table => format!(
+    match format {
+        Format::Json => output::write_json(&contents),
+        Format::Table => output::write_line(&format!(
             "{} is intact.\n\n{}",
             file.display(),
             output::backup::contents(&contents)
-        ),
-    })
+        )),
+    }
 }
 
 fn make_key(path: &Path) -> Result<(), Error> {

@@ -179,7 +179,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
             cluster_arns,
             next_token: None,
         };
-        return output::write_line(&output::json(&all)?);
+        return output::write_json(&all);
     }
     let mut clusters = Vec::with_capacity(cluster_arns.len());
     for some in cluster_arns.chunks(AT_ONCE) {

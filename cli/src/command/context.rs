@@ -79,10 +79,10 @@ fn list(format: Format, environment: &Environment) -> Result<(), Error> {
     let rows = regions
         .iter()
         .map(|(region, file)| [region.clone(), file.endpoints.join(", ")]);
-    output::write_line(&match format {
-        Format::Json => output::json(&regions)?,
-        Format::Table => output::grid::grid(["REGION", "ENDPOINTS"], rows),
-    })
+    match format {
+        Format::Json => output::write_json(&regions),
+        Format::Table => output::write_line(&output::grid::grid(["REGION", "ENDPOINTS"], rows)),
+    }
 }
 
 fn show(globals: &Globals, environment: &Environment) -> Result<(), Error> {
@@ -93,11 +93,10 @@ fn show(globals: &Globals, environment: &Environment) -> Result<(), Error> {
         endpoints: context.endpoints.iter().map(ToString::to_string).collect(),
         cluster: context.cluster,
     };
-    let text = match globals.output {
-        Format::Json => output::json(&shown)?,
-        Format::Table => view(&shown),
-    };
-    output::write_line(&text)
+    match globals.output {
+        Format::Json => output::write_json(&shown),
+        Format::Table => output::write_line(&view(&shown)),
+    }
 }
 
 fn view(shown: &Shown) -> String {

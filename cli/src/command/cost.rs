@@ -12,7 +12,6 @@ use super::{service, task_definition};
 use crate::config;
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::terminal::plain;
 use crate::rollout::Follow;
 
 #[derive(Debug, clap::Args)]
@@ -69,7 +68,7 @@ pub(super) async fn run(connection: &Connection, cost: Cost) -> Result<(), Error
                 let lines = response
                     .host_names
                     .iter()
-                    .map(|host| format!("{} costs {} a month", plain(host), request.price()));
+                    .map(|host| format!("{host} costs {} a month", request.price()));
                 lines.collect::<Vec<_>>().join("\n")
             })
         }

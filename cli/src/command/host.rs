@@ -179,10 +179,10 @@ impl Host {
 
 fn show(hosts: &[Host], format: Format, summary: &str) -> Result<(), Error> {
     let roles = |host: &Host| Vec::from_iter(host.roles.iter().copied().map(Role::name));
-    let text = match format {
+    match format {
         Format::Json => {
             let hosts = hosts.iter().map(|host| json!({"host": host.ssh.destination, "address": host.address, "roles": roles(host)}));
-            output::json(&json!({"hosts": Vec::from_iter(hosts)}))?
+            output::write_json(&json!({"hosts": Vec::from_iter(hosts)}))
         }
         Format::Table => {
             let rows = hosts.iter().map(|host| {
@@ -192,8 +192,8 @@ fn show(hosts: &[Host], format: Format, summary: &str) -> Result<(), Error> {
                     roles(host).join(", "),
                 ]
             });
-            format!("{}\n\n{summary}", grid(["HOST", "ADDRESS", "ROLES"], rows))
+            let table = grid(["HOST", "ADDRESS", "ROLES"], rows);
+            output::write_line(&format!("{table}\n\n{summary}"))
         }
-    };
-    output::write_line(&text)
+    }
 }

@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::connection::{Connection, MOST_BYTES};
 use crate::error::Error;
-use crate::output::terminal;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
 
@@ -52,7 +51,7 @@ pub(super) async fn order(
 
 /// Returns `agent 0af1c2d3 on web-1`.
 pub(super) fn name(role: &RoleReport) -> String {
-    terminal::plain(&role.title())
+    role.title()
 }
 
 /// Says why a role is not well.
@@ -63,7 +62,7 @@ pub(super) fn trouble(role: &RoleReport) -> Option<String> {
     role.trouble
         .as_deref()
         .or(silent)
-        .map(|why| format!("{}: {}", name(role), terminal::plain(why)))
+        .map(|why| format!("{}: {why}", name(role)))
 }
 
 /// Waits until `trouble` has found nothing for `settle`, and returns when that began. A look that fails is trouble too.

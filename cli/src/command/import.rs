@@ -198,7 +198,7 @@ fn print(file: &Path, project: &Project, report: &Report, format: Format) -> Res
     match format {
         Format::Json => {
             let summary = json!({"file": file, "services": services, "heldServices": held, "notes": report.notes});
-            output::write_line(&output::json(&summary)?)?;
+            output::write_json(&summary)?;
         }
         Format::Table => {
             let plural = if services == 1 { "" } else { "s" };
@@ -222,7 +222,7 @@ fn print(file: &Path, project: &Project, report: &Report, format: Format) -> Res
 }
 
 fn progress(message: &str) {
-    eprintln!("{}", plain(message));
+    eprintln!("{message}");
 }
 
 /// Returns whether a request created its resource, or `false` if the resource already existed.

@@ -224,7 +224,7 @@ async fn list(
             container_instance_arns,
             next_token: None,
         };
-        return output::write_line(&output::json(&all)?);
+        return output::write_json(&all);
     }
     if container_instance_arns.is_empty()
         && let Some(pool) = pool(connection).await

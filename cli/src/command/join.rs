@@ -11,7 +11,6 @@ use tracing::debug;
 use crate::connection::Connection;
 use crate::context::{self, ContextFile, Environment};
 use crate::error::Error;
-use crate::output::terminal;
 use crate::{config, join, output, runtime};
 
 /// Beside the certificate: when to ask again whether it is to be renewed.
@@ -85,8 +84,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
         let login = log_in(server, *digest, |begun| {
             eprintln!(
                 "Open {} and enter {}",
-                terminal::plain(&begun.verification_uri),
-                terminal::plain(&begun.user_code)
+                begun.verification_uri, begun.user_code
             );
         });
         outcome = runtime::block_on(async { Ok(Box::pin(login).await?) });
@@ -138,7 +136,7 @@ pub(super) async fn renew(connection: &Connection, environment: &Environment, in
             durable::replace(&directory.join(NEXT_RENEWAL), due.as_bytes()).unwrap_or_default();
         }
         // The command's own error would only say that TLS has failed.
-        Err(RenewalError::Refused(why)) => eprintln!("warning: {}", terminal::plain(&why)),
+        Err(RenewalError::Refused(why)) => eprintln!("warning: {why}"),
         Err(error) => debug!(%error, "the certificate was not renewed"),
     }
 }

@@ -10,7 +10,6 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::input::secret_argument;
 use crate::output::grid::grid;
-use crate::output::terminal;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -110,7 +109,7 @@ fn row(destination: &LogDestination) -> [String; 4] {
         if items.is_empty() {
             empty.to_owned()
         } else {
-            terminal::plain(&items.join(" "))
+            items.join(" ")
         }
     };
     [

@@ -304,7 +304,7 @@ impl<'a> Reading<'a> {
                     stream: chunk.stream(),
                     context: false,
                 };
-                output::write_line(&event.render(self.connection.format)?)?;
+                output::write_exact(&event.render(self.connection.format)?)?;
             }
             self.merge.ask(source, Instant::now());
             self.asked.push(Box::pin(next(source, log)));

@@ -91,7 +91,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection
                 .ssm(async |mut ssm| ssm.get_parameter(request.clone()).await)
                 .await?;
-            connection.show(&response, |response| {
+            connection.show_exact(&response, |response| {
                 let parameter = response.parameter.as_ref();
                 let value = parameter.and_then(|parameter| parameter.value.clone());
                 value.unwrap_or_default()

@@ -60,7 +60,7 @@ pub(super) async fn run(
     if let Some(failed) = response.scans.iter().find(|scan| scan.status() == "FAILED") {
         return Err(Error::Unfit(format!(
             "{image} cannot be scanned: {}",
-            output::terminal::plain(failed.description())
+            failed.description()
         )));
     }
     connection.show(&response, output::registry::scans)?;

@@ -122,7 +122,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     "secret {secret} is binary; use `--output json` to print it in base64"
                 )));
             }
-            connection.show(&response, |response| {
+            connection.show_exact(&response, |response| {
                 response.secret_string.clone().unwrap_or_default()
             })
         }

@@ -216,7 +216,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
             service_arns,
             next_token: None,
         };
-        return output::write_line(&output::json(&all)?);
+        return output::write_json(&all);
     }
     if service_arns.is_empty() {
         for cluster in super::suggestion::clusters_with_service(connection, |_| true).await {

@@ -164,7 +164,7 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
             task_arns,
             next_token: None,
         };
-        return output::write_line(&output::json(&all)?);
+        return output::write_json(&all);
     }
     let mut tasks = Vec::with_capacity(task_arns.len());
     for some in task_arns.chunks(AT_ONCE) {

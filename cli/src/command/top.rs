@@ -94,8 +94,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 page::instances(&instances)
             }
         };
-        // From the top left, and without what stood there before.
-        output::write_line(&format!("\x1b[H\x1b[J{page}"))?;
+        output::write_screen(&page)?;
         before = after;
     }
 }

@@ -115,10 +115,7 @@ fn warn(connection: &Connection, volume: &str, protection: Option<&VolumeProtect
         } else {
             "note"
         };
-        eprintln!(
-            "{level}: volume {volume}: {}",
-            output::terminal::plain(protection.reason())
-        );
+        eprintln!("{level}: volume {volume}: {}", protection.reason());
     }
 }
 

@@ -137,7 +137,7 @@ fn is_full(page: &ListActionsResponse) -> bool {
 
 fn print(format: Format, page: &ListActionsResponse) -> Result<(), Error> {
     page.actions.iter().try_for_each(|action| match format {
-        Format::Json => output::write_line(&serde_json::to_string(action)?),
+        Format::Json => output::write_exact(&serde_json::to_string(action)?),
         Format::Table => output::write_line(&output::action::line(action)),
     })
 }

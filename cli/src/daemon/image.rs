@@ -141,7 +141,7 @@ pub(crate) fn run(command: Command, format: Format) -> Result<(), Error> {
             let images = runtime::block_on(list(&host.config()?))?;
             match format {
                 Format::Table => output::write_line(&table(&images)),
-                Format::Json => output::write_line(&output::json(&Images { images })?),
+                Format::Json => output::write_json(&Images { images }),
             }
         }
         Command::Delete { images, host } => {
@@ -173,7 +173,7 @@ async fn remove(config: &Config, images: &[String]) -> Result<(), Error> {
 fn named(images: Vec<String>, format: Format) -> Result<(), Error> {
     match format {
         Format::Table => output::write_line(&images.join("\n")),
-        Format::Json => output::write_line(&output::json(&Names { images })?),
+        Format::Json => output::write_json(&Names { images }),
     }
 }
 

@@ -3,7 +3,6 @@
 use serde_json::Value;
 
 use super::grid::{ABSENT, fields, grid, joined, number, time};
-use super::terminal::plain;
 
 /// The signs of CloudWatch's comparisons; the longer ones come first.
 pub(crate) const COMPARISONS: [(&str, &str); 4] = [
@@ -20,7 +19,9 @@ pub(crate) fn items(list: &Value) -> std::slice::Iter<'_, Value> {
 
 /// Returns a text or a number, or a dash.
 pub(super) fn cell(value: &Value) -> String {
-    value.as_str().map_or_else(|| number(value.as_f64()), plain)
+    value
+        .as_str()
+        .map_or_else(|| number(value.as_f64()), str::to_owned)
 }
 
 /// Returns one row for each alarm.

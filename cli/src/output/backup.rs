@@ -52,7 +52,7 @@ pub(crate) fn contents(contents: &Contents) -> String {
         ("Blobs of images", format!("{}{missing}", contents.blobs)),
         (
             "Volumes",
-            terminal::plain(&joined(&Vec::from_iter(contents.volumes.iter().cloned()))),
+            joined(&Vec::from_iter(contents.volumes.iter().cloned())),
         ),
     ]);
     with_gaps(summary, Some(&contents.not_covered))
@@ -137,7 +137,7 @@ pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
         schedule
             .trouble
             .as_ref()
-            .map(|why| ("Backup FAILED", terminal::plain(why))),
+            .map(|why| ("Backup FAILED", why.clone())),
     );
     fields(lines)
 }

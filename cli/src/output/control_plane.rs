@@ -100,7 +100,7 @@ pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
             &failed,
             &result,
         ]
-        .map(terminal::plain)
+        .map(str::to_owned)
     });
     grid(["DRILL", "AT", "TARGET", "REQUESTS FAILED", "RESULT"], rows)
 }

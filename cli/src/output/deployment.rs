@@ -47,7 +47,7 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
             format!(
                 "\n{}  {}",
                 time(one.created_at),
-                wording::event(one.status_reason())
+                super::terminal::plain(&wording::event(one.status_reason()))
             )
         })
         .collect();

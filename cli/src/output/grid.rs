@@ -1,4 +1,6 @@
 //! The two shapes of every view: a grid of rows, and a list of named fields.
+//!
+//! Each value is escaped to one line, so that it cannot forge a row.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -6,6 +8,7 @@ use comfy_table::Table;
 use comfy_table::presets::NOTHING;
 
 use super::arn::last_part;
+use super::terminal::plain;
 
 /// What stands for a value that is absent.
 pub(super) const ABSENT: &str = "-";
@@ -21,9 +24,10 @@ pub(crate) fn grid<const COLUMNS: usize>(
 /// Does the same for any number of columns.
 pub(crate) fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
+    let headings = Vec::from_iter(headings.iter().copied().map(plain));
     table.load_style(NOTHING).set_header(headings);
     for row in rows {
-        table.add_row(row);
+        table.add_row(Vec::from_iter(row.iter().map(|cell| plain(cell))));
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
@@ -37,7 +41,7 @@ pub(super) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) ->
     let widest = fields.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     let lines = fields.iter().map(|(name, value)| {
         let label = format!("{name}:");
-        format!("{label:<width$}{value}", width = widest + 3)
+        plain(&format!("{label:<width$}{value}", width = widest + 3))
     });
     lines.collect::<Vec<_>>().join("\n")
 }
@@ -75,4 +79,21 @@ pub(crate) fn time(seconds: Option<f64>) -> String {
             || ABSENT.to_owned(),
             |time| humantime::format_rfc3339_seconds(time).to_string(),
         )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_cannot_forge_a_row_or_break_the_alignment() {
+        let value = "a\r\nb\u{1b}[2J\u{202e}".to_owned();
+        let escaped = r"a\r\nb\u{1b}[2J\u{202e}";
+        let width = escaped.len();
+        assert_eq!(
+            grid(["A", "B"], [[value.clone(), "c".to_owned()]]),
+            format!("{:<width$}  B\n{escaped}  c", "A")
+        );
+        assert_eq!(fields([("A", value)]), format!("A:  {escaped}"));
+    }
 }

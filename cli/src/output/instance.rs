@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use roadstead_client::proto::ecs::{ContainerInstance, Resource};
 
 use super::grid::{fields, grid, number, short, text, time};
-use super::terminal::plain;
 
 /// Returns one row for each container instance. `addresses` is keyed by instance ID.
 pub(crate) fn instances(
@@ -23,8 +22,8 @@ pub(crate) fn instances(
             number(instance.pending_tasks_count),
             amount(&instance.remaining_resources, "CPU"),
             amount(&instance.remaining_resources, "MEMORY"),
-            plain(&text(instance.ec2_instance_id.as_ref())),
-            plain(&address),
+            text(instance.ec2_instance_id.as_ref()),
+            address,
         ]
     });
     grid(
@@ -53,7 +52,7 @@ pub(crate) fn instance(instance: &ContainerInstance) -> String {
     let head = fields(
         [
             ("Instance", short(instance.container_instance_arn.as_ref())),
-            ("Host", plain(&text(instance.ec2_instance_id.as_ref()))),
+            ("Host", text(instance.ec2_instance_id.as_ref())),
             ("Status", text(instance.status.as_ref())),
             ("Agent connected", connected(instance)),
             (

@@ -6,7 +6,6 @@ use roadstead_client::proto::console::{
 use roadstead_core::document::notification::ChannelKind;
 
 use super::grid::{grid, text, time};
-use super::terminal::plain;
 
 pub(crate) fn added(response: &PutChannelResponse) -> String {
     let name = response
@@ -30,10 +29,10 @@ pub(crate) fn channels(channels: &[NotificationChannel], healthy: &str) -> Strin
         } else {
             format!(" for {}", channel.mail_to.join(", "))
         };
-        let status = channel.failure.as_ref().map_or_else(
-            || healthy.to_owned(),
-            |reason| format!("failed: {}", plain(reason)),
-        );
+        let status = channel
+            .failure
+            .as_ref()
+            .map_or_else(|| healthy.to_owned(), |reason| format!("failed: {reason}"));
         [
             channel.name().to_owned(),
             channel.kind().to_owned(),
@@ -61,9 +60,9 @@ pub(crate) fn overview(response: &DescribeNotificationsResponse) -> String {
     if !response.silences.is_empty() {
         let rows = response.silences.iter().map(|silence| {
             [
-                plain(silence.name()),
+                silence.name().to_owned(),
                 time(silence.until),
-                plain(&text(silence.reason.as_ref())),
+                text(silence.reason.as_ref()),
             ]
         });
         sections.push(grid(["SILENCED", "UNTIL", "REASON"], rows));
@@ -84,7 +83,7 @@ fn incident(incident: &Incident) -> [String; 4] {
         channels => format!("waiting for {}", channels.join(", ")),
     };
     [
-        plain(incident.title()),
+        incident.title().to_owned(),
         time(incident.opened_at),
         time(incident.resolved_at),
         messages,

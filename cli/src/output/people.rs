@@ -4,7 +4,6 @@ use roadstead_client::proto::console::{AuditEvent, AuthorityDescription, LoginPr
 use roadstead_core::wording;
 
 use super::grid::{fields, grid, joined, number, text, time};
-use super::terminal::plain;
 
 pub(crate) fn authority(authority: &AuthorityDescription) -> String {
     let mut lines = vec![
@@ -64,10 +63,10 @@ pub(crate) fn provider(provider: &LoginProvider) -> String {
     }
     let server = provider.server.as_deref().unwrap_or("https://HOST:7443");
     fields([
-        ("Issuer", plain(provider.issuer())),
-        ("Client", plain(provider.client_id())),
-        ("Claim", plain(provider.claim())),
-        ("Groups claim", plain(provider.groups_claim())),
+        ("Issuer", provider.issuer().to_owned()),
+        ("Client", provider.client_id().to_owned()),
+        ("Claim", provider.claim().to_owned()),
+        ("Groups claim", provider.groups_claim().to_owned()),
         ("Extra scopes", joined(&provider.scopes)),
         (
             "People run",
@@ -100,7 +99,7 @@ pub(crate) fn audit(events: &[AuditEvent]) -> String {
             &resources,
             event.outcome(),
         ]
-        .map(plain)
+        .map(str::to_owned)
     });
     grid(
         ["TIME", "WHO", "FROM", "ACTION", "RESOURCES", "OUTCOME"],

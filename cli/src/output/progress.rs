@@ -1,8 +1,10 @@
 //! How much of a long copy is done, on a terminal.
 
 use std::borrow::BorrowMut;
-use std::io::{self, IsTerminal as _, Read, Write as _};
+use std::io::{self, IsTerminal as _, Read};
 use std::time::{Duration, Instant};
+
+use super::terminal::write_status;
 
 const PAUSE: Duration = Duration::from_millis(250);
 const MIB: u64 = 1 << 20;
@@ -48,7 +50,7 @@ impl Progress {
         if self.shown.is_some_and(|shown| shown.elapsed() >= PAUSE) {
             self.shown = Some(Instant::now());
             self.visible = true;
-            write(&format!("\r{} MiB {}", self.bytes / MIB, self.what));
+            write_status(&format!("{} MiB {}", self.bytes / MIB, self.what));
         }
     }
 }
@@ -56,16 +58,9 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.visible {
-            write("\r\u{1b}[K");
+            write_status("");
         }
     }
-}
-
-/// Nothing is lost when it cannot be shown.
-fn write(text: &str) {
-    let mut stderr = io::stderr().lock();
-    let _ = stderr.write_all(text.as_bytes());
-    let _ = stderr.flush();
 }
 
 /// A reader whose bytes are counted.

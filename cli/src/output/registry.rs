@@ -71,7 +71,7 @@ pub(crate) fn advisories(sets: &[AdvisorySet]) -> String {
         ["RELEASE", "ADVISORIES", "IMPORTED"],
         sets.iter().map(|one| {
             [
-                plain(one.release()),
+                one.release().to_owned(),
                 number(one.count),
                 time(one.imported_at),
             ]
@@ -85,7 +85,7 @@ pub(crate) fn repositories(repositories: &[RepositoryDescription]) -> String {
         let except = if one.exclusions.is_empty() {
             String::new()
         } else {
-            format!(" except {}", plain(&joined(&one.exclusions)))
+            format!(" except {}", joined(&one.exclusions))
         };
         let tags = one
             .image_tag_mutability()
@@ -123,7 +123,7 @@ pub(crate) fn images(listed: &ListImagesResponse) -> String {
             short(one.digest()),
             size(one.bytes()),
             time(one.pushed_at),
-            plain(&text(one.scan.as_ref())),
+            text(one.scan.as_ref()),
             text(one.used_by.as_ref()),
         ]
     });
@@ -145,7 +145,7 @@ pub(crate) fn scans(response: &ScanImageResponse) -> String {
                 &one.fixed_in,
                 &one.summary,
             ]
-            .map(|cell| plain(&format!("{:.70}", text(cell.as_ref()))))
+            .map(|cell| format!("{:.70}", text(cell.as_ref())))
         });
         parts.extend((!scan.findings.is_empty()).then(|| {
             grid(

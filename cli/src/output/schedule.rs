@@ -3,7 +3,6 @@
 use roadstead_client::proto::console::Schedule;
 
 use super::grid::{ABSENT, fields, grid, joined, short, time};
-use super::terminal::plain;
 
 /// Returns one row for each schedule.
 pub(crate) fn schedules(schedules: &[Schedule]) -> String {
@@ -14,7 +13,7 @@ pub(crate) fn schedules(schedules: &[Schedule]) -> String {
             when(one),
             definition(one),
             next(one),
-            plain(last),
+            last.to_owned(),
         ]
     });
     grid(
@@ -42,14 +41,14 @@ pub(crate) fn schedule(schedule: &Schedule) -> String {
     }
     let runs = schedule.runs.iter().map(|run| {
         let tasks: Vec<_> = run.task_arns.iter().map(Some).map(short).collect();
-        [time(run.due_at), joined(&tasks), plain(run.outcome())]
+        [time(run.due_at), joined(&tasks), run.outcome().to_owned()]
     });
     format!("{head}\n\n{}", grid(["DUE", "TASKS", "OUTCOME"], runs))
 }
 
 fn when(schedule: &Schedule) -> String {
     let timezone = schedule.timezone.as_deref().unwrap_or("UTC");
-    plain(&format!("{} {timezone}", schedule.schedule_expression()))
+    format!("{} {timezone}", schedule.schedule_expression())
 }
 
 fn definition(schedule: &Schedule) -> String {

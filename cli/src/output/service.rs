@@ -97,7 +97,7 @@ fn failures(service: &Service) -> String {
         let id = text(deployment.id.as_ref());
         Some(format!(
             "\n{id}: newest failure: {}",
-            wording::event(failure)
+            super::terminal::plain(&wording::event(failure))
         ))
     });
     let lines: String = failures.collect();

@@ -1,55 +1,95 @@
-//! What others have written, on a terminal that must not take it for commands.
+//! Escapes the characters with which text from other users could control a terminal or reorder a line.
+//!
+//! Tables, [`super::write_line`] and standard error all pass through here, whether or not they go to a terminal. The macros below
+//! replace the standard `eprint!` and `eprintln!` in the whole crate.
 
 use std::borrow::Cow;
-use std::io::{self, IsTerminal as _};
+use std::fmt;
+use std::io::{self, IsTerminal as _, Write as _};
 
 const RESET: &str = "\u{1b}[0m";
 
-/// Returns a line as it can be shown: unchanged, unless standard output is a terminal.
+macro_rules! eprint {
+    ($($argument:tt)+) => {
+        $crate::output::terminal::write_message(format_args!($($argument)+), "")
+    };
+}
+
+macro_rules! eprintln {
+    () => {
+        $crate::output::terminal::write_message(format_args!(""), "\n")
+    };
+    ($($argument:tt)+) => {
+        $crate::output::terminal::write_message(format_args!($($argument)+), "\n")
+    };
+}
+
+/// Writes to standard error, for `eprint!` and `eprintln!`.
+pub(crate) fn write_message(message: fmt::Arguments<'_>, end: &str) {
+    std::eprint!("{}{end}", paragraphs(&message.to_string()));
+}
+
+/// Replaces the current line of standard error, which must be a terminal. An empty text erases the line.
+pub(crate) fn write_status(text: &str) {
+    // A command must not fail because its progress cannot be shown.
+    let _ = write!(io::stderr(), "\r{}\u{1b}[K", plain(text));
+}
+
+/// Escapes a text that must stay on one line, such as a table cell or an item of a list.
+pub(crate) fn plain(text: &str) -> String {
+    escape(text, &[])
+}
+
+/// Escapes a text, but keeps its newlines and tabs.
+pub(crate) fn paragraphs(text: &str) -> String {
+    escape(text, &['\n', '\t'])
+}
+
+/// Returns a line of a container's log. It is exact, unless standard output is a terminal.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
     if io::stdout().is_terminal() {
-        harmless(text)
+        Cow::Owned(with_colours(text))
     } else {
         Cow::Borrowed(text)
     }
 }
 
-/// Returns a text of others as a part of a message: control characters are spelt out, colours too.
-pub(crate) fn plain(text: &str) -> String {
-    let shown = text.chars().flat_map(|character| {
-        let (control, other) = match character {
-            control if control.is_control() => (Some(control.escape_default()), None),
-            other => (None, Some(other)),
-        };
-        control.into_iter().flatten().chain(other)
-    });
-    shown.collect()
+/// Matches the C0 and C1 controls, Unicode's line and paragraph separators, and its bidirectional controls.
+fn is_unsafe(character: char) -> bool {
+    character.is_control()
+        || matches!(
+            character,
+            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+        )
 }
 
-/// Leaves colours and tabs, and spells out every other control character.
-fn harmless(text: &str) -> Cow<'_, str> {
-    if !text.contains(char::is_control) {
-        return Cow::Borrowed(text);
-    }
-    let (mut shown, mut rest, mut coloured) = (String::with_capacity(text.len()), text, false);
-    while let Some(character) = rest.chars().next() {
-        if let Some(length) = colour(rest) {
-            shown.push_str(&rest[..length]);
-            rest = &rest[length..];
-            coloured = true;
-            continue;
-        }
-        if character.is_control() && character != '\t' {
-            shown.extend(character.escape_default());
+fn escape(text: &str, kept: &[char]) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_unsafe(character) && !kept.contains(&character) {
+            escaped.extend(character.escape_default());
         } else {
-            shown.push(character);
+            escaped.push(character);
         }
-        rest = &rest[character.len_utf8()..];
     }
-    if coloured {
+    escaped
+}
+
+/// Escapes everything except colours and tabs.
+fn with_colours(text: &str) -> String {
+    let (mut shown, mut written) = (String::with_capacity(text.len()), 0);
+    for (start, _) in text.match_indices('\u{1b}') {
+        if let Some(length) = colour(&text[start..]) {
+            shown.push_str(&escape(&text[written..start], &['\t']));
+            written = start + length;
+            shown.push_str(&text[start..written]);
+        }
+    }
+    shown.push_str(&escape(&text[written..], &['\t']));
+    if written > 0 {
         shown.push_str(RESET);
     }
-    Cow::Owned(shown)
+    shown
 }
 
 /// Returns the length of the sequence that only sets colours, if the text begins with one.
@@ -65,12 +105,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_stay_and_commands_become_text() {
-        assert_eq!(harmless("a\tb é"), "a\tb é");
-        assert_eq!(harmless("\u{1b}[1;31mred"), "\u{1b}[1;31mred\u{1b}[0m");
-        assert_eq!(harmless("a\u{1b}]0;title\u{7}b"), "a\\u{1b}]0;title\\u{7}b");
-        assert_eq!(harmless("1%\r2%\u{1b}[2J"), "1%\\r2%\\u{1b}[2J");
-        assert_eq!(harmless("\u{9b}2J"), "\\u{9b}2J");
-        assert_eq!(plain("\u{1b}[31mé\n"), "\\u{1b}[31mé\\n");
+    fn a_log_line_keeps_only_its_colours_and_tabs() {
+        for (text, shown) in [
+            ("a\tb é", "a\tb é"),
+            ("\u{1b}[1;31mred", "\u{1b}[1;31mred\u{1b}[0m"),
+            ("\u{7}\u{1b}[1ma\r", "\\u{7}\u{1b}[1ma\\r\u{1b}[0m"),
+            ("a\u{1b}]0;title\u{7}b", "a\\u{1b}]0;title\\u{7}b"),
+            ("1%\r2%\u{1b}[2J", "1%\\r2%\\u{1b}[2J"),
+            ("\u{9b}2J", "\\u{9b}2J"),
+        ] {
+            assert_eq!(with_colours(text), shown);
+        }
+    }
+
+    #[test]
+    fn controls_and_bidirectional_overrides_are_escaped_once() {
+        let text = "\u{1b}[31m\u{9b}\u{7f}\u{202e}\u{2066}\u{2028}\ré שלום\t\n";
+        let escaped = r"\u{1b}[31m\u{9b}\u{7f}\u{202e}\u{2066}\u{2028}\ré שלום";
+        assert_eq!(plain(text), format!(r"{escaped}\t\n"));
+        assert_eq!(paragraphs(text), format!("{escaped}\t\n"));
+        assert_eq!(paragraphs(&plain(text)), plain(text));
     }
 }

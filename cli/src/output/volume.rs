@@ -49,7 +49,7 @@ fn off_host_copy(protection: &VolumeProtection) -> String {
         &protection.newest_off_host_snapshot,
         protection.snapshot_every_seconds,
     ) {
-        (Some(snapshot), _) => plain(&format!("{} old, {}", age(snapshot), snapshot.location())),
+        (Some(snapshot), _) => format!("{} old, {}", age(snapshot), snapshot.location()),
         (None, Some(_)) => "none yet".to_owned(),
         (None, None) => "none".to_owned(),
     }
@@ -82,7 +82,7 @@ pub(crate) fn snapshots(snapshots: &[VolumeSnapshot]) -> String {
                 },
                 if snapshot.damaged() { ", DAMAGED" } else { "" }
             ),
-            plain(snapshot.location()),
+            snapshot.location().to_owned(),
         ]
     });
     grid(

@@ -307,6 +307,14 @@ fn a_terminal_shows_bars_tallies_and_the_newest_events() {
 }
 
 #[test]
+fn text_in_a_frame_cannot_move_the_cursor() {
+    let mut screen = Screen::new(true);
+    screen.set_note("a\r\x1b[2J\u{202e}".to_owned());
+    let drawn = screen.redraw(&rollout(), Duration::ZERO);
+    assert!(drawn.contains(r"a\r\u{1b}[2J\u{202e}"), "{drawn:?}");
+}
+
+#[test]
 fn a_frame_is_drawn_over_the_one_before() {
     let mut screen = Screen::new(true);
     screen.set_view(middle());
@@ -363,7 +371,7 @@ fn the_receipt_as_one_object() {
           "deployment": "ecs-svc/2",
           "rolloutState": "COMPLETED"
         }"#]]
-    .assert_eq(&crate::output::json(&receipt).unwrap());
+    .assert_eq(&serde_json::to_string_pretty(&receipt).unwrap());
 }
 
 #[test]
@@ -389,7 +397,7 @@ fn a_rollout_that_failed_has_a_receipt_that_says_so() {
           "deployment": "ecs-svc/2",
           "rolloutState": "FAILED"
         }"#]]
-    .assert_eq(&crate::output::json(&receipt).unwrap());
+    .assert_eq(&serde_json::to_string_pretty(&receipt).unwrap());
 }
 
 #[test]

@@ -10,6 +10,7 @@ use roadstead_client::proto::ecs::{Deployment, Service};
 
 use super::{Rollout, progress};
 use crate::output;
+use crate::output::terminal::{paragraphs, plain};
 
 const BAR: usize = 24;
 const NEWEST_EVENTS: usize = 5;
@@ -51,6 +52,7 @@ impl Screen {
         if let Some(note) = &self.note {
             text.push_str(&format!("\n  {note}\n"));
         }
+        let text = paragraphs(&text);
         let back = match self.lines {
             0 => String::new(),
             lines => format!("\x1b[{lines}F"),
@@ -98,7 +100,10 @@ pub(crate) fn frame(
     }
     let ours = progress::find(&service, &rollout.deployment);
     if let Some(failure) = ours.and_then(progress::newest_failure) {
-        frame.push_str(&format!("\n  {}\n", progress::told(failure, &service)));
+        frame.push_str(&format!(
+            "\n  {}\n",
+            plain(&progress::told(failure, &service))
+        ));
     }
     if let Some(waits) = ours.and_then(|ours| progress::waits_for_health(ours, view)) {
         frame.push_str(&format!("\n  {waits}\n"));
@@ -113,7 +118,7 @@ pub(crate) fn frame(
         frame.push('\n');
     }
     for event in events {
-        frame.push_str(&format!("  {event}\n"));
+        frame.push_str(&format!("  {}\n", plain(&event)));
     }
     frame
 }

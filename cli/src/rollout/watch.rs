@@ -18,7 +18,7 @@ use super::receipt::Receipt;
 use super::standstill::Standstill;
 use crate::connection::{Connection, MOST_BYTES, is_final};
 use crate::error::Error;
-use crate::output::arn::target_group_name;
+use crate::output::{self, arn::target_group_name};
 
 /// How long the control plane may stay away before the watch gives up; the rollout does not need it.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -245,11 +245,11 @@ impl Display {
         match self {
             Self::Live(screen) => {
                 screen.set_view(view.clone());
-                write(&screen.redraw(rollout, elapsed))
+                draw(screen, rollout, elapsed)
             }
             Self::Lines(lines) => {
                 for line in lines.after(view, &rollout.deployment, elapsed) {
-                    write(&format!("{line}\n"))?;
+                    output::write_line(&line)?;
                 }
                 Ok(())
             }
@@ -259,7 +259,7 @@ impl Display {
 
     fn tick(&mut self, rollout: &Rollout, elapsed: Duration) -> Result<(), Error> {
         match self {
-            Self::Live(screen) => write(&screen.redraw(rollout, elapsed)),
+            Self::Live(screen) => draw(screen, rollout, elapsed),
             Self::Lines(_) | Self::Silent => Ok(()),
         }
     }
@@ -268,9 +268,9 @@ impl Display {
         match self {
             Self::Live(screen) => {
                 screen.set_note(note.to_owned());
-                write(&screen.redraw(rollout, elapsed))
+                draw(screen, rollout, elapsed)
             }
-            Self::Lines(_) => write(&format!("{}\n", lines::timed(elapsed, note))),
+            Self::Lines(_) => output::write_line(&lines::timed(elapsed, note)),
             Self::Silent => {
                 tracing::warn!(service = rollout.service, "{note}");
                 Ok(())
@@ -279,9 +279,9 @@ impl Display {
     }
 }
 
-fn write(text: &str) -> Result<(), Error> {
+fn draw(screen: &mut Screen, rollout: &Rollout, elapsed: Duration) -> Result<(), Error> {
     let mut stdout = std::io::stdout().lock();
-    stdout.write_all(text.as_bytes())?;
+    stdout.write_all(screen.redraw(rollout, elapsed).as_bytes())?;
     stdout.flush()?;
     Ok(())
 }

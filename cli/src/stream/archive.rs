@@ -9,7 +9,6 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{CHUNK, Sender, Stream, failure};
 use crate::error::Error;
-use crate::output::terminal;
 
 /// Pieces that wait to be written here.
 const QUEUE: usize = 4;
@@ -85,7 +84,7 @@ pub(crate) async fn give<T: Send + 'static>(
 /// Prints what a copy did not preserve.
 pub(crate) fn print_warnings(warnings: &[String]) {
     for warning in warnings {
-        eprintln!("warning: {}", terminal::plain(warning));
+        eprintln!("warning: {warning}");
     }
 }
 

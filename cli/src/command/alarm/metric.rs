@@ -10,7 +10,6 @@ use super::threshold::{resource, target_group};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::{last_part, target_group_name};
-use crate::output::terminal::plain;
 use crate::spelling::closest;
 
 /// The metrics of a service that have a short name: namespace, name and statistic.
@@ -260,7 +259,7 @@ pub(crate) async fn warn_if_unpublished(connection: &Connection, typed: &str) {
         }
     }
     if let Some(warning) = unpublished_warning(typed, &published) {
-        eprintln!("warning: {}", plain(&warning));
+        eprintln!("warning: {warning}");
     }
 }
 

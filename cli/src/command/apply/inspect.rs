@@ -163,5 +163,5 @@ pub(in crate::command) fn compose(Compose::Config(files): &Compose) -> Result<()
     for warning in &model.warnings {
         eprintln!("warning: {}", terminal::line(warning));
     }
-    output::write_line(&output::json(&model.document)?)
+    output::write_json(&model.document)
 }

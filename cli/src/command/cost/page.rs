@@ -3,7 +3,6 @@
 use roadstead_client::proto::console::{DescribeCostResponse, GroupCost, TaskSize};
 
 use crate::output::grid::grid;
-use crate::output::terminal::plain;
 
 pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
     let headings = [
@@ -29,15 +28,15 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
     if !bill.unpriced_hosts.is_empty() {
         lines.push(format!(
             "Hosts without a valid price count as free: {}.\n  ctl cost set-price PRICE [HOST]...",
-            plain(&bill.unpriced_hosts.join(", "))
+            bill.unpriced_hosts.join(", ")
         ));
     }
     lines.push(match &bill.spare_host {
         Some(host) => format!(
             "Removing host {} would save {:.2}: every task would still fit after the loss of one more host.\n  ctl instance drain {}",
-            plain(host.host_name()), host.price(), host.container_instance()
+            host.host_name(), host.price(), host.container_instance()
         ),
-        None => format!("No host can be removed: {}.", plain(bill.no_spare_reason())),
+        None => format!("No host can be removed: {}.", bill.no_spare_reason()),
     });
     lines.extend(
         bill.groups
@@ -55,7 +54,7 @@ fn row(group: &GroupCost) -> [String; 6] {
         format!("{used} of {:.0}", of(&group.reserved.unwrap_or_default()))
     };
     [
-        plain(group.service.as_deref().unwrap_or(group.group())),
+        group.service.as_deref().unwrap_or(group.group()).to_owned(),
         group.tasks().to_string(),
         used(TaskSize::cpu_units),
         used(TaskSize::memory_mib),

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use roadstead_agent::streams::archive::{ArchiveKind, Packer, Warnings};
 
 use crate::error::Error;
-use crate::output::terminal;
 use crate::stream::CHUNK;
 
 /// What is copied.
@@ -47,7 +46,7 @@ impl Source {
 }
 
 fn about(path: &Path, error: &io::Error) -> Error {
-    let path = terminal::plain(&path.to_string_lossy());
+    let path = path.display();
     Error::Unfit(format!("cannot copy {path}: {error}"))
 }
 

@@ -7,7 +7,6 @@ use super::binary::Binaries;
 use super::tokens::Issuer;
 use super::{Host, Role, Target};
 use crate::error::Error;
-use crate::output::terminal::plain;
 
 /// The script is last, so a host that has the script also has the units.
 const FILES: [(&str, &[u8]); 4] = [
@@ -150,6 +149,6 @@ fn show_progress(line: &str) {
         .strip_prefix("provision: ")
         .filter(|step| !step.starts_with("done: "))
     {
-        eprintln!("  {}", plain(step));
+        eprintln!("  {step}");
     }
 }

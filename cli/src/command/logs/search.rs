@@ -8,7 +8,7 @@ use super::{Event, Logs};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::progress::Progress;
-use crate::output::{self, Format, grid, terminal};
+use crate::output::{self, Format, grid};
 
 const BAR_WIDTH: u64 = 50;
 
@@ -41,7 +41,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
         (progress, scanned) = (Progress::new("searched"), 0);
         let lines = printer.lines(&response.matches)?;
         if !lines.is_empty() {
-            output::write_line(&lines.join("\n"))?;
+            output::write_exact(&lines.join("\n"))?;
         }
         response
             .histogram
@@ -52,7 +52,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
             .iter()
             .try_for_each(|rows| connection.show(&objects(rows), |_| table(rows)))?;
         for note in &response.notes {
-            eprintln!("note: {}", terminal::line(note));
+            eprintln!("note: {note}");
         }
         if response.is_last() {
             return Ok(());
@@ -147,10 +147,7 @@ fn objects(table: &LogTable) -> Vec<BTreeMap<&String, &String>> {
 }
 
 fn table(table: &LogTable) -> String {
-    let rows = table
-        .rows
-        .iter()
-        .map(|row| row.cells.iter().map(|cell| terminal::plain(cell)).collect());
+    let rows = table.rows.iter().map(|row| row.cells.clone());
     grid::table(
         &Vec::from_iter(table.columns.iter().map(String::as_str)),
         rows,

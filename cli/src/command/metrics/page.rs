@@ -4,7 +4,6 @@ use roadstead_client::proto::console::{MetricSeries, QueryMetricsResponse};
 use serde::Serialize;
 
 use crate::output::grid::grid;
-use crate::output::terminal::plain;
 
 const WIDTH: u64 = 45;
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -69,7 +68,7 @@ fn row(curves: &Curves, series: &MetricSeries) -> [String; 6] {
             })
     });
     [
-        plain(&name(curves.title, series)),
+        name(curves.title, series),
         number(values().next_back().unwrap_or_default()),
         number(least),
         number(values().sum::<f64>() / series.values.len() as f64),

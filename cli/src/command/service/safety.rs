@@ -7,7 +7,6 @@ use roadstead_client::proto::elb::Matcher;
 use roadstead_core::wording;
 
 use crate::command::placement::DAEMON;
-use crate::output::terminal::plain;
 
 /// Longer than most applications take to crash after they have opened their port.
 const MIN_READY_SECONDS: i32 = 10;
@@ -49,10 +48,6 @@ pub(in crate::command) fn print_warnings(service: Option<&Service>) {
         .iter()
         .filter(|event| event.created_at == began);
     for warning in events.filter_map(|event| wording::warning(event.message())) {
-        eprintln!(
-            "warning: service {}: {}",
-            service.service_name(),
-            plain(warning)
-        );
+        eprintln!("warning: service {}: {warning}", service.service_name());
     }
 }

@@ -129,7 +129,7 @@ fn write(chunk: &LogChunk, format: Format) -> Result<(), Error> {
         }
     };
     // A follower sees each line when it is written.
-    output::write_line(&text)
+    output::write_exact(&text)
 }
 
 #[cfg(test)]

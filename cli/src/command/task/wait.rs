@@ -57,7 +57,7 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
         task = next(connection, id, container, &Stage::Runs).await?;
     }
     if json {
-        output::write_line(&output::json(&task)?)?;
+        output::write_json(&task)?;
     }
     outcome(&task, id, container)
 }

@@ -2,7 +2,6 @@
 
 use super::rates::{ContainerRow, InstanceRow};
 use crate::output::grid::grid;
-use crate::output::terminal::plain;
 
 const ABSENT: &str = "-";
 
@@ -10,8 +9,8 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
     let rows = rows.iter().map(|row| {
         [
             row.task.clone(),
-            plain(&row.container),
-            plain(&row.group),
+            row.container.clone(),
+            row.group.clone(),
             units(row.cpu_units),
             of(row.memory_bytes, row.memory_limit_bytes),
             rate(row.received_bytes),
@@ -20,7 +19,7 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
             rate(row.written_bytes),
             row.processes
                 .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
-            plain(&row.host_name),
+            row.host_name.clone(),
         ]
     });
     let headings = [
@@ -46,12 +45,12 @@ pub(super) fn instances(rows: &[InstanceRow]) -> String {
             None => ABSENT.to_owned(),
         };
         let containers = match &row.trouble {
-            Some(trouble) => plain(trouble),
+            Some(trouble) => trouble.clone(),
             None => row.containers.to_string(),
         };
         [
             row.container_instance.clone(),
-            plain(&row.host_name),
+            row.host_name.clone(),
             cpu,
             of(row.memory_bytes, row.memory_total_bytes),
             rate(row.received_bytes),

@@ -16,7 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::free;
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::{progress::Progress, terminal};
+use crate::output::progress::Progress;
 use crate::stream::{self, archive};
 
 #[derive(Debug, clap::Args)]
@@ -99,7 +99,7 @@ async fn write_to_end(connection: &Connection, backup: Backup) -> Result<(), Err
     }
     let written = Written {
         volume: name,
-        file: terminal::plain(&file.to_string_lossy()),
+        file: file.display().to_string(),
         bytes,
     };
     connection.show(&written, |written| {
@@ -184,7 +184,7 @@ fn is_compressed(file: &Path) -> bool {
 }
 
 fn about(file: &Path, error: &io::Error) -> Error {
-    let file = terminal::plain(&file.to_string_lossy());
+    let file = file.display();
     Error::Unfit(format!("cannot write {file}: {error}"))
 }
 

@@ -5,7 +5,6 @@ use roadstead_client::proto::console::{GetSnapshotBucketRequest, SnapshotBucket}
 
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::terminal::plain;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -56,10 +55,10 @@ pub(super) async fn run(
         }
     });
     connection.show(&bucket.await?, |bucket| match &bucket.url {
-        Some(url) => plain(&format!(
+        Some(url) => format!(
             "new snapshots are stored in {url} (region {})",
             bucket.region()
-        )),
+        ),
         None => "no bucket is set, so new snapshots are stored on other hosts".to_owned(),
     })
 }

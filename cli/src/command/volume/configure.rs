@@ -7,7 +7,6 @@ use super::{Name, snapshot};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::grid::grid;
-use crate::output::terminal::plain;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -89,7 +88,7 @@ pub(super) async fn run(connection: &Connection, arguments: Configure) -> Result
             description
                 .settings
                 .iter()
-                .map(|(name, value)| [plain(name), plain(value)]),
+                .map(|(name, value)| [name.clone(), value.clone()]),
         )
     })?;
     if request.settings.contains_key("failover-after")

@@ -5,7 +5,6 @@ use roadstead_client::proto::console::{ListVolumeCopiesRequest, VolumeCopyReques
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
-use crate::output::terminal::plain;
 
 pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
     let request = ListVolumeCopiesRequest {
@@ -15,7 +14,7 @@ pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
         .console(async |mut console| console.list_volume_copies(request.clone()).await)
         .await?;
     for host in &response.unreachable_hosts {
-        eprintln!("warning: cannot list the copies on host {}", plain(host));
+        eprintln!("warning: cannot list the copies on host {host}");
     }
     connection.show(&response, |response| {
         output::volume::copies(&response.copies)
@@ -32,12 +31,12 @@ pub(super) async fn use_copy(
         .console(async |mut console| console.use_volume_copy(request.clone()).await)
         .await?;
     connection.show(&copy, |copy| {
-        plain(&format!(
+        format!(
             "volume {} uses copy {} on host {}",
             copy.name(),
             copy.copy(),
             copy.host_name()
-        ))
+        )
     })
 }
 
@@ -51,12 +50,12 @@ pub(super) async fn delete(
         .console(async |mut console| console.delete_volume_copy(request.clone()).await)
         .await?;
     connection.show(&copy, |copy| {
-        plain(&format!(
+        format!(
             "host {} will delete copy {} of volume {}",
             copy.host_name(),
             copy.copy(),
             copy.name()
-        ))
+        )
     })
 }
 

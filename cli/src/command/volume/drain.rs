@@ -5,7 +5,6 @@ use roadstead_client::proto::ecs::ContainerInstance;
 use super::{Name, snapshot};
 use crate::connection::Connection;
 use crate::output::grid::short;
-use crate::output::terminal::plain;
 
 /// The drain has already started, and its caller may not be allowed to read volumes, so errors are ignored.
 pub(in crate::command) async fn explain(connection: &Connection, hosts: &[ContainerInstance]) {
@@ -34,7 +33,7 @@ pub(in crate::command) async fn explain(connection: &Connection, hosts: &[Contai
         } else if ["down", "degraded"].contains(&protection.health()) {
             eprintln!(
                 "warning: volume {name}: {} If the volume cannot move, its services stop until you activate the host.",
-                plain(protection.reason())
+                protection.reason()
             );
         } else {
             eprintln!(

@@ -14,7 +14,7 @@ use super::{Name, free};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::registry::size;
-use crate::output::terminal::plain;
+use crate::output::terminal::write_status;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often progress is printed when standard error is not a terminal.
@@ -71,7 +71,7 @@ pub(in crate::command) async fn plan(
 
 pub(super) fn warn(job: &VolumeJob) {
     for warning in &job.warnings {
-        eprintln!("warning: {}", plain(warning));
+        eprintln!("warning: {warning}");
     }
 }
 
@@ -108,12 +108,12 @@ pub(in crate::command) async fn run(
         } else {
             "The volume is"
         };
-        return Err(Error::Unfit(plain(&format!(
+        return Err(Error::Unfit(format!(
             "the {} of volume {} failed: {}. {consequence} unchanged.",
             job.kind(),
             request.name(),
             job.detail().trim_end_matches('.')
-        ))));
+        )));
     }
     let started = Instant::now();
     while let Some(service) = service_without_task(connection, &job).await? {
@@ -178,13 +178,13 @@ impl StatusLine {
         {
             return;
         }
-        let line = plain(&if total == 0 {
+        let line = if total == 0 {
             step.to_owned()
         } else {
             format!("{step}: {} of {}", size(done), size(total))
-        });
+        };
         if is_terminal {
-            eprint!("\r{line}\u{1b}[K");
+            write_status(&line);
         } else {
             eprintln!("{line}");
         }
@@ -195,7 +195,7 @@ impl StatusLine {
 impl Drop for StatusLine {
     fn drop(&mut self) {
         if self.0.is_some() && io::stderr().is_terminal() {
-            eprint!("\r\u{1b}[K");
+            write_status("");
         }
     }
 }

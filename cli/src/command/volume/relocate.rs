@@ -6,7 +6,6 @@ use super::{Name, job};
 use crate::command::confirm;
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::terminal::plain;
 use crate::output::volume as output;
 
 #[derive(Debug, clap::Args)]
@@ -100,10 +99,10 @@ async fn run(
     confirm::ask("Fail over", is_confirmed)?;
     let job = job::run(connection, &request).await?;
     connection.show(&job, |job| {
-        plain(&format!(
+        format!(
             "volume {} is now on host {}",
             job.volumes.join(", "),
             job.to_host()
-        ))
+        )
     })
 }

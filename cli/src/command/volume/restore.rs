@@ -14,7 +14,7 @@ use super::{free, job};
 use crate::command::short_id;
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::{progress::Progress, terminal};
+use crate::output::progress::Progress;
 use crate::stream::{self, CHUNK, archive};
 
 #[derive(Debug, clap::Args)]
@@ -88,14 +88,7 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
             "there is no file {file}; to restore a snapshot, use `--snapshot {file}`"
         )));
     }
-    send(
-        connection,
-        name,
-        instance,
-        open(&file)?,
-        terminal::plain(&file),
-    )
-    .await
+    send(connection, name, instance, open(&file)?, file).await
 }
 
 /// Gives a volume the files of an archive, which people know as `shown`.
@@ -144,7 +137,7 @@ pub(in crate::command) async fn send(
 
 /// Opens an archive, and looks at its beginning.
 fn open(file: &str) -> Result<Box<dyn Read + Send>, Error> {
-    let unfit = |text: String| Error::Unfit(format!("{}: {text}", terminal::plain(file)));
+    let unfit = |text: String| Error::Unfit(format!("{file}: {text}"));
     let reader: Box<dyn Read + Send> = if file == "-" {
         Box::new(io::stdin())
     } else {

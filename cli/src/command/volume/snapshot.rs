@@ -10,7 +10,6 @@ use crate::command::confirm;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::grid::grid;
-use crate::output::terminal::plain;
 use crate::output::volume as output;
 
 pub(super) async fn describe(
@@ -124,7 +123,7 @@ pub(super) async fn repositories(connection: &Connection, volume: &Name) -> Resu
                     repository.path(),
                     repository.password(),
                 ]
-                .map(plain)
+                .map(str::to_owned)
             }),
         )
     })

@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::fixture;
 
 fn check<T: Serialize>(message: &T, expected: &ExpectFile) {
-    let json = crate::output::json(message).unwrap();
+    let json = serde_json::to_string_pretty(message).unwrap();
     expected.assert_eq(&format!("{json}\n"));
 }
 

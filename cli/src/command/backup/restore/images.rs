@@ -20,7 +20,6 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::backup::name_list;
 use crate::output::progress::Progress;
-use crate::output::terminal;
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -54,7 +53,7 @@ pub(super) async fn run(connection: &Connection, args: &Restore) -> Result<(), E
         Box::pin(create_if_missing(connection, &source.state, name)).await?;
         let repository = oci::Repository::in_cluster(&login, name)?;
         for image in group {
-            let shown = terminal::plain(&image.name());
+            let shown = image.name();
             eprintln!("restoring {shown}");
             Box::pin(source.push(&repository, image))
                 .await
@@ -124,8 +123,7 @@ async fn create_if_missing(
         Repository::find(state, name).map_err(|rejection| Error::Unfit(rejection.message))?;
     if saved.lifecycle_policy.is_some() || saved.policy.is_some() {
         eprintln!(
-            "warning: repository {} is created without its lifecycle and repository policies; set them again",
-            terminal::plain(name)
+            "warning: repository {name} is created without its lifecycle and repository policies; set them again"
         );
     }
     let request = PutRepositoryRequest {

@@ -7,7 +7,6 @@ use super::{Restore, selection};
 use crate::command::{confirm, volume};
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::terminal;
 
 pub(super) async fn run(connection: &Connection, args: &Restore) -> Result<(), Error> {
     let mut available = BTreeSet::new();
@@ -23,8 +22,7 @@ pub(super) async fn run(connection: &Connection, args: &Restore) -> Result<(), E
         "The files in these volumes will be replaced with those in the backup (use --only to select volumes):"
     );
     for target in &targets {
-        let name = format!("{}/{}", target.cluster, target.name);
-        eprintln!("  {}", terminal::plain(&name));
+        eprintln!("  {}/{}", target.cluster, target.name);
     }
     confirm::ask("Replace", args.yes)?;
     for target in targets {
