@@ -1,11 +1,12 @@
 //! Decides when a problem becomes an incident, when it is resolved, and which message each channel is owed.
 //!
-//! `alerts` reduces the problem list to its causes, and `wording` describes each.
+//! `alerts` reduces the problem list to its causes, and `wording` describes each. `rate` limits the messages to each recipient.
 
 mod alerts;
+pub mod rate;
 mod wording;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::document::notification::{Alert, Channel, ChannelKind, Incident, Phase, Silence};
@@ -219,6 +220,7 @@ impl Incident {
             resolved_at: None,
             is_silenced: false,
             sent: BTreeMap::new(),
+            summarized: BTreeSet::new(),
         }
     }
 

@@ -55,6 +55,7 @@ pub(crate) struct Services {
     pub(crate) aws_roles: Arc<AwsRoles>,
     pub(crate) log_relay: LogRelay,
     pub(crate) streams: StreamRelay,
+    pub(crate) notifications: Arc<parking_lot::Mutex<roadstead_core::notify::rate::Usage>>,
     pub(crate) resumption: Resumption,
     pub(crate) unreadable: parking_lot::Mutex<Scanner>,
     pub(crate) stop: CancellationToken,
@@ -143,6 +144,7 @@ impl Api {
             listening: Arc::clone(&services.registry.listening),
             sealing: Arc::clone(&services.sealing),
             reigns: services.reigns.clone(),
+            usage: Arc::clone(&services.notifications),
         }
     }
 

@@ -18,15 +18,17 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use parking_lot::Mutex;
 use roadstead_client::Backoff;
 use roadstead_core::health::Observed;
+use roadstead_core::notify::rate::{Limit, Usage};
 use tokio::time::{Instant, sleep};
 
-use crate::Config;
 use crate::container_logs::ContainerLogs;
 use crate::leader::Reigns;
 use crate::sealing::Sealing;
 use crate::store::Store;
+use crate::{Config, clock};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const FIRST_RETRY: Duration = Duration::from_secs(1);
@@ -45,6 +47,7 @@ pub(crate) struct Notifier {
     pub(crate) reigns: Reigns,
     /// The address of this server's console.
     pub(crate) listening: Arc<std::sync::OnceLock<std::net::SocketAddr>>,
+    pub(crate) usage: Arc<Mutex<Usage>>,
 }
 
 /// One attempt to deliver what a recipient is owed. It returns whether everything arrived.
@@ -75,6 +78,14 @@ impl Notifier {
             Box::pin(self.watch_quorum()),
             Box::pin(self.route_events())
         );
+    }
+
+    fn may_send(&self, limit: Limit, recipient: &str) -> bool {
+        self.usage.lock().remaining(limit, recipient, clock::now()) > 0
+    }
+
+    fn count_message(&self, limit: Limit, recipient: &str) {
+        self.usage.lock().record(limit, recipient, clock::now());
     }
 
     /// Runs one attempt at a time for each recipient, so that a slow one delays no other and its messages stay in order.

@@ -132,6 +132,9 @@ pub struct Incident {
     pub is_silenced: bool,
     /// The last message that each channel has accepted.
     pub sent: BTreeMap<String, Phase>,
+    /// The channels that know of the incident only from a summary. Its resolution is summarized for them too.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub summarized: BTreeSet<String>,
 }
 
 impl Document for Incident {

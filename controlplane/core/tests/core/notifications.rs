@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::document::notification::{Channel, Silence};
+use roadstead_core::document::notification::{Alert, Channel, Incident, Phase, Silence};
 use roadstead_core::document::{self, Document};
 use roadstead_core::health::{self, Observed};
+use roadstead_core::notify::rate::{self, Limit, Usage};
 use roadstead_core::notify::{self, Tracker};
 
 use crate::world::{Step, World};
@@ -142,4 +143,122 @@ fn only_a_problem_that_outlasts_its_silence_is_reported() {
         NOTHING
     );
     assert_eq!(leader.run(false, 100).deliver(), ["instance down"]);
+}
+
+/// One channel with its rate limit.
+struct Pager {
+    channel: Channel,
+    usage: Usage,
+    incidents: Vec<Incident>,
+    now: Timestamp,
+}
+
+impl Pager {
+    fn new() -> Self {
+        Self {
+            channel: Leader::new().channel,
+            usage: Usage::default(),
+            incidents: Vec::new(),
+            now: Timestamp(1),
+        }
+    }
+
+    fn open(&mut self, count: usize, severity: Phase) -> &mut Self {
+        for _ in 0..count {
+            let key = self.incidents.len().to_string();
+            let alert = Alert {
+                title: format!("Service {key} is {}", severity.name()),
+                key,
+                severity,
+                ..Alert::default()
+            };
+            self.incidents.push(Incident::new(alert, self.now));
+        }
+        self
+    }
+
+    fn resolve_all(&mut self) -> &mut Self {
+        for incident in &mut self.incidents {
+            incident.resolved_at = incident.resolved_at.or(Some(self.now));
+        }
+        self
+    }
+
+    fn stored(&mut self, copy: &Incident) -> &mut Incident {
+        let mut incidents = self.incidents.iter_mut();
+        incidents
+            .find(|incident| incident.alert.key == copy.alert.key)
+            .expect("it is stored")
+    }
+
+    /// Returns the number of separate messages, and the summary.
+    fn deliver_after(&mut self, minutes: u64) -> (usize, Option<String>) {
+        self.now = self.now.after(Duration::from_mins(minutes));
+        let batch = self.usage.batch(&self.channel, &self.incidents, self.now);
+        let name = self.channel.name.clone();
+        for (incident, phase) in &batch.separate {
+            self.stored(incident).record_message(&name, *phase);
+            if *phase != Phase::Resolved {
+                self.usage.record(Limit::Messages, &name, self.now);
+            }
+        }
+        for (incident, phase) in &batch.summarized {
+            self.stored(incident)
+                .record_summary(&name, incident, *phase);
+        }
+        let summary = rate::summary(&batch.summarized).map(|(Incident { alert, .. }, phase)| {
+            self.usage.record(Limit::Summaries, &name, self.now);
+            format!("[{}] {}. {}", phase.name(), alert.title, alert.cause)
+        });
+        (batch.separate.len(), summary)
+    }
+
+    fn owes_nothing(&self) -> bool {
+        self.incidents
+            .iter()
+            .all(|incident| incident.owed_to(&self.channel).is_none())
+    }
+}
+
+#[test]
+fn a_mass_incident_is_summarized_and_each_separate_message_is_resolved() {
+    let mut pager = Pager::new();
+    let (separate, summary) = pager
+        .open(99, Phase::Degraded)
+        .open(1, Phase::Down)
+        .deliver_after(0);
+    let summary = summary.unwrap();
+    assert_eq!(separate, 30);
+    for part in [
+        "[down] Summary of incidents: 70 open, 0 resolved.",
+        "limit of 30 messages in 60 minutes",
+        "minutes. Service 99 is down. Service 30 is degraded.",
+        "And 60 more.",
+    ] {
+        assert!(summary.contains(part), "{summary}");
+    }
+    assert!(pager.owes_nothing());
+
+    assert_eq!(pager.resolve_all().deliver_after(1), (30, None));
+    let summary = pager.deliver_after(4).1.unwrap();
+    assert!(
+        summary.starts_with("[resolved] Summary of incidents: 0 open, 70 resolved."),
+        "{summary}"
+    );
+    assert!(pager.owes_nothing());
+    assert_eq!(pager.open(1, Phase::Down).deliver_after(55), (1, None));
+}
+
+#[test]
+fn flapping_causes_a_bounded_number_of_messages_and_none_is_lost() {
+    let (mut pager, mut messages) = (Pager::new(), 0);
+    for _ in 0..59 {
+        let (separate, summary) = pager.resolve_all().open(3, Phase::Down).deliver_after(1);
+        messages += separate + usize::from(summary.is_some());
+    }
+    assert!(messages <= 2 * 30 + 12, "{messages}");
+    for _ in 0..2 {
+        pager.resolve_all().deliver_after(5);
+    }
+    assert!(pager.owes_nothing());
 }

@@ -3,8 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
-use roadstead_core::ClusterState;
 use roadstead_core::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
+use roadstead_core::notify::rate::Limit;
+use roadstead_core::{ClusterState, Exception, Rejection};
 
 use super::Notifier;
 use super::mail::Mail;
@@ -135,6 +136,27 @@ impl Notifier {
                 .await
             }
         }
+    }
+
+    /// Counts a test of each channel, or of none if one has reached its limit.
+    pub(crate) fn admit_tests(&self, channels: &[Channel]) -> Result<(), Rejection> {
+        let (mut usage, limit) = (self.usage.lock(), Limit::Tests);
+        let now = clock::now();
+        let mut names = channels.iter().map(|channel| &channel.name);
+        if let Some(name) = names.find(|name| usage.remaining(limit, name, now) == 0) {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "Channel {name} has reached its limit of {} tests in {} minutes. Try again later.",
+                    limit.count(),
+                    limit.minutes()
+                ),
+            ));
+        }
+        for channel in channels {
+            usage.record(limit, &channel.name, now);
+        }
+        Ok(())
     }
 
     /// Sends a sample. In PagerDuty it is resolved at once.

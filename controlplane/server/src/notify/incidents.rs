@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use roadstead_core::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
+use roadstead_core::notify::rate::{self, Batch, Limit};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::{ClusterState, health};
@@ -68,24 +69,20 @@ impl Notifier {
         let attempts = document::readable::<Channel>(state)
             .into_iter()
             .filter_map(|channel| {
-                let owed = Vec::from_iter(incidents.iter().filter_map(|incident| {
-                    incident
-                        .owed_to(&channel)
-                        .map(|phase| (incident.clone(), phase))
-                }));
-                (!owed.is_empty()).then(|| {
+                let batch = self.usage.lock().batch(&channel, &incidents, clock::now());
+                (!batch.separate.is_empty() || !batch.summarized.is_empty()).then(|| {
                     (
                         format!("channel {}", channel.name),
-                        Box::pin(self.send_owed(channel, owed)) as Attempt<'_>,
+                        Box::pin(self.send_batch(channel, batch)) as Attempt<'_>,
                     )
                 })
             });
         attempts.collect()
     }
 
-    async fn send_owed(&self, channel: Channel, owed: Vec<(Incident, Phase)>) -> bool {
+    async fn send_batch(&self, channel: Channel, batch: Batch) -> bool {
         let mut failures = Vec::new();
-        for (incident, phase) in owed {
+        for (incident, phase) in batch.separate {
             let mut message = self.message(&incident, phase);
             if phase != Phase::Resolved {
                 message.log_lines =
@@ -96,30 +93,66 @@ impl Notifier {
                         .unwrap_or_default();
             }
             match self.send(&channel, &message).await {
-                Ok(()) => self.record_delivery(&channel, &incident, phase).await,
+                Ok(()) => {
+                    if phase != Phase::Resolved {
+                        self.count_message(Limit::Messages, &channel.name);
+                    }
+                    let record =
+                        |stored: &mut Incident| stored.record_message(&channel.name, phase);
+                    self.record_delivery(&channel, &incident, phase, &record)
+                        .await;
+                }
                 Err(reason) => failures.push(reason),
             }
             if failures.len() == MAX_FAILURES {
                 break;
             }
         }
+        failures.extend(
+            Box::pin(self.send_summary(&channel, &batch.summarized))
+                .await
+                .err(),
+        );
         self.record_outcome(&channel, failures.last()).await;
         failures.is_empty()
     }
 
+    async fn send_summary(
+        &self,
+        channel: &Channel,
+        messages: &[(Incident, Phase)],
+    ) -> Result<(), String> {
+        let Some((summary, phase)) = rate::summary(messages) else {
+            return Ok(());
+        };
+        self.send(channel, &self.message(&summary, phase)).await?;
+        self.count_message(Limit::Summaries, &channel.name);
+        for (incident, phase) in messages {
+            let record =
+                |stored: &mut Incident| stored.record_summary(&channel.name, incident, *phase);
+            self.record_delivery(channel, incident, *phase, &record)
+                .await;
+        }
+        Ok(())
+    }
+
     /// Retries until the term ends, because giving up would repeat the message.
-    async fn record_delivery(&self, channel: &Channel, incident: &Incident, phase: Phase) {
+    async fn record_delivery(
+        &self,
+        channel: &Channel,
+        incident: &Incident,
+        phase: Phase,
+        record: &(dyn Fn(&mut Incident) + Sync),
+    ) {
         info!(
             channel = channel.name,
             title = incident.alert.title,
             status = phase.name(),
             "sent a notification"
         );
-        while document::update(&self.store, &incident.name(), |stored: &mut Incident| {
-            stored.sent.insert(channel.name.clone(), phase);
-        })
-        .await
-        .is_err()
+        while document::update::<Incident>(&self.store, &incident.name(), record)
+            .await
+            .is_err()
         {
             sleep(TRACK_INTERVAL).await;
         }

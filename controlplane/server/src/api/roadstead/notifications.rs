@@ -164,6 +164,7 @@ async fn test(
             not_found("There are no channels. Add one with `ctl notify add`.".to_owned()).into(),
         );
     }
+    notifier.admit_tests(&channels)?;
     let tests = channels.into_iter().map(|channel| async move {
         let failure = notifier.test(&channel).await.err();
         notifier.record_outcome(&channel, failure.as_ref()).await;

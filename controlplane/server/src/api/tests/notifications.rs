@@ -1,9 +1,13 @@
 //! Validation and permissions of channels, SNS, EventBridge and Scheduler.
 
-use roadstead_proto::console::PutChannelRequest;
-use roadstead_proto::console::notifications_rpc::PutChannel;
+use roadstead_core::notify::rate::{Limit, Usage};
+use roadstead_proto::console::notifications_rpc::{PutChannel, TestChannels};
+use roadstead_proto::console::{ChannelRequest, PutChannelRequest};
 use roadstead_wire::protocol::Protocol;
 use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 
 use super::permissions::user;
 use super::server::Server;
@@ -184,5 +188,110 @@ async fn settings_that_cannot_take_effect_are_rejected() {
         ),
     ] {
         server.rejects(action, input, reason).await;
+    }
+}
+
+/// Adds a mail channel whose SMTP server is on loopback, and returns the mails that arrive there.
+async fn mail_channel(server: &Server) -> mpsc::UnboundedReceiver<String> {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let request = PutChannelRequest {
+        kind: Some("mail".into()),
+        url: Some(format!(
+            "smtp://{}?tls=none",
+            listener.local_addr().unwrap()
+        )),
+        mail_from: Some("me@b.example".into()),
+        mail_to: vec!["ops@b.example".into()],
+        ..PutChannelRequest::default()
+    };
+    let (sender, mails) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let (reader, mut writer) = stream.split();
+            let (mut lines, mut mail) = (BufReader::new(reader).lines(), None::<String>);
+            let mut reply = "220 ready\r\n";
+            while writer.write_all(reply.as_bytes()).await.is_ok()
+                && let Ok(Some(line)) = lines.next_line().await
+            {
+                reply = match (mail.take(), line.as_str()) {
+                    (None, "DATA") => {
+                        mail = Some(String::new());
+                        "354 continue\r\n"
+                    }
+                    (None, _) => "250 ok\r\n",
+                    (Some(text), ".") => {
+                        drop(sender.send(text));
+                        "250 ok\r\n"
+                    }
+                    (Some(text), line) => {
+                        mail = Some(format!("{text}{line}\n"));
+                        ""
+                    }
+                };
+            }
+        }
+    });
+    server.grpc(&PutChannel.0, &request).await.unwrap();
+    mails
+}
+
+#[tokio::test]
+async fn tests_of_a_channel_are_limited() {
+    let server = Server::start().await;
+    let mails = mail_channel(&server).await;
+    let request = ChannelRequest::default();
+    for _ in 0..Limit::Tests.count() {
+        server.grpc(&TestChannels.0, &request).await.unwrap();
+    }
+    let error = server.grpc(&TestChannels.0, &request).await.unwrap_err();
+    assert!(
+        error.message().contains("limit of 10 tests in 10 minutes"),
+        "{error}"
+    );
+    assert_eq!(mails.len(), Limit::Tests.count());
+}
+
+#[tokio::test]
+async fn sns_mail_above_the_limit_arrives_in_one_digest() {
+    let server = Server::start().await;
+    let mut mails = mail_channel(&server).await;
+    let topic = server
+        .field("sns:CreateTopic", json!({"Name": "ops"}), "/TopicArn")
+        .await;
+    let request = json!({"TopicArn": topic, "Protocol": "email", "Endpoint": "Me@b.example"});
+    let arn = server
+        .field("sns:Subscribe", request, "/SubscriptionArn")
+        .await;
+    let (notifier, now) = (server.api.notifier(), crate::clock::now());
+    let exhausted = || {
+        let mut usage = Usage::default();
+        for _ in 0..Limit::Mails.count() {
+            usage.record(Limit::Mails, "me@b.example", now);
+        }
+        usage
+    };
+    let mut after_digest = exhausted();
+    after_digest.record(Limit::Digests, arn.rsplit(':').next().unwrap(), now);
+    *notifier.usage.lock() = after_digest;
+    for message in ["first", "second"] {
+        server
+            .ok(
+                "sns:Publish",
+                json!({"TopicArn": topic, "Message": message}),
+            )
+            .await;
+    }
+    assert!(notifier.topic_attempts(&server.api.newest()).is_empty());
+
+    *notifier.usage.lock() = exhausted();
+    let received = tokio::time::timeout(std::time::Duration::from_secs(20), mails.recv());
+    let digest = received.await.unwrap().unwrap();
+    for part in [
+        "Digest of topic ops (2)",
+        "limit of 30 messages",
+        "\nfirst",
+        "\nsecond",
+    ] {
+        assert!(digest.contains(part), "{digest}");
     }
 }

@@ -1,4 +1,4 @@
-//! Delivers stored SNS messages over HTTP and by mail.
+//! Delivers stored SNS messages over HTTP and by mail. Mail above the rate limit is combined into digests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_core::ClusterState;
 use roadstead_core::document::sns::{self, Subscription, Topic, TopicMessage};
+use roadstead_core::notify::rate::Limit;
 use roadstead_core::state::sealed::Sealed;
 use serde_json::Value;
 use tracing::warn;
@@ -15,20 +16,17 @@ use tracing::warn;
 use super::secret_name;
 use crate::convert::date;
 use crate::error::Refusal;
-use crate::notify::mail::Mail;
+use crate::notify::mail::{Mail, check_address};
 use crate::notify::{Attempt, Notifier};
 use crate::store::document;
-use crate::{clock, webhook};
+use crate::{clock, id, webhook};
 
 const RETRIED_FOR: Duration = Duration::from_hours(6);
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 const MAX_FAILURES: usize = 5;
 
 impl Notifier {
-    pub(in crate::notify) fn topic_attempts(
-        &self,
-        state: &ClusterState,
-    ) -> Vec<(String, Attempt<'_>)> {
+    pub(crate) fn topic_attempts(&self, state: &ClusterState) -> Vec<(String, Attempt<'_>)> {
         let mut attempts = Vec::<(String, Attempt<'_>)>::new();
         for (name, status) in &state.alarms {
             if let Some(call) = status
@@ -71,9 +69,12 @@ impl Notifier {
                     .and_modify(|(_, queue)| queue.push(Arc::clone(&message)));
             }
         }
-        for (id, (subscription, queue)) in queues
-            .into_iter()
-            .filter(|(_, (_, queue))| !queue.is_empty())
+        for (id, (subscription, queue)) in
+            queues.into_iter().filter(|(_, (subscription, queue))| {
+                !queue.is_empty()
+                    && (!self.is_limited(subscription)
+                        || self.may_send(Limit::Digests, &subscription.id))
+            })
         {
             attempts.push((
                 format!("subscription {id}"),
@@ -89,6 +90,11 @@ impl Notifier {
         attempts
     }
 
+    /// An HTTP endpoint expects each message in its own request, so only its topic's queue limits it.
+    fn is_limited(&self, subscription: &Subscription) -> bool {
+        subscription.is_mail() && !self.may_send(Limit::Mails, &mailbox(subscription))
+    }
+
     async fn deliver_queue(
         &self,
         subscription: Subscription,
@@ -99,8 +105,14 @@ impl Notifier {
         if subscription.failure.is_some() && queue.len() > MAX_FAILURES {
             queue[MAX_FAILURES - 1..].rotate_right(1);
         }
-        for message in queue {
-            if let Err(reason) = Box::pin(self.deliver_message(&subscription, &message)).await {
+        for (index, message) in queue.iter().enumerate() {
+            let is_limited = self.is_limited(&subscription);
+            let delivered = if is_limited {
+                Box::pin(self.deliver_digest(&subscription, &queue[index..])).await
+            } else {
+                Box::pin(self.deliver_message(&subscription, message)).await
+            };
+            if let Err(reason) = delivered {
                 warn!(
                     topic,
                     target = subscription.target,
@@ -109,7 +121,7 @@ impl Notifier {
                 );
                 failures.push(format!("{reason:.200}"));
             }
-            if failures.len() == MAX_FAILURES {
+            if is_limited || failures.len() == MAX_FAILURES {
                 break;
             }
         }
@@ -144,7 +156,6 @@ impl Notifier {
             .map_err(|error| error.to_string())?;
         let text = envelope["Message"].as_str().unwrap_or_default();
         if subscription.is_mail() {
-            let channel = sns::mail_channel(&state).ok_or(sns::NO_MAIL_SERVER)?;
             let body = if subscription.protocol == "email" {
                 readable(text)
             } else {
@@ -159,7 +170,8 @@ impl Notifier {
                     .to_owned(),
                 body,
             };
-            mail.send(&channel, &self.open(&channel).await?.0).await?;
+            self.send_mail(mail).await?;
+            self.count_message(Limit::Mails, &mailbox(subscription));
         } else {
             let is_raw = subscription
                 .attributes
@@ -185,6 +197,68 @@ impl Notifier {
             )
             .await?;
         }
+        self.record_receipt(subscription, message).await
+    }
+
+    /// Sends the complete messages in one mail, unless the previous digest is too recent.
+    async fn deliver_digest(
+        &self,
+        subscription: &Subscription,
+        messages: &[Arc<TopicMessage>],
+    ) -> Result<(), String> {
+        if !self.may_send(Limit::Digests, &subscription.id) {
+            return Ok(());
+        }
+        let topic = &messages[0].topic;
+        let topic_arn = self.store.newest().arns().of("sns", topic);
+        let mut body = format!(
+            "This address reached its limit of {} messages in {} minutes, so further messages are combined every {} minutes.",
+            Limit::Mails.count(),
+            Limit::Mails.minutes(),
+            Limit::Digests.minutes()
+        );
+        let (mut included, mut outcome) = (Vec::<&TopicMessage>::new(), Ok(()));
+        for message in messages {
+            match self.envelope(message, &topic_arn).await {
+                Ok(envelope) => {
+                    body.push_str(&digest_entry(subscription, &envelope));
+                    included.push(message);
+                }
+                Err(error) => outcome = Err(error.to_string()),
+            }
+        }
+        if included.is_empty() {
+            return outcome;
+        }
+        let endpoint = self
+            .endpoint(topic, subscription)
+            .await
+            .map_err(Refusal::into_message)?;
+        let ids = String::from_iter(included.iter().map(|message| message.id.as_str()));
+        let mail = Mail {
+            id: id::derived(&format!("digest {ids}")),
+            to: &[endpoint],
+            subject: format!("Digest of topic {topic} ({})", included.len()),
+            body,
+        };
+        self.send_mail(mail).await?;
+        self.count_message(Limit::Digests, &subscription.id);
+        for message in included {
+            self.record_receipt(subscription, message).await?;
+        }
+        outcome
+    }
+
+    async fn send_mail(&self, mail: Mail<'_>) -> Result<(), String> {
+        let channel = sns::mail_channel(&self.store.newest()).ok_or(sns::NO_MAIL_SERVER)?;
+        mail.send(&channel, &self.open(&channel).await?.0).await
+    }
+
+    async fn record_receipt(
+        &self,
+        subscription: &Subscription,
+        message: &TopicMessage,
+    ) -> Result<(), String> {
         let record = |stored: &mut TopicMessage| {
             if stored.pending.remove(&subscription.id) && stored.pending.is_empty() {
                 stored.content.clear();
@@ -226,6 +300,23 @@ impl Notifier {
         }
         Ok(envelope)
     }
+}
+
+/// All subscriptions of one address share its limit.
+fn mailbox(subscription: &Subscription) -> String {
+    let target = &subscription.target;
+    let address =
+        check_address(target).map_or_else(|_| target.clone(), |mailbox| mailbox.email.to_string());
+    address.to_lowercase()
+}
+
+fn digest_entry(subscription: &Subscription, envelope: &Value) -> String {
+    if subscription.protocol != "email" {
+        return format!("\n\n{envelope}");
+    }
+    let [time, subject, text] = ["Timestamp", "Subject", "Message"]
+        .map(|field| envelope[field].as_str().unwrap_or_default());
+    format!("\n\n--- {time} {subject}\n{text}")
 }
 
 /// Indents JSON for people, and puts an alarm's reason first.
