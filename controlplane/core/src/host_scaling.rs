@@ -207,6 +207,7 @@ pub fn can_wait(state: &ClusterState, demand: &Demand<'_>) -> bool {
     let cluster = state.host_cluster(demand.cluster);
     !is_pinned
         && !has_data
+        && state.check_volume_limit(&demand.volumes).is_ok()
         && HostGroup::providers(state, cluster).any(|provider| scales_for(state, provider, demand))
 }
 

@@ -268,6 +268,8 @@ pub struct Scratch<'a> {
     placed: BTreeMap<&'a ContainerInstanceId, Vec<Arc<str>>>,
     /// The instances on which a critical daemon has yet to run.
     awaiting: OnceCell<BTreeSet<&'a ContainerInstanceId>>,
+    /// The volumes that the placed tasks will create.
+    new_volumes: BTreeSet<VolumeId>,
     /// See [`Scratch::breadth`].
     breadths: BTreeMap<(ClusterName, SpreadField, Vec<String>), usize>,
 }
@@ -281,6 +283,7 @@ impl<'a> Scratch<'a> {
             taken: BTreeMap::new(),
             placed: BTreeMap::new(),
             awaiting: OnceCell::new(),
+            new_volumes: BTreeSet::new(),
             breadths: BTreeMap::new(),
         }
     }
@@ -350,6 +353,16 @@ impl<'a> Scratch<'a> {
     pub(crate) fn awaits_daemon(&self, instance: &ContainerInstance) -> bool {
         let awaiting = self.awaiting.get_or_init(|| daemon::awaiting(self.state));
         awaiting.contains(&instance.id)
+    }
+
+    fn exceeds_volume_limit(&self, volumes: &[VolumeId]) -> bool {
+        volumes
+            .iter()
+            .any(|id| !self.state.volumes.contains_key(id))
+            && self
+                .state
+                .check_volume_limit(volumes.iter().chain(&self.new_volumes))
+                .is_err()
     }
 
     fn placed<'s>(&'s self, instance: &'s ContainerInstance) -> &'s [Arc<str>] {

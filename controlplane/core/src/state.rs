@@ -14,6 +14,7 @@ pub mod environment_file;
 mod forget;
 mod host_pool;
 pub mod join;
+pub mod limits;
 pub mod load_balancer;
 pub mod log_group;
 pub mod network;

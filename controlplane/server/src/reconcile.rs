@@ -84,6 +84,15 @@ fn spawn<L: Log>(
         Wakes::Often,
         Box::new(move |state, reign| liveness::decide(state, reign, &settings)),
     );
+    let members = Arc::clone(log);
+    start(
+        "limits",
+        Wakes::Seldom,
+        Box::new(move |state, _| {
+            let activation = state.limits_activation();
+            Vec::from_iter(activation.filter(|_| !members.has_member_before_format(13)))
+        }),
+    );
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
     start(
         "reaper",

@@ -5,6 +5,7 @@ use std::fmt;
 use crate::resources::{Lack, Resources};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::limits::MAX_VOLUMES;
 use crate::state::task_definition::Requirement;
 
 /// Why an instance does not fit. The order is how close it came: the last is the closest.
@@ -12,6 +13,8 @@ use crate::state::task_definition::Requirement;
 pub enum Unfit {
     /// Deregistered; as good as absent.
     Inactive,
+    /// The task needs a new volume, and the control plane has its maximum number.
+    VolumeLimit,
     /// In none of the groups that the task may go to.
     OtherCapacityProvider,
     /// In none of the zones of the task's subnets.
@@ -46,7 +49,7 @@ impl Unfit {
         match self {
             Self::Inactive => "INACTIVE",
             Self::OtherCapacityProvider => "CAPACITY",
-            Self::VolumeElsewhere => "VOLUME",
+            Self::VolumeElsewhere | Self::VolumeLimit => "VOLUME",
             Self::OtherZone => "LOCATION",
             Self::PinnedElsewhere => "SameInstance placement constraint unsatisfied.",
             Self::Draining => "DRAINING",
@@ -79,7 +82,7 @@ impl Unfit {
                 "a load balancer on this host listens on port {port}"
             )),
             Self::AwaitsDaemon => Some("a critical daemon does not run there yet".to_owned()),
-            Self::DiskPressure | Self::OtherZone | Self::NoSecurityGroups => {
+            Self::VolumeLimit | Self::DiskPressure | Self::OtherZone | Self::NoSecurityGroups => {
                 Some(format!("it {self}"))
             }
             Self::MemberOf
@@ -97,6 +100,12 @@ impl fmt::Display for Unfit {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Inactive => "is deregistered",
+            Self::VolumeLimit => {
+                return write!(
+                    formatter,
+                    "cannot create the task's volume, because the control plane has reached its limit of {MAX_VOLUMES} volumes"
+                );
+            }
             Self::OtherCapacityProvider => "is in none of the capacity providers of your task",
             Self::VolumeElsewhere => "does not have a volume that your task needs",
             Self::PinnedElsewhere => {

@@ -53,6 +53,7 @@ pub struct Places<'p, 'a> {
     occupied: Option<BTreeSet<&'a ContainerInstanceId>>,
     /// The instance of the first task, if volumes or `sameInstance` tie the others to it.
     begun: Option<&'a ContainerInstanceId>,
+    exceeds_volume_limit: bool,
 }
 
 impl<'p, 'a> Places<'p, 'a> {
@@ -64,6 +65,7 @@ impl<'p, 'a> Places<'p, 'a> {
             occupied: distinct.then(|| demand.kind.occupied(scratch.state, demand.cluster)),
             group: demand.kind.group(),
             subnets: SubnetPlacement::new(scratch.state, demand.cluster, demand.subnets),
+            exceeds_volume_limit: scratch.exceeds_volume_limit(&demand.volumes),
             scratch,
             demand,
             tally: Tally::default(),
@@ -127,6 +129,11 @@ impl<'p, 'a> Places<'p, 'a> {
         let instance = &self.scratch.state.container_instances[id];
         self.scratch
             .take(instance, Arc::clone(&self.group), &self.demand.needed);
+        for volume in &self.demand.volumes {
+            if !self.scratch.state.volumes.contains_key(volume) {
+                self.scratch.new_volumes.insert(volume.clone());
+            }
+        }
         let is_pinned = self.demand.constraints.contains(&&Constraint::SameInstance);
         if is_pinned || !self.demand.volumes.is_empty() {
             self.begun = Some(id);
@@ -164,6 +171,9 @@ impl<'p, 'a> Places<'p, 'a> {
         let (state, demand) = (self.scratch.state, self.demand);
         if instance.status == InstanceStatus::Inactive {
             return Some(Unfit::Inactive);
+        }
+        if self.exceeds_volume_limit {
+            return Some(Unfit::VolumeLimit);
         }
         let elsewhere = state.volume_elsewhere(&demand.volumes, &instance.id);
         if elsewhere.is_some() || self.begun.is_some_and(|begun| *begun != instance.id) {

@@ -366,6 +366,47 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
     }
 }
 
+#[test]
+fn a_task_whose_new_volume_would_exceed_the_limit_is_told_why() {
+    let mut state = state(vec![instance("a", "a", 1024, 1024)]);
+    let id = |number: usize| VolumeId {
+        name: number.to_string(),
+        ..data()
+    };
+    let volume = Volume {
+        protection: Arc::default(),
+        container_instance: ContainerInstanceId::new("a"),
+        generation: 1,
+        created_at: Timestamp(0),
+    };
+    let limit = crate::state::limits::MAX_VOLUMES;
+    for number in 1..limit {
+        state.volumes.insert(id(number), volume.clone());
+    }
+    let (cluster, strategy) = (ClusterName::new("default"), default_strategy());
+    let mut scratch = Scratch::new(&state);
+    // The pass counts the volume that it has just placed.
+    let [last, above, existing] = [limit, limit + 1, 1].map(|number| {
+        let demand = Demand {
+            cluster: &cluster,
+            kind: Kind::Group("family:db"),
+            needed: resources(100, 100),
+            required: Vec::new(),
+            volumes: vec![id(number)],
+            strategy: &strategy,
+            capacity: Vec::new(),
+            constraints: Vec::new(),
+            instance: None,
+            subnets: &[],
+        };
+        let mut places = scratch.places(&demand);
+        places.take()
+    });
+    assert!(last.is_ok() && existing.is_ok());
+    let reason = above.unwrap_err().to_string();
+    assert!(reason.contains("limit of 10000 volumes"), "{reason}");
+}
+
 fn data() -> VolumeId {
     VolumeId {
         cluster: ClusterName::new("default"),

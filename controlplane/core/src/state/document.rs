@@ -1,5 +1,5 @@
 //! Objects of AWS's API that `apply` does not look into: security groups, repositories, scaling policies, users. Each is kept as the
-//! text that its service has made of it.
+//! text that its service has made of it. The exception is `limits`, which reads whether a project is a preview.
 
 use std::sync::Arc;
 
@@ -147,13 +147,26 @@ impl ClusterState {
             self.forget_history_of(&id);
             return Ok(self.document_changed(id));
         };
-        let is_full = now.is_none() && self.documents_of(id.kind).count() >= MOST;
-        if is_full || after.len() > LONGEST {
+        if now.is_none() && id.kind == DocumentKind::Project {
+            self.enforce_project_limit(&after)?;
+        }
+        if now.is_none() && self.documents_of(id.kind).count() >= MOST {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "{} cannot be kept: there may be {MOST} of its kind, of {LONGEST} bytes each.",
-                    id.name
+                    "Cannot create {}: the control plane has reached its limit of {MOST} resources of type {:?}. Delete one first.",
+                    id.name, id.kind
+                ),
+            ));
+        }
+        if after.len() > LONGEST {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "Cannot store {:?} {}: it has {} bytes, and the limit is {LONGEST} bytes.",
+                    id.kind,
+                    id.name,
+                    after.len()
                 ),
             ));
         }

@@ -25,6 +25,9 @@ pub struct Settings {
     pub console_url: Option<String>,
     pub aws: std::sync::Arc<aws::AwsSettings>,
     pub efs: std::sync::Arc<efs::EfsSettings>,
+    /// Set by the leader, not by an admin. See [`super::limits`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub enforces_limits: bool,
 }
 
 impl Default for Settings {
@@ -35,6 +38,7 @@ impl Default for Settings {
             console_url: None,
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
+            enforces_limits: false,
         }
     }
 }
@@ -49,6 +53,7 @@ pub enum SettingChange {
     ConsoleUrl(Option<String>),
     EfsExport(Option<String>),
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
+    EnforceLimits,
 }
 
 impl ClusterState {
@@ -81,6 +86,7 @@ impl ClusterState {
             SettingChange::EfsAssumptions(assumptions) => {
                 std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
             }
+            SettingChange::EnforceLimits => self.settings.enforces_limits = true,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)

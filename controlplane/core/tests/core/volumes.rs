@@ -1,6 +1,7 @@
 //! Volumes that outlive their tasks, and what is restored in their place.
 
 use roadstead_core::id::{ContainerInstanceId, TaskId, VolumeId};
+use roadstead_core::state::limits::MAX_VOLUMES;
 use roadstead_core::state::volume::VolumeFiles;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 
@@ -97,4 +98,32 @@ fn a_task_reserves_the_size_that_it_was_started_with() {
     let (state, _) = world.into_parts();
     let reserved = &state.tasks[&TaskId::new("db-1")].reserved;
     assert_eq!((reserved.memory_mib, reserved.cpu_units), (200, 64));
+}
+
+#[test]
+fn at_the_limit_a_restore_replaces_a_volume_but_creates_none() {
+    let mut world = World::new(50, 200);
+    world.keep_a_volume();
+    world.end_task(&TaskId::new("db-1"));
+    let (mut state, _) = world.into_parts();
+    let volume = state.volumes[&data()].clone();
+    for number in 0..MAX_VOLUMES {
+        let name = number.to_string();
+        state
+            .volumes
+            .insert(VolumeId { name, ..data() }, volume.clone());
+    }
+    let mut before_activation = state.clone();
+    before_activation.volumes.remove(&data());
+    restore(&mut before_activation, &volume.container_instance).unwrap();
+
+    let activation = state.limits_activation().unwrap();
+    state.apply(activation).unwrap();
+    restore(&mut state, &volume.container_instance).unwrap();
+    state.volumes.remove(&data());
+    let rejection = restore(&mut state, &volume.container_instance).unwrap_err();
+    assert!(
+        rejection.message.contains("limit of 10000 volumes"),
+        "{rejection}"
+    );
 }

@@ -160,6 +160,7 @@ impl ClusterState {
             reserved.reserve(&needed);
             definitions.push(Arc::clone(definition));
         }
+        self.enforce_volume_limit(volumes_here.keys())?;
         Ok(definitions)
     }
 

@@ -93,6 +93,7 @@ impl ClusterState {
         id.check()?;
         self.unused(&id)?;
         self.check_volume_host(&id, &container_instance)?;
+        self.enforce_volume_limit([&id])?;
         if let Some(replaced) = self.files_of(&id) {
             self.discard(replaced, at);
         }
@@ -110,6 +111,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         id.check()?;
         self.check_volume_host(&id, &container_instance)?;
+        self.enforce_volume_limit([&id])?;
         let waiting: Vec<TaskId> = self.tasks_with_volume(&id).cloned().collect();
         let has_started = |task: &TaskId| {
             let mut containers = self.tasks[task].containers.iter();

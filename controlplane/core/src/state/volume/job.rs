@@ -232,6 +232,9 @@ impl ClusterState {
         if let Some(obstacle) = self.job_obstacle(&job) {
             return Err(Rejection::stale(obstacle));
         }
+        if job.destination().is_some() {
+            self.enforce_volume_limit(job.parts.iter().map(|part| &part.volume))?;
+        }
         if let JobKind::Snapshot(store) = &job.kind {
             for id in job.repositories() {
                 Arc::make_mut(&mut self.storage)

@@ -53,6 +53,9 @@ async fn put(
             state.active_cluster(&cluster)?;
             check_preview(state, &cluster, stored.as_ref(), &update)?;
             check_name_is_free(state, &cluster, &update.name)?;
+            if stored.is_none() {
+                state.check_project_limit(update.preview_of.is_some())?;
+            }
             // An admin may run `ctl down` later, so the caller cannot add what it could not delete itself.
             let inventory = inventory::Inventory {
                 state,

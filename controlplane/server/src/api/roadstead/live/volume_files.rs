@@ -172,6 +172,7 @@ fn writing(
     state.active_cluster(&id.cluster)?;
     id.check()?;
     state.unused(&id)?;
+    state.check_volume_limit([&id])?;
     let instance = host(state, &id, &write.container_instance)?;
     let wanted = Wanted::WriteVolume(WriteVolume {
         generation,
