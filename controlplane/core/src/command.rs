@@ -30,6 +30,7 @@ use crate::state::registry::RegistryChange;
 use crate::state::role::{Role, RoleChange};
 use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
+use crate::state::sealed::rotation::RotationStep;
 use crate::state::secret::{SecretProtection, SecretVersion};
 use crate::state::service::scaling::ScalingChange;
 use crate::state::service::{
@@ -58,6 +59,7 @@ pub enum Command {
         /// The one that it takes the place of, which no server has any more.
         replaces: Option<String>,
     },
+    RotateSealingKey(RotationStep),
     /// Lets whoever knows the secret of `token` join, for a while.
     CreateJoinToken {
         token: JoinToken,

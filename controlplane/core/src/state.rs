@@ -67,6 +67,7 @@ use registry::Registry;
 use restore::Restore;
 use role::Role;
 use schedule::{Schedule, ScheduleId};
+use sealed::rotation::KeyRotation;
 use secret::Secret;
 use service::Service;
 use service::scaling::ScalingActivities;
@@ -102,6 +103,8 @@ pub struct ClusterState {
     /// The fingerprint of the key that seals secrets; the key itself is on the servers' disks, and in no state.
     #[serde(default)]
     pub sealing_key: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_rotation: Option<Arc<KeyRotation>>,
     #[serde(default)]
     pub join_tokens: OrdMap<JoinTokenId, Arc<JoinToken>>,
     /// Every server that ever joined, by its number among the members; numbers are never used again.

@@ -61,6 +61,8 @@ impl ClusterState {
             return Err(Rejection::stale("secrets are sealed with another key"));
         }
         self.sealing_key = Some(fingerprint);
+        // The retired keys were sealed with the lost one.
+        self.key_rotation = None;
         Ok(vec![Event::SealingKeyNamed])
     }
 

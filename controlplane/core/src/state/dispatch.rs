@@ -13,6 +13,7 @@ impl ClusterState {
                 fingerprint,
                 replaces,
             } => self.name_sealing_key(fingerprint, replaces.as_deref()),
+            Command::RotateSealingKey(step) => self.rotate_sealing_key(step),
             Command::CreateJoinToken { token, at } => self.create_join_token(token, at),
             Command::DeleteJoinToken { id } => self.delete_join_token(&id),
             Command::AdmitServer { server, above } => self.admit_server(server, above),

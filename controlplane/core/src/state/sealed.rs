@@ -1,5 +1,8 @@
 //! What only the servers can open: the state has it, and no copy of the state tells it.
 
+pub mod rotation;
+mod search;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +17,7 @@ const SEAL_BYTES: usize = 28;
 /// The most bytes of all secrets, parameters and environment files. Every server has them in memory and in each snapshot.
 const MOST_BYTES: usize = 32 * 1024 * 1024;
 
-/// A value that nobody can read without the key.
+/// An encrypted value. Store it as this type, so that a key rotation finds it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     pub bytes: Vec<u8>,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use roadstead_core::Command;
 use roadstead_core::health::Health;
+use roadstead_core::state::sealed::rotation::RotationStep;
 use roadstead_core::state::volume::{Cause, VolumeChange};
 
 use crate::fleet::Fleet;
@@ -93,6 +94,26 @@ fn retention_keeps_the_newest_the_daily_and_the_manual_snapshots() {
     );
     assert_eq!(hours, [60, 59, 47, 0]);
     assert!(snapshots[0].0.expired.is_empty(), "the others were pruned");
+}
+
+#[test]
+fn a_running_snapshot_keeps_its_key_and_the_next_one_uses_the_rotated_key() {
+    let mut fleet = Fleet::with_database(&[]);
+    fleet.state.sealing_key = Some("old".to_owned());
+    let job = fleet.start_job(fleet.planner().snapshot(&data()));
+    fleet.apply(Command::RotateSealingKey(RotationStep::Start {
+        fingerprint: "new".to_owned(),
+        replaces: "old".to_owned(),
+        retired_keys: std::collections::BTreeMap::new(),
+        at: fleet.now,
+    }));
+    assert_eq!(fleet.state.volume_job_key(job.id), Some("old"));
+    fleet.run_jobs_for(1);
+    fleet.start_job(fleet.planner().snapshot(&data()));
+    fleet.run_jobs_for(1);
+    let snapshots = fleet.state.snapshots_of(&data()).into_iter();
+    let keys = Vec::from_iter(snapshots.map(|(repository, _)| repository.sealing_key.as_deref()));
+    assert_eq!(keys, [Some("new"), Some("old")]);
 }
 
 #[test]
