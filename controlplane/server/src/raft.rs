@@ -2,6 +2,7 @@
 //!
 //! openraft stays inside this module; a later version of it changes nothing outside.
 
+mod compaction;
 mod election;
 mod error;
 mod formats;

@@ -5,13 +5,14 @@
 
 mod cipher;
 mod kms;
+mod rotation;
 mod store;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ring::hmac;
-use roadstead_client::{Backoff, Endpoint};
+use roadstead_client::Endpoint;
 use roadstead_core::Command;
 use roadstead_core::id::{AccessKeyId, CertificateId, ParameterName, SecretName};
 use roadstead_core::state::sealed::Sealed;
@@ -20,7 +21,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
-use tracing::{info, warn};
+use tracing::info;
 
 pub(crate) use cipher::CipherError;
 use cipher::Key;
@@ -147,32 +148,12 @@ impl Sealing {
         Ok(self.named(fingerprint).await?.bytes().to_vec())
     }
 
-    /// Fetches the key that the state names as soon as it does, until `stop`.
+    /// Fetches the current key and continues rotations, until `stop`.
     pub(crate) async fn keep(&self, stop: &CancellationToken) {
-        let mut newest = self.node.watch();
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-        loop {
-            let named = newest.borrow_and_update().sealing_key.clone();
-            if let Some(fingerprint) = named {
-                match self.named(&fingerprint).await {
-                    Ok(_) => return,
-                    Err(error) => {
-                        let error = &error as &dyn std::error::Error;
-                        warn!(error, "the sealing key is not here yet; asking again");
-                    }
-                }
-                tokio::select! {
-                    () = stop.cancelled() => return,
-                    () = tokio::time::sleep(pauses.pause()) => {}
-                }
-            } else {
-                tokio::select! {
-                    () = stop.cancelled() => return,
-                    changed = newest.changed() => if changed.is_err() {
-                        return;
-                    },
-                }
-            }
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = Box::pin(self.keep_files()) => {}
+            () = Box::pin(self.run_rotations()) => {}
         }
     }
 
@@ -191,7 +172,21 @@ impl Sealing {
         self.named(fingerprint).await
     }
 
+    /// Returns a key from this server's disk, from the retired keys in the state, or from another server.
     async fn named(&self, fingerprint: &str) -> Result<Arc<Key>, SealingError> {
+        if let Some(key) = self.store.load(fingerprint)? {
+            return Ok(key);
+        }
+        let retired = self.node.newest().retired_key(fingerprint).cloned();
+        let Some(retired) = retired else {
+            return self.load_or_fetch(fingerprint).await;
+        };
+        let current = self.load_or_fetch(&retired.with).await?;
+        let bytes = current.open(&rotation::retired_key_name(fingerprint), &retired.bytes)?;
+        Ok(Arc::new(Key::from_bytes(&bytes)?))
+    }
+
+    async fn load_or_fetch(&self, fingerprint: &str) -> Result<Arc<Key>, SealingError> {
         if let Some(key) = self.store.load(fingerprint)? {
             return Ok(key);
         }
@@ -227,16 +222,7 @@ impl Sealing {
         if self.node.newest().sealing_key != replaces {
             return Ok(());
         }
-        let key = self.store.save(Key::generate()?)?;
-        let members = self.node.members().len();
-        let mut kept = 1;
-        for member in self.others() {
-            kept += usize::from(self.give(&member, &key).await.is_ok());
-        }
-        if kept * 2 <= members {
-            self.store.forget(&key)?;
-            return Err(SealingError::NoMajority { kept, members });
-        }
+        let key = self.distribute_new_key().await?;
         let fingerprint = key.fingerprint().to_owned();
         let command = Command::NameSealingKey {
             fingerprint,
@@ -245,11 +231,26 @@ impl Sealing {
         match self.node.write(command).await? {
             Ok(()) => info!(
                 fingerprint = key.fingerprint(),
-                kept, "secrets are sealed with a new key"
+                "secrets are sealed with a new key"
             ),
-            Err(_another_was_first) => self.store.forget(&key)?,
+            Err(_another_was_first) => self.store.forget(key.fingerprint())?,
         }
         Ok(())
+    }
+
+    /// Generates a key, and returns it once a majority of the servers have it on disk.
+    async fn distribute_new_key(&self) -> Result<Arc<Key>, SealingError> {
+        let key = self.store.save(Key::generate()?)?;
+        let members = self.node.members().len();
+        let mut kept = 1;
+        for member in self.others() {
+            kept += usize::from(self.give(&member, &key).await.is_ok());
+        }
+        if kept * 2 <= members {
+            self.store.forget(key.fingerprint())?;
+            return Err(SealingError::NoMajority { kept, members });
+        }
+        Ok(key)
     }
 
     fn others(&self) -> Vec<Endpoint> {

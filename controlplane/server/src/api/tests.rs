@@ -5,6 +5,7 @@ mod bad_requests;
 mod dialects;
 mod doctor;
 mod efs;
+mod key_rotation;
 mod kms;
 mod listener_access;
 mod listener_filters;

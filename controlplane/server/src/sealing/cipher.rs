@@ -3,10 +3,13 @@
 use std::fmt;
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use sha2::{Digest as _, Sha256};
 
 const KEY_BYTES: usize = 32;
+/// The name under which envelopes are sealed. No resource may have this name.
+const ENVELOPE: &str = "resealed value";
 
 /// A secret cannot be sealed or opened. Which of the possible reasons it is, nobody must learn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -68,6 +71,41 @@ impl Key {
         let mut nonce = [0; NONCE_LEN];
         let filled = SystemRandom::new().fill(&mut nonce);
         filled.map_err(|_| CipherError::Random)?;
+        self.encrypt(nonce, name, secret)
+    }
+
+    /// Encrypts a value that `old` has sealed, without knowing the name that it is bound to.
+    ///
+    /// The result is an envelope that contains the value and the key that first sealed it. Envelopes are replaced, never nested.
+    pub(super) fn reseal(&self, old: &Self, sealed: &[u8]) -> Result<Vec<u8>, CipherError> {
+        let content = old
+            .decrypt(ENVELOPE, sealed)
+            .unwrap_or_else(|_| [old.bytes(), sealed].concat());
+        // The nonce is derived from the content, so that copies of a value stay equal even if they are resealed at different times.
+        let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.bytes), &content);
+        let mut nonce = [0; NONCE_LEN];
+        nonce.copy_from_slice(&digest.as_ref()[..NONCE_LEN]);
+        self.encrypt(nonce, ENVELOPE, &content)
+    }
+
+    /// Opens the result of [`Self::seal`] or [`Self::reseal`].
+    pub(super) fn open(&self, name: &str, sealed: &[u8]) -> Result<Vec<u8>, CipherError> {
+        if let Ok(secret) = self.decrypt(name, sealed) {
+            return Ok(secret);
+        }
+        let content = self.decrypt(ENVELOPE, sealed)?;
+        let (key, inner) = content
+            .split_at_checked(KEY_BYTES)
+            .ok_or(CipherError::Open)?;
+        Self::from_bytes(key)?.decrypt(name, inner)
+    }
+
+    fn encrypt(
+        &self,
+        nonce: [u8; NONCE_LEN],
+        name: &str,
+        secret: &[u8],
+    ) -> Result<Vec<u8>, CipherError> {
         let mut sealed = secret.to_vec();
         let (aad, own) = (Aad::from(name), Nonce::assume_unique_for_key(nonce));
         let done = self.ring()?.seal_in_place_append_tag(own, aad, &mut sealed);
@@ -75,7 +113,7 @@ impl Key {
         Ok([nonce.as_slice(), &sealed].concat())
     }
 
-    pub(super) fn open(&self, name: &str, sealed: &[u8]) -> Result<Vec<u8>, CipherError> {
+    fn decrypt(&self, name: &str, sealed: &[u8]) -> Result<Vec<u8>, CipherError> {
         let (nonce, sealed) = sealed
             .split_at_checked(NONCE_LEN)
             .ok_or(CipherError::Open)?;
@@ -111,6 +149,21 @@ mod tests {
             assert_eq!(key.open("certificate/1", &damaged), Err(CipherError::Open));
         }
         assert_eq!(key.open("certificate/1", b"short"), Err(CipherError::Open));
+    }
+
+    #[test]
+    fn a_resealed_secret_opens_only_with_the_newest_key_under_its_name() {
+        let [first, second, third] = [(); 3].map(|()| Key::generate().unwrap());
+        let sealed = first.seal("secret/1", b"hunter2").unwrap();
+        let once = second.reseal(&first, &sealed).unwrap();
+        let twice = third.reseal(&second, &once).unwrap();
+        assert_eq!(second.open("secret/1", &once).unwrap(), b"hunter2");
+        assert_eq!(third.open("secret/1", &twice).unwrap(), b"hunter2");
+        assert_eq!(third.open("secret/2", &twice), Err(CipherError::Open));
+        for old in [&first, &second] {
+            assert_eq!(old.open("secret/1", &twice), Err(CipherError::Open));
+        }
+        assert_eq!(twice, third.reseal(&first, &sealed).unwrap());
     }
 
     #[test]

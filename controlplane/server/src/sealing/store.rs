@@ -64,10 +64,14 @@ impl Store {
         Ok(self.remember(key))
     }
 
-    /// Removes a key with which nothing was sealed.
-    pub(super) fn forget(&self, key: &Key) -> io::Result<()> {
+    pub(super) fn has(&self, fingerprint: &str) -> bool {
+        self.path(fingerprint).is_some_and(|path| path.exists())
+    }
+
+    /// Removes a key that is unused or retired.
+    pub(super) fn forget(&self, fingerprint: &str) -> io::Result<()> {
         *self.last.lock() = None;
-        match self.path(key.fingerprint()) {
+        match self.path(fingerprint) {
             Some(path) => fs::remove_file(path),
             None => Ok(()),
         }
@@ -77,10 +81,7 @@ impl Store {
     pub(crate) fn take(&self, bytes: &[u8]) -> io::Result<()> {
         let key = Key::from_bytes(bytes);
         let key = key.map_err(|error: CipherError| io::Error::other(error))?;
-        let known = self
-            .path(key.fingerprint())
-            .is_some_and(|path| path.exists());
-        if !known && self.count()? >= MOST_KEYS {
+        if !self.has(key.fingerprint()) && self.count()? >= MOST_KEYS {
             return Err(io::Error::other(format!(
                 "there are {MOST_KEYS} sealing keys already"
             )));

@@ -1,4 +1,5 @@
 //! The certificate authority for `ctl`: look at it, rotate it, revoke a host, readmit those that have expired.
+//! Also starts rotations of the sealing key.
 
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ operations! {
         RetireAuthority: retire, write(Global(Admin));
         Readmit: readmit, write(Global(Admin));
         Revoke: revoke, write(Global(Admin));
+        RotateSealingKey: rotate_sealing_key, write(Global(Admin));
     }
 }
 
@@ -53,6 +55,18 @@ async fn rotate(
     }
     let change = pki::rotation(&state, api.services.config.authority_lifetime)?;
     description(&*api.write(command(change)).await?)
+}
+
+async fn rotate_sealing_key(
+    api: &Api,
+    _: wire::RotateSealingKeyRequest,
+) -> Result<wire::AuthorityDescription, Refusal> {
+    if api.node.has_member_before_format(13) {
+        let text = "Rotating the sealing key needs version 0.4.0 or later on every server. Run `ctl upgrade` first.";
+        return Err(Rejection::client(text).into());
+    }
+    Box::pin(api.services.sealing.start_rotation()).await??;
+    description(&api.newest())
 }
 
 async fn retire(
@@ -161,5 +175,14 @@ fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, Refus
             .map(seconds),
         revoked: revoked.collect(),
         certificates: state.trusted_authorities(),
+        sealing_key_rotation: state.key_rotation.as_ref().map(|rotation| {
+            wire::SealingKeyRotation {
+                fingerprint: state.sealing_key.clone(),
+                started_at: Some(seconds(rotation.started_at)),
+                finished_at: rotation.finished_at.map(seconds),
+                reencrypted_values: Some(rotation.resealed),
+                remaining_values: Some(rotation.remaining),
+            }
+        }),
     })
 }

@@ -110,7 +110,7 @@ async fn repositories(
             Store::Host(_) => format!("volumes/snapshots/{}", repository.id.directory()),
             Store::Bucket(bucket) => format!("s3:{}/{}", bucket.url, bucket_prefix(repository)),
         };
-        let password = repository_password(&api.services.sealing, repository).await?;
+        let password = repository_password(&api.services.sealing, &state, repository).await?;
         repositories.push(wire::SnapshotRepository {
             location: Some(state.store_name(&repository.store)),
             path: Some(path),

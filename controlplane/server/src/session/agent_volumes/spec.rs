@@ -35,11 +35,17 @@ pub(crate) fn bucket_prefix(repository: &Repository) -> String {
 /// The purpose is part of the stored format.
 pub(crate) async fn repository_password(
     sealing: &Sealing,
+    state: &ClusterState,
     repository: &Repository,
 ) -> Result<String, Refusal> {
+    // If a rotation has started since `state`, it has assigned that state's key to a new repository.
+    let key = repository
+        .sealing_key
+        .as_deref()
+        .or(state.sealing_key.as_deref());
     Ok(sealing
         .password(
-            repository.sealing_key.as_deref(),
+            key,
             &format!("volume-snapshots/{}", repository.id.directory()),
         )
         .await?)
@@ -62,7 +68,7 @@ impl VolumeKeys {
             id,
             token: self
                 .sealing
-                .password(None, &format!("volume-job/{id}"))
+                .password(state.volume_job_key(id), &format!("volume-job/{id}"))
                 .await?,
             stops_tasks: job.stops_tasks(),
             max_pause_ms: u64::MAX,
@@ -154,7 +160,7 @@ impl VolumeKeys {
         }
         access.expired.extend(repository.expired.iter().cloned());
         if !repository.is_deleted || job.kind != JobKind::Prune {
-            access.password = repository_password(&self.sealing, repository).await?;
+            access.password = repository_password(&self.sealing, state, repository).await?;
         }
         match &repository.store {
             Store::Host(store) => access.host = host(state, store).filter(|_| store != asker),

@@ -63,6 +63,15 @@ pub(super) async fn create(api: &Api, request: SubscribeRequest) -> Result<Value
         attributes: BTreeMap::new(),
         failure: None,
     };
+    // A subscription from before a key rotation has an ID that was derived from another key.
+    for known in &topic.subscriptions {
+        if known.protocol == subscription.protocol && known.target == subscription.target {
+            let endpoint = api.notifier().endpoint(&topic.name, known).await;
+            if endpoint.is_ok_and(|endpoint| endpoint == request.endpoint) {
+                subscription.id.clone_from(&known.id);
+            }
+        }
+    }
     for (name, value) in &request.attributes {
         set_on_subscription(&mut subscription, name, value)?;
     }
