@@ -1,16 +1,23 @@
 //! `ctl authority`
 
+use std::time::Duration;
+
 use clap::Subcommand;
 use roadstead_client::proto::console::authority_client::AuthorityClient;
 use roadstead_client::proto::console::{
     DescribeAuthorityRequest, InspectHostsRequest, ReadmitRequest, RetireAuthorityRequest,
-    RevokeRequest, RotateAuthorityRequest,
+    RevokeRequest, RotateAuthorityRequest, RotateSealingKeyRequest,
 };
 
 use super::hosts;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::{config, output};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const AFTER_KEY_ROTATION: &str = "\
+Temporary credentials and registry logins from before the rotation are invalid. Redeploy services that call this cluster's API with a task role.
+Older backups and volume snapshots still open. Take a new backup now, because older ones cannot open new volume snapshots.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -50,6 +57,13 @@ pub(crate) enum Command {
         #[arg(long)]
         force: bool,
     },
+    /// Replace the key that encrypts secrets, and re-encrypt all stored values.
+    ///
+    /// The servers finish the rotation even if you interrupt the command. If a rotation is running, the command waits for that one.
+    ///
+    /// Running tasks are not restarted, and older backups and volume snapshots still open. Temporary credentials, including those of task
+    /// roles, and registry logins become invalid immediately.
+    RotateSealingKey,
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
@@ -72,6 +86,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 })
                 .await
         }
+        Command::RotateSealingKey => return rotate_sealing_key(connection).await,
         Command::Retire { force } => {
             if !force {
                 check_all_have_moved(connection).await?;
@@ -104,6 +119,43 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
     };
     connection.show(&described?, output::people::authority)
+}
+
+async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
+    let mut authority = connection
+        .call(async |to| {
+            AuthorityClient::new(to)
+                .rotate_sealing_key(RotateSealingKeyRequest {})
+                .await
+        })
+        .await?;
+    let mut shown = String::new();
+    loop {
+        let Some(rotation) = &authority.sealing_key_rotation else {
+            return Err(Error::Unfit(
+                "the rotation has ended because no server has the new key; restore a backup"
+                    .to_owned(),
+            ));
+        };
+        let status = output::people::key_rotation(rotation);
+        if rotation.finished_at.is_some() {
+            connection.show(rotation, |_| format!("sealing key {status}"))?;
+            eprintln!("{AFTER_KEY_ROTATION}");
+            return Ok(());
+        }
+        if status != shown {
+            eprintln!("sealing key {status}");
+            shown = status;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+        authority = connection
+            .call(async |to| {
+                AuthorityClient::new(to)
+                    .describe_authority(DescribeAuthorityRequest {})
+                    .await
+            })
+            .await?;
+    }
 }
 
 async fn check_all_have_moved(connection: &Connection) -> Result<(), Error> {

@@ -1,6 +1,8 @@
 //! Who may do what, and who has done what, for people.
 
-use roadstead_client::proto::console::{AuditEvent, AuthorityDescription, LoginProvider, Operator};
+use roadstead_client::proto::console::{
+    AuditEvent, AuthorityDescription, LoginProvider, Operator, SealingKeyRotation,
+};
 use roadstead_core::wording;
 
 use super::grid::{fields, grid, joined, number, text, time};
@@ -26,6 +28,8 @@ pub(crate) fn authority(authority: &AuthorityDescription) -> String {
             format!("expired certificates until {}", time(Some(at))),
         )
     }));
+    let rotation = authority.sealing_key_rotation.as_ref();
+    lines.extend(rotation.map(|rotation| ("Sealing key", key_rotation(rotation))));
     if authority.revoked.is_empty() {
         return fields(lines);
     }
@@ -34,6 +38,20 @@ pub(crate) fn authority(authority: &AuthorityDescription) -> String {
         .iter()
         .map(|one| [text(one.holder.as_ref()), time(one.revoked_at)]);
     format!("{}\n\n{}", fields(lines), grid(["REVOKED", "AT"], revoked))
+}
+
+pub(crate) fn key_rotation(rotation: &SealingKeyRotation) -> String {
+    let (key, done) = (rotation.fingerprint(), rotation.reencrypted_values());
+    match (rotation.finished_at, rotation.remaining_values()) {
+        (None, 0) => format!("{key:.8}: rotation in progress"),
+        (None, left) => format!(
+            "{key:.8}: rotation in progress (values re-encrypted: {done}, remaining: {left})"
+        ),
+        (at, _) => format!(
+            "{key:.8}: rotated {} (values re-encrypted: {done})",
+            time(at)
+        ),
+    }
 }
 
 /// Returns one row for each role.

@@ -8,7 +8,7 @@ use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, eventually};
 
 use super::story::{
-    DEADLINE, assert_none_failed, ctl, json, refused, tasks, under_load, until_well,
+    DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load, until_well,
 };
 
 #[tokio::test]
@@ -22,8 +22,12 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
     let (client, load) = (hosts.client()?, under_load(&hosts).await?);
     let [key, file] =
         ["key", "backup"].map(|name| hosts[0].data_directory(name).display().to_string());
+    // The backup is from between two key rotations.
+    hosts[OLD].ctl(&["secret", "set", "db"], "hunter2")?;
+    ctl(&hosts[OLD], "authority rotate-sealing-key")?;
     ctl(&hosts[OLD], &format!("backup key {key}"))?;
     ctl(&hosts[OLD], &format!("backup {file} --key-file {key}"))?;
+    ctl(&hosts[OLD], "authority rotate-sealing-key")?;
     let known = tasks(&hosts[OLD])?;
     client.scale(WEB, 5).await?;
     eventually(
@@ -70,6 +74,7 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
     load.wait_for_answers(200).await?;
     assert_none_failed(load);
 
+    assert_eq!(ctl(&hosts[NEW], "secret get db")?.trim(), "hunter2");
     ctl(&hosts[NEW], "restore --finish")?;
     eventually(DEADLINE, "the known tasks alone", async || {
         let roles = until_well(&hosts[NEW], 3).await?;
@@ -127,12 +132,39 @@ async fn a_restore_lists_the_tasks_of_a_host_that_has_joined_after_the_backup() 
     hosts.finish().await
 }
 
+/// Rotates the key while server `down` is stopped, and waits until that server has only the new key.
+async fn rotate_the_sealing_key_without(hosts: &mut Hosts, down: usize) -> anyhow::Result<()> {
+    let up = (down + 1) % 3;
+    hosts[up].ctl(&["secret", "set", "db"], "hunter2")?;
+    hosts.host(down).role(Role::Server)?.kill()?;
+    let rotation = json(&hosts[up], "authority rotate-sealing-key")?;
+    assert_eq!(rotation["reencryptedValues"], 1, "{rotation}");
+    let file = format!(
+        "{}.key",
+        rotation["fingerprint"].as_str().unwrap_or_default()
+    );
+    hosts.host(down).role(Role::Server)?.start_again()?;
+    for host in SERVERS {
+        let keys = hosts[host].data_directory("controlplane").join("sealing");
+        eventually(DEADLINE, "only the new sealing key", async || {
+            Ok((keys.join(&file).exists() && fs::read_dir(&keys)?.count() == 1).then_some(()))
+        })
+        .await?;
+    }
+    eventually(DEADLINE, "the restarted server", async || {
+        ctl(&hosts[down], "secret get db").map(Some)
+    })
+    .await?;
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<()> {
     let mut hosts = Hosts::five().await?;
     let load = under_load(&hosts).await?;
     let (before, survivor) = (tasks(&hosts[0])?, (hosts.leader().await? + 1) % 3);
     let lost = [(survivor + 1) % 3, (survivor + 2) % 3];
+    rotate_the_sealing_key_without(&mut hosts, survivor).await?;
     ctl(&hosts[survivor], "cluster create acknowledged")?;
     let recover = format!(
         "server recover --data-dir {}",
@@ -180,6 +212,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     hosts.add_servers(survivor, &lost).await?;
     until_well(&hosts[lost[0]], 6).await?;
     assert_eq!(tasks(&hosts[lost[1]])?, before);
+    assert_eq!(ctl(&hosts[lost[1]], "secret get db")?.trim(), "hunter2");
     assert_none_failed(load);
     hosts.finish().await
 }
