@@ -9,6 +9,7 @@
 pub mod action;
 pub mod alarm;
 pub mod arn;
+pub mod bucket_url;
 pub mod calendar;
 pub mod command;
 pub mod cost;

@@ -2,6 +2,7 @@
 
 mod alarms;
 mod bad_requests;
+mod bucket_urls;
 mod dialects;
 mod doctor;
 mod efs;

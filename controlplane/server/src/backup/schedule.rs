@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use roadstead_client::{durable, with_causes};
-use roadstead_core::ClusterState;
 use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::id::VolumeId;
+use roadstead_core::{ClusterState, bucket_url};
 use roadstead_proto::console as wire;
 use roadstead_store::backup::{Key, Writer};
 use roadstead_store::blobs::Bucket;
@@ -36,16 +36,21 @@ type Failure = Box<dyn Error + Send + Sync>;
 /// Returns the schedule, if there is one.
 pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
     let schedule: Schedule = document::find(state, NAME).ok()??;
+    // The outcome of a backup by version 0.3.0 repeats the bucket's URL.
+    let public = |text: &str| match &schedule.destination {
+        Destination::Folder(_) => text.to_owned(),
+        Destination::Bucket { url, .. } => text.replace(url.as_str(), &bucket_url::public(url)),
+    };
     Some(wire::BackupSchedule {
         every_seconds: Some(schedule.every.as_secs()),
-        destination: Some(match schedule.destination {
+        destination: Some(match &schedule.destination {
             Destination::Folder(folder) => folder.display().to_string(),
-            Destination::Bucket { url, .. } => url,
+            Destination::Bucket { url, .. } => bucket_url::public(url),
         }),
         keep: Some(schedule.keep),
         last_backup_at: schedule.last.as_ref().map(|(at, _)| seconds(*at)),
-        last_backup: schedule.last.map(|(_, name)| name),
-        trouble: schedule.failure.map(|(_, why)| why),
+        last_backup: schedule.last.as_ref().map(|(_, name)| public(name)),
+        trouble: schedule.failure.as_ref().map(|(_, why)| public(why)),
         not_covered: None,
     })
 }
@@ -165,7 +170,10 @@ async fn write(
             for old in surplus(names.collect(), &prefix, keep) {
                 bucket.remove(&old).await?;
             }
-            Ok(format!("{url}/roadstead/backups/{name}"))
+            Ok(format!(
+                "{}/roadstead/backups/{name}",
+                bucket_url::public(url)
+            ))
         }
     }
 }
@@ -186,6 +194,7 @@ pub(crate) async fn bucket(
         "roadstead/backups".to_owned(),
     );
     Ok(bucket.map_err(|error| {
+        let url = bucket_url::public(url);
         roadstead_core::Rejection::invalid(format!("Bucket {url:.200} cannot be used: {error}."))
     })?)
 }

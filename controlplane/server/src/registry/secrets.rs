@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use roadstead_client::with_causes;
 use roadstead_core::state::registry::Bucket as BucketSettings;
 use roadstead_core::state::secret::CURRENT;
-use roadstead_core::{ClusterState, Rejection};
+use roadstead_core::{ClusterState, Rejection, bucket_url};
 use roadstead_store::blobs::{AccessKey, Bucket};
 use serde::de::DeserializeOwned;
 
@@ -63,8 +63,13 @@ impl Registry {
             .map(Some)
     }
 
-    /// Rejects a new bucket without a secret unless the servers can use their own credentials.
-    pub(crate) async fn check_bucket_credentials(&self, secret: &str) -> Result<(), Rejection> {
+    /// Rejects a new bucket with credentials in its URL, and one without a secret unless the servers can use their own credentials.
+    pub(crate) async fn check_bucket_credentials(
+        &self,
+        url: &str,
+        secret: &str,
+    ) -> Result<(), Rejection> {
+        bucket_url::check(url)?;
         if !secret.is_empty() {
             return Ok(());
         }
@@ -97,7 +102,8 @@ impl Registry {
         settings: &BucketSettings,
     ) -> Result<(), Refusal> {
         const PROBE: &str = "probe";
-        self.check_bucket_credentials(&settings.secret).await?;
+        self.check_bucket_credentials(&settings.url, &settings.secret)
+            .await?;
         let bucket = self.open_bucket(state, settings).await?;
         let tried = async {
             bucket
@@ -144,7 +150,7 @@ impl Registry {
 fn unusable(settings: &BucketSettings, error: &std::io::Error) -> Refusal {
     Rejection::invalid(format!(
         "Bucket {} cannot be used: {}",
-        settings.url,
+        bucket_url::public(&settings.url),
         with_causes(error)
     ))
     .into()

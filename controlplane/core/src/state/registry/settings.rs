@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Location, Registry, Severity};
 use crate::registry::{check_address, check_repository_name, is_at_ecr};
 use crate::state::service::ServiceStatus;
-use crate::{ClusterState, Rejection, Timestamp};
+use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
 /// Of addresses, and of cache rules.
 const MOST: usize = 50;
@@ -62,6 +62,17 @@ impl Default for RegistrySettings {
             refused_severity: None,
             bucket: None,
             cache_rules: BTreeMap::new(),
+        }
+    }
+}
+
+impl Bucket {
+    /// Keeps the stored URL if it differs only in its credentials. Images and snapshots identify their bucket by that exact text.
+    pub fn keep_url_of(&mut self, current: Option<&Self>) {
+        if let Some(current) = current
+            && bucket_url::public(&current.url) == self.url
+        {
+            self.url.clone_from(&current.url);
         }
     }
 }
@@ -180,7 +191,7 @@ impl Registry {
         {
             return Err(Rejection::invalid(format!(
                 "Images are stored in {}, so no other bucket can take its place.",
-                bucket.url
+                bucket_url::public(&bucket.url)
             )));
         }
         for prefix in after

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::policy::Failure;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::registry::Bucket;
-use crate::{ClusterState, Rejection, Timestamp};
+use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
@@ -169,7 +169,7 @@ impl ClusterState {
     pub fn store_name(&self, store: &Store) -> String {
         match store {
             Store::Host(host) => format!("host {}", self.host_name(host)),
-            Store::Bucket(bucket) => format!("bucket {}", bucket.url),
+            Store::Bucket(bucket) => format!("bucket {}", bucket_url::public(&bucket.url)),
         }
     }
 

@@ -117,7 +117,7 @@ async fn destination(
     let secret = request.bucket_secret();
     api.services
         .registry
-        .check_bucket_credentials(secret)
+        .check_bucket_credentials(place, secret)
         .await?;
     let region = request.bucket_region.as_deref().unwrap_or("us-east-1");
     let listed = schedule::bucket(

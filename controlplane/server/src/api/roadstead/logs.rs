@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reqwest::Url;
 use roadstead_core::document::logs::{ArchiveBucket, LogArchive, LogDestination};
-use roadstead_core::{Exception, Rejection, Timestamp};
+use roadstead_core::{Exception, Rejection, Timestamp, bucket_url};
 use roadstead_proto::console as wire;
 use serde_json::json;
 
@@ -68,7 +68,7 @@ pub(super) async fn list_groups(
 
 fn describe_archive(LogArchive { bucket, after }: LogArchive) -> wire::LogArchive {
     wire::LogArchive {
-        url: Some(bucket.url),
+        url: Some(bucket_url::public(&bucket.url)),
         bucket_region: Some(bucket.region),
         bucket_secret: Some(bucket.secret).filter(|name| !name.is_empty()),
         after_seconds: Some(after.as_secs()),
@@ -91,7 +91,7 @@ async fn put_archive(api: &Api, request: wire::LogArchive) -> Result<wire::LogAr
     if let Some(LogArchive { bucket, .. }) = &archive {
         api.services
             .registry
-            .check_bucket_credentials(&bucket.secret)
+            .check_bucket_credentials(&bucket.url, &bucket.secret)
             .await?;
         let checked = Box::pin(api.services.logs.check_archive(bucket)).await;
         checked.map_err(|status| {

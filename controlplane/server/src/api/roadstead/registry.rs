@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::state::registry::{Advisories, Bucket, CacheRule, Location, Severity};
-use roadstead_core::{ClusterState, Rejection};
+use roadstead_core::{ClusterState, Rejection, bucket_url};
 use roadstead_proto::console as wire;
 
 use crate::api::aws::ecr::{cache, token};
@@ -65,7 +65,7 @@ async fn description(
         repair_after_seconds: Some(settings.repair_after.as_secs()),
         refused_severity: settings.refused_severity.map(|one| one.name().to_owned()),
         bucket: settings.bucket.map(|one| wire::RegistryBucket {
-            url: Some(one.url),
+            url: Some(bucket_url::public(&one.url)),
             region: Some(one.region),
             secret: Some(one.secret),
         }),
@@ -112,13 +112,14 @@ async fn configure(
         .as_deref()
         .map(severity)
         .transpose()?;
-    let bucket = request.bucket.map(|one| Bucket {
+    let mut bucket = request.bucket.map(|one| Bucket {
         url: one.url().to_owned(),
         region: one.region().to_owned(),
         secret: one.secret().to_owned(),
     });
-    if let Some(bucket) = &bucket {
+    if let Some(bucket) = &mut bucket {
         api.services.registry.check_bucket(&state, bucket).await?;
+        bucket.keep_url_of(state.registry.settings.bucket.as_ref());
     }
     let rule = request.put_cache.map(|one| {
         (

@@ -8,7 +8,7 @@ use roadstead_client::with_causes;
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::registry::Bucket;
 use roadstead_core::state::volume::{Store, VolumeChange};
-use roadstead_core::{Rejection, volumes};
+use roadstead_core::{Rejection, bucket_url, volumes};
 use roadstead_proto::console as wire;
 
 use crate::api::{Api, operations};
@@ -108,7 +108,11 @@ async fn repositories(
     for repository in Vec::from_iter(state.repositories_of(&id)) {
         let path = match &repository.store {
             Store::Host(_) => format!("volumes/snapshots/{}", repository.id.directory()),
-            Store::Bucket(bucket) => format!("s3:{}/{}", bucket.url, bucket_prefix(repository)),
+            Store::Bucket(bucket) => format!(
+                "s3:{}/{}",
+                bucket_url::public(&bucket.url),
+                bucket_prefix(repository)
+            ),
         };
         let password = repository_password(&api.services.sealing, &state, repository).await?;
         repositories.push(wire::SnapshotRepository {
@@ -125,7 +129,7 @@ async fn get_bucket(
     _: wire::GetSnapshotBucketRequest,
 ) -> Result<wire::SnapshotBucket, Refusal> {
     let described = |bucket: Bucket| wire::SnapshotBucket {
-        url: Some(bucket.url),
+        url: Some(bucket_url::public(&bucket.url)),
         region: Some(bucket.region),
         secret: Some(bucket.secret).filter(|secret| !secret.is_empty()),
     };
@@ -143,13 +147,14 @@ async fn put_bucket(
     api: &Api,
     request: wire::SnapshotBucket,
 ) -> Result<wire::SnapshotBucket, Refusal> {
-    let bucket = request.url.as_ref().map(|url| Bucket {
+    let mut bucket = request.url.as_ref().map(|url| Bucket {
         url: url.trim_end_matches('/').to_owned(),
         region: request.region.as_deref().unwrap_or("us-east-1").to_owned(),
         secret: request.secret().to_owned(),
     });
-    if let Some(bucket) = &bucket {
+    if let Some(bucket) = &mut bucket {
         Box::pin(check_bucket(api, bucket)).await?;
+        bucket.keep_url_of(api.newest().storage.bucket.as_ref());
     }
     api.command(VolumeChange::SetBucket(bucket).at(clock::now()))
         .await?;
@@ -159,7 +164,9 @@ async fn put_bucket(
 /// Tries every kind of request that snapshots need.
 async fn check_bucket(api: &Api, bucket: &Bucket) -> Result<(), Refusal> {
     let registry = &api.services.registry;
-    registry.check_bucket_credentials(&bucket.secret).await?;
+    registry
+        .check_bucket_credentials(&bucket.url, &bucket.secret)
+        .await?;
     let key = registry
         .bucket_key(&*api.read().await?, &bucket.secret)
         .await?;
