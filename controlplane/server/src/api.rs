@@ -10,6 +10,7 @@ pub(crate) mod roadstead;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;
+mod webhook_url;
 
 use std::ops::Deref;
 use std::sync::Arc;

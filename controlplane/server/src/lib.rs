@@ -12,6 +12,7 @@
 //! leader                                      state that lasts for one term as the leader
 //! access  network                             callers, permissions and the audit log; each host's view of the task network
 //! convert  store                              protobuf to core types and back; reads and writes of the replicated state
+//! sealed_url                                  the encrypted URLs of hooks and alarms
 //! error                                       the error type of handlers
 //! sealing  renewal                            encryption at rest; this server's certificate
 //! raft                                        the replicated log
@@ -52,6 +53,7 @@ mod raft;
 mod reconcile;
 mod registry;
 mod renewal;
+mod sealed_url;
 mod sealing;
 #[cfg(feature = "simulation")]
 mod seeded;

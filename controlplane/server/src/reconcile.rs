@@ -24,12 +24,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
-use crate::Config;
 use crate::blocking::blocking;
 use crate::leader::Reign;
 use crate::metrics::Reader;
 use crate::raft::in_entries;
 use crate::raft::log::Log;
+use crate::{Config, sealed_url};
 pub(crate) use leadership::follow;
 
 /// A pass without a wake-up: for what only time changes.
@@ -45,12 +45,19 @@ const MANY_TASKS: usize = 10_000;
 /// The most commands in one entry of the log.
 const MOST_COMMANDS: usize = 256;
 
+/// The parts of the server that loops use, apart from the log.
+#[derive(Debug, Default)]
+pub(crate) struct Dependencies {
+    pub(crate) metrics: Reader,
+    pub(crate) webhooks: sealed_url::Client,
+}
+
 /// Starts every loop; they end with `reign`.
 fn spawn<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
     reign: &Arc<Reign>,
-    metrics: &Reader,
+    dependencies: &Dependencies,
     loops: &TaskTracker,
 ) {
     let start = |name, wakes, decide: Decide| {
@@ -67,11 +74,11 @@ fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(|state, reign| service::monitor(state, reign)),
     );
-    let mut calls = hooks::Calls::default();
+    let (mut calls, webhooks) = (hooks::Calls::default(), dependencies.webhooks.clone());
     start(
         "hooks",
         Wakes::Seldom,
-        Box::new(move |state, _| calls.decide(state)),
+        Box::new(move |state, _| calls.decide(state, &webhooks)),
     );
     start(
         "targets",
@@ -102,14 +109,18 @@ fn spawn<L: Log>(
     loops.spawn(scaling::run(
         Arc::clone(log),
         Arc::clone(reign),
-        metrics.clone(),
+        dependencies.metrics.clone(),
     ));
     start(
         "schedules",
         Wakes::Seldom,
         Box::new(|state, _| schedules::decide(state)),
     );
-    loops.spawn(alarm_calls::run(Arc::clone(log), Arc::clone(reign)));
+    loops.spawn(alarm_calls::run(
+        Arc::clone(log),
+        Arc::clone(reign),
+        dependencies.webhooks.clone(),
+    ));
     let policies = Vec::from_iter(
         config
             .capacity_providers

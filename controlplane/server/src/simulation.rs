@@ -17,7 +17,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::Status;
 
-use crate::metrics::Reader;
 pub use crate::raft::log::{Endpoints, Leadership, Log};
 use crate::reconcile;
 use crate::session::{Agents, LoadBalancers, LogRelay};
@@ -43,7 +42,7 @@ impl<L: Log> Server<L> {
         let reigns = reconcile::follow(
             log,
             &Arc::new(config),
-            Reader::default(),
+            reconcile::Dependencies::default(),
             &TaskTracker::new(),
             stop.clone(),
         );

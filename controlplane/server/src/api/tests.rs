@@ -26,3 +26,4 @@ mod tls_policies;
 mod unreadable;
 mod volumes;
 mod vpcs;
+mod webhook_urls;

@@ -19,12 +19,12 @@ use tracing::warn;
 use super::SELDOM;
 use crate::leader::Reign;
 use crate::raft::log::Log;
-use crate::{clock, webhook};
+use crate::{clock, sealed_url, webhook};
 
 const MOST_AT_ONCE: usize = 64;
 const SECONDS_BEFORE_RETRIES: [u64; 3] = [1, 10, 60];
 
-pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_url::Client) {
     let mut busy = BTreeSet::new();
     let mut under_way = FuturesUnordered::new();
     loop {
@@ -42,7 +42,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
                 .filter(|call| document::sns::topic_name(&call.url).is_none())
             {
                 if busy.len() < MOST_AT_ONCE && busy.insert((name.clone(), call.url.clone())) {
-                    under_way.push(make(&*log, name.clone(), call.clone()));
+                    under_way.push(make(&*log, &client, name.clone(), call.clone()));
                 }
             }
         }
@@ -50,7 +50,12 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
 }
 
 /// Makes a call and strikes it off; returns its alarm and its URL.
-async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String) {
+async fn make(
+    log: &impl Log,
+    client: &sealed_url::Client,
+    name: String,
+    call: AlarmCall,
+) -> (String, String) {
     let transition = &call.transition;
     let (state, time) = (
         transition.to.name(),
@@ -67,10 +72,12 @@ async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String)
         // What the incoming webhooks of chat services show.
         "text": webhook::escape_chat(&format!("{state}: {name}: {}", transition.reason)),
     });
-    let outcome = deliver(&call.url, &body).await.unwrap_or_else(|failure| {
-        warn!(alarm = name, failure, "an action of an alarm has failed");
-        failure
-    });
+    let outcome = deliver(client, &call.url, &body)
+        .await
+        .unwrap_or_else(|failure| {
+            warn!(alarm = name, failure, "an action of an alarm has failed");
+            failure
+        });
     let finish = Command::FinishAlarmCall {
         name: name.clone(),
         call: call.id,
@@ -86,16 +93,15 @@ async fn make(log: &impl Log, name: String, call: AlarmCall) -> (String, String)
 }
 
 /// Returns a line for the alarm's history either way. It names the host alone: the rest of a URL is often a secret.
-async fn deliver(url: &str, body: &Value) -> Result<String, String> {
+async fn deliver(client: &sealed_url::Client, url: &str, body: &Value) -> Result<String, String> {
     if url.starts_with("arn:") {
         return Err(format!(
             "Failed to execute action {url}: an alarm can scale, roll back, call a URL or publish to an SNS topic"
         ));
     }
-    let checked = webhook::check(url).map_err(|why| format!("Failed to call a URL: {why}"))?;
-    let host = checked.origin().ascii_serialization();
+    let host = sealed_url::origin(url);
     let mut pauses = SECONDS_BEFORE_RETRIES.into_iter();
-    while let Err(why) = webhook::post(url, body).await {
+    while let Err(why) = client.post(url, body).await {
         let pause = pauses
             .next()
             .ok_or_else(|| format!("Failed to call {host}: {why}"))?;

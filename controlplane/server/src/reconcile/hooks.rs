@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{clock, webhook};
+use crate::{clock, sealed_url};
 
 /// After IN_PROGRESS, unless the answer names another time; as in ECS.
 const CALL_BACK_SECONDS: u64 = 30;
@@ -47,7 +47,11 @@ enum Answer {
 }
 
 impl Calls {
-    pub(super) fn decide(&mut self, state: &ClusterState) -> Vec<Command> {
+    pub(super) fn decide(
+        &mut self,
+        state: &ClusterState,
+        client: &sealed_url::Client,
+    ) -> Vec<Command> {
         let mut before = std::mem::take(&mut self.0);
         let mut commands = Vec::new();
         for service in state.services.values() {
@@ -59,9 +63,9 @@ impl Calls {
                 continue;
             };
             let key @ (deployment, step) = (deployment.id, deployment.progress.step);
-            let call = before
-                .remove(&key)
-                .unwrap_or_else(|| Call::begin(url.clone(), event(state, service, hook)));
+            let call = before.remove(&key).unwrap_or_else(|| {
+                Call::begin(client.clone(), url.clone(), event(state, service, hook))
+            });
             if let Some(outcome) = call.outcome.get() {
                 let status = if outcome.is_ok() {
                     HookStatus::Succeeded
@@ -87,11 +91,11 @@ impl Calls {
 }
 
 impl Call {
-    fn begin(url: String, event: Value) -> Self {
+    fn begin(client: sealed_url::Client, url: String, event: Value) -> Self {
         let outcome = Arc::new(OnceLock::new());
         let shared = Arc::clone(&outcome);
         let task = tokio::spawn(async move {
-            let ended = ask(&url, event).await;
+            let ended = ask(&client, &url, event).await;
             shared.get_or_init(|| ended);
         });
         Self {
@@ -101,7 +105,7 @@ impl Call {
     }
 }
 
-async fn ask(url: &str, mut event: Value) -> Result<(), String> {
+async fn ask(client: &sealed_url::Client, url: &str, mut event: Value) -> Result<(), String> {
     // The answer is not repeated: whoever reads events may not be meant to read that URL.
     let unfit = |_| {
         "the answer is not JSON with the hookStatus SUCCEEDED, FAILED or IN_PROGRESS".to_owned()
@@ -109,7 +113,7 @@ async fn ask(url: &str, mut event: Value) -> Result<(), String> {
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let answer = webhook::post(url, &event).await;
+        let answer = client.post(url, &event).await;
         let pause = match answer.and_then(|body| serde_json::from_slice(&body).map_err(unfit)) {
             Ok(Answer::Succeeded) => return Ok(()),
             Ok(Answer::Failed) => return Err("its URL answered FAILED".to_owned()),

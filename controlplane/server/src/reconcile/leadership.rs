@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
+use super::Dependencies;
 use crate::leader::{Reign, Reigns};
-use crate::metrics::Reader;
 use crate::presence::Presence;
 use crate::raft::log::{Leadership, Log};
 use crate::{Config, id, network, pki};
@@ -27,7 +27,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) fn follow<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
-    metrics: Reader,
+    dependencies: Dependencies,
     tasks: &TaskTracker,
     stop: CancellationToken,
 ) -> Reigns<L> {
@@ -48,7 +48,7 @@ pub(crate) fn follow<L: Log>(
             let next = match &leadership {
                 Leadership::Here { term } => {
                     info!(term, "this server leads");
-                    reign(&log, &config, &metrics, &leadership, &sender, &stop).await
+                    reign(&log, &config, &dependencies, &leadership, &sender, &stop).await
                 }
                 Leadership::Elsewhere(leader) => {
                     match leader {
@@ -71,7 +71,7 @@ pub(crate) fn follow<L: Log>(
 async fn reign<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
-    metrics: &Reader,
+    dependencies: &Dependencies,
     leadership: &Leadership,
     current: &watch::Sender<Option<Arc<Reign>>>,
     stop: &CancellationToken,
@@ -93,7 +93,7 @@ async fn reign<L: Log>(
         ended: CancellationToken::new(),
     });
     let loops = TaskTracker::new();
-    super::spawn(log, config, &reign, metrics, &loops);
+    super::spawn(log, config, &reign, dependencies, &loops);
     loops.close();
     current.send_replace(Some(Arc::clone(&reign)));
     let next = moved(&**log, leadership, stop).await;

@@ -20,7 +20,7 @@ use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
 use crate::store::Store;
-use crate::{Config, acme, backup, notify, reconcile, renewal};
+use crate::{Config, acme, backup, notify, reconcile, renewal, sealed_url};
 
 /// The jobs run on `tasks` until `stop`.
 pub(crate) fn start(
@@ -31,8 +31,12 @@ pub(crate) fn start(
     stop: &CancellationToken,
 ) -> Api {
     let metrics = Arc::new(Metrics::new(node, config));
-    let reigns = reconcile::follow(node, config, metrics.reader(), tasks, stop.clone());
     let sealing = Arc::new(Sealing::new(node, sealing_keys));
+    let dependencies = reconcile::Dependencies {
+        metrics: metrics.reader(),
+        webhooks: sealed_url::Client::new(&sealing),
+    };
+    let reigns = reconcile::follow(node, config, dependencies, tasks, stop.clone());
     let registry = Arc::new(Registry::new(node, &sealing, config, stop.clone()));
     let services = Services {
         config: Arc::clone(config),

@@ -1,24 +1,23 @@
 //! Alarms of Amazon CloudWatch, as clients write them.
 
+mod call_url;
 mod state;
 mod validation;
 
-use roadstead_core::alarm::Action;
-use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, action, all, arn};
+use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, all, arn};
 use roadstead_core::document::scaling_policy::{TRACKING_PREFIX, tracking_alarms};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
+use crate::clock;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs, told};
 use crate::convert::within;
 use crate::error::Refusal;
 use crate::store::document::{self};
-use crate::{clock, webhook};
 
 /// Of one request.
 const MOST_NAMES: usize = 100;
@@ -100,6 +99,9 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, R
         return refuse("An alarm needs MetricName or Metrics, and ComparisonOperator");
     }
     validation::check(&request)?;
+    let current = document::find::<Alarm>(&*api.read().await?, &name)?;
+    let current = current.map(|alarm| alarm.said).unwrap_or_default();
+    Box::pin(call_url::seal(api, &mut request, current)).await?;
     let given = pairs(std::mem::take(&mut request.tags));
     let put = document::change(api, &name, |state, known: Option<Alarm>| {
         check_owner(state, &name)?;
@@ -187,37 +189,13 @@ async fn describe(
     let mut metric_alarms: Vec<_> = alarms.collect();
     let next_token = keep_page(&mut metric_alarms, &request)?;
     for alarm in &mut metric_alarms {
-        hide_urls(api, &mut alarm.said);
+        call_url::describe(api, &mut alarm.said).await;
     }
     Ok(DescribeAlarmsResponse {
         metric_alarms,
         composite_alarms: [],
         next_token,
     })
-}
-
-/// A webhook's path is often a secret, so only those who may change the alarm see it.
-fn hide_urls(api: &Api, alarm: &mut PutMetricAlarmRequest) {
-    for text in [
-        &mut alarm.alarm_actions,
-        &mut alarm.ok_actions,
-        &mut alarm.insufficient_data_actions,
-    ]
-    .into_iter()
-    .flatten()
-    {
-        if let Action::Call(url) = action(text)
-            && !url.starts_with("arn:")
-            && api
-                .require(
-                    "cloudwatch:PutMetricAlarm",
-                    &json!({"AlarmName": alarm.alarm_name}),
-                )
-                .is_err()
-        {
-            *text = text.replace(&url, &format!("{}/****", webhook::public_part(&url)));
-        }
-    }
 }
 
 /// Keeps the requested page, and returns the token of the next one. Pages are sorted by name. Without `MaxRecords` a page has no

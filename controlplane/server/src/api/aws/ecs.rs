@@ -6,6 +6,7 @@ pub(in crate::api) mod capacity_provider;
 pub(in crate::api) mod cluster;
 mod container_instance;
 pub(crate) mod execute_command;
+mod hook_url;
 pub(in crate::api) mod run_task;
 pub(in crate::api) mod service;
 pub(in crate::api) mod service_deployment;

@@ -10,7 +10,7 @@ use roadstead_proto::ecs;
 use super::request::all;
 use crate::convert::number::unsigned;
 use crate::convert::{count, named};
-use crate::webhook;
+use crate::{sealed_url, webhook};
 
 const STRATEGIES: [(&str, DeploymentStrategy); 4] = [
     ("ROLLING", DeploymentStrategy::Rolling),
@@ -272,7 +272,7 @@ pub(super) fn to_proto(spec: &ServiceSpec) -> ecs::DeploymentConfiguration {
 fn hook_to_proto(hook: &Hook) -> ecs::DeploymentLifecycleHook {
     ecs::DeploymentLifecycleHook {
         target_type: name_of(&TARGET_TYPES, hook.url.is_some()),
-        hook_target_arn: hook.url.clone(),
+        hook_target_arn: hook.url.as_deref().map(sealed_url::redact),
         role_arn: hook.role_arn.clone(),
         lifecycle_stages: hook
             .stages

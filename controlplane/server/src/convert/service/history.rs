@@ -15,6 +15,7 @@ use roadstead_proto::ecs;
 use super::configuration::{self, ACTIONS, TARGET_TYPES, name_of, percent};
 use super::{balancer, counts, rollout_state_reason, settings};
 use crate::convert::{count, seconds};
+use crate::sealed_url;
 
 /// The `hookId` of a pause that a user has asked for: AWS's tools end it as they end a hook.
 pub(crate) const PAUSE: &str = "pause";
@@ -30,7 +31,7 @@ pub(crate) struct Entry<'a> {
     state: &'a ClusterState,
     pub(crate) service: &'a Service,
     pub(crate) deployment: &'a Deployment,
-    pub(super) spec: &'a ServiceSpec,
+    pub(crate) spec: &'a ServiceSpec,
 }
 
 /// Returns the deployments of a service, newest first.
@@ -186,7 +187,7 @@ impl Entry<'_> {
             Some(ecs::DeploymentLifecycleHookDetail {
                 hook_id: Some(hook_id(step)),
                 target_type: name_of(&TARGET_TYPES, hook.url.is_some()),
-                target_arn: hook.url.clone(),
+                target_arn: hook.url.as_deref().map(sealed_url::redact),
                 status: Some(status.to_owned()),
                 expires_at: progress
                     .deadline()

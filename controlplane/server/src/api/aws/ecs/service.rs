@@ -11,6 +11,7 @@ use roadstead_proto::ecs::{
     UpdateServiceRequest, UpdateServiceResponse,
 };
 
+use super::hook_url;
 use crate::api::page::{Wanted, page};
 use crate::api::{Api, missing};
 use crate::convert::service::{discovery, settings};
@@ -52,6 +53,7 @@ pub(super) async fn create(
         .role
         .map(|role| role_arn(&state, role))
         .transpose()?;
+    hook_url::seal(api, &mut spec.rollout, None).await?;
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);
     let command = Command::CreateService {
@@ -62,7 +64,7 @@ pub(super) async fn create(
     };
     let state = api.write(command).await?;
     Ok(CreateServiceResponse {
-        service: found(api, &state, &id),
+        service: found(api, &state, &id).await,
     })
 }
 
@@ -106,6 +108,7 @@ pub(in crate::api) async fn update(
             .map_or(service.spec.settings.subnets(), |network| &network.subnets);
         check_network_mode(&state, subnets, definition.content.network_mode)?;
     }
+    hook_url::seal(api, &mut update.rollout, Some(&service.spec.rollout)).await?;
     let command = Command::UpdateService {
         id: id.clone(),
         update,
@@ -114,7 +117,7 @@ pub(in crate::api) async fn update(
     };
     let state = api.write(command).await?;
     Ok(UpdateServiceResponse {
-        service: found(api, &state, &id),
+        service: found(api, &state, &id).await,
     })
 }
 
@@ -174,7 +177,7 @@ pub(super) async fn delete(
         })
         .await?;
     Ok(DeleteServiceResponse {
-        service: found(api, &state, &id),
+        service: found(api, &state, &id).await,
     })
 }
 
@@ -191,7 +194,7 @@ pub(super) async fn describe(
     let mut response = DescribeServicesResponse::default();
     for service in &request.services {
         let id = reference(request.cluster.as_deref(), Some(service))?;
-        match found(api, &state, &id) {
+        match found(api, &state, &id).await {
             Some(service) if !response.services.contains(&service) => {
                 response.services.push(service);
             }
@@ -285,8 +288,11 @@ pub(in crate::api) fn reference(
     })
 }
 
-fn found(api: &Api, state: &ClusterState, id: &ServiceId) -> Option<ecs::Service> {
-    let mut service = convert::to_proto(state, state.services.get(id)?);
+async fn found(api: &Api, state: &ClusterState, id: &ServiceId) -> Option<ecs::Service> {
+    let stored = state.services.get(id)?;
+    let mut service = convert::to_proto(state, stored);
+    let configuration = service.deployment_configuration.as_mut();
+    hook_url::reveal(api, id, &stored.spec.rollout, configuration).await;
     service
         .dormant_tasks
         .take_if(|_| api.context.dialect.is_aws());

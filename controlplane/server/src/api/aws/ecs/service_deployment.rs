@@ -5,6 +5,7 @@ use roadstead_core::state::service::{DeploymentChange, Failure, HookStatus};
 use roadstead_core::{ClusterState, Command, Exception, Rejection, arn};
 use roadstead_proto::ecs as wire;
 
+use super::hook_url;
 use super::service::reference;
 use crate::api::page::{Item, Wanted, page};
 use crate::api::{Api, missing, operations};
@@ -87,15 +88,17 @@ async fn describe(
     let state = api.read().await?;
     let mut response = wire::DescribeServiceDeploymentsResponse::default();
     for reference in request.service_deployment_arns {
-        match found(&state, &reference, DEPLOYMENT) {
-            Some(entry) if api.context.dialect.is_aws() => {
-                response.service_deployments.push(entry.described());
-            }
-            Some(entry) => response
-                .service_deployments
-                .push(entry.reported(None, None)),
-            None => response.failures.push(missing(reference)),
-        }
+        let Some(entry) = found(&state, &reference, DEPLOYMENT) else {
+            response.failures.push(missing(reference));
+            continue;
+        };
+        let mut described = if api.context.dialect.is_aws() {
+            entry.described()
+        } else {
+            entry.reported(None, None)
+        };
+        hook_url::reveal_in_deployment(api, entry, &mut described).await;
+        response.service_deployments.push(described);
     }
     Ok(response)
 }

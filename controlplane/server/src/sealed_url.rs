@@ -1,0 +1,148 @@
+//! Encrypts the URLs of deployment hooks and alarms, which often contain a token.
+//!
+//! The state holds such a URL as `sealed:FINGERPRINT:CIPHERTEXT:ORIGIN`, in the same text field as a clear one. A clear URL was stored
+//! by version 0.3.0 or earlier, or while such a server was a member. Clients cannot submit the sealed form: it is not an HTTP URL.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use roadstead_core::Rejection;
+use serde_json::Value;
+
+use crate::sealing::{CipherError, Sealing, SealingError};
+use crate::webhook;
+
+/// The name under which every URL is sealed. Deployments and queued calls copy the stored text.
+const NAME: &str = "webhook-url";
+const PREFIX: &str = "sealed:";
+const MASK: &str = "/****";
+
+struct SealedUrl<'a> {
+    fingerprint: &'a str,
+    ciphertext: &'a str,
+    origin: &'a str,
+}
+
+impl<'a> SealedUrl<'a> {
+    /// Returns `None` for a clear URL.
+    fn parse(stored: &'a str) -> Option<Self> {
+        let (fingerprint, rest) = stored.strip_prefix(PREFIX)?.split_once(':')?;
+        let (ciphertext, origin) = rest.split_once(':')?;
+        Some(Self {
+            fingerprint,
+            ciphertext,
+            origin,
+        })
+    }
+}
+
+/// Returns the text to store for a URL.
+pub(crate) async fn seal(sealing: &Sealing, url: &str) -> Result<String, SealingError> {
+    let sealed = Box::pin(sealing.seal(NAME, url.as_bytes())).await?;
+    Ok(format!(
+        "{PREFIX}{}:{}:{}",
+        sealed.with,
+        STANDARD_NO_PAD.encode(&sealed.bytes),
+        webhook::public_part(url)
+    ))
+}
+
+/// Returns the full URL.
+pub(crate) async fn open(sealing: &Sealing, stored: &str) -> Result<String, SealingError> {
+    let Some(sealed) = SealedUrl::parse(stored) else {
+        return Ok(stored.to_owned());
+    };
+    let bytes = STANDARD_NO_PAD
+        .decode(sealed.ciphertext)
+        .map_err(|_| CipherError::Open)?;
+    let url = Box::pin(sealing.open_with(NAME, &bytes, sealed.fingerprint)).await?;
+    Ok(String::from_utf8_lossy(&url).into_owned())
+}
+
+/// Returns the fingerprint of the key that sealed a stored URL, or `None` for a clear URL.
+pub(crate) fn fingerprint(stored: &str) -> Option<&str> {
+    SealedUrl::parse(stored).map(|sealed| sealed.fingerprint)
+}
+
+/// Returns the scheme, host and port of a stored URL.
+pub(crate) fn origin(stored: &str) -> String {
+    SealedUrl::parse(stored).map_or_else(
+        || webhook::public_part(stored),
+        |sealed| sealed.origin.to_owned(),
+    )
+}
+
+/// Returns a stored URL as viewers see it.
+pub(crate) fn redact(stored: &str) -> String {
+    origin(stored) + MASK
+}
+
+/// Returns the stored URL that a redacted one stands for, or `None` if `given` is not redacted.
+pub(crate) fn find_redacted<'a>(
+    given: &str,
+    stored: &'a [String],
+) -> Result<Option<&'a String>, Rejection> {
+    if given != redact(given) {
+        return Ok(None);
+    }
+    let matches = BTreeSet::from_iter(stored.iter().filter(|url| redact(url) == given));
+    if matches.len() != 1 {
+        return Err(Rejection::invalid(format!(
+            "{given} is a masked URL that matches {} of the current URLs. Specify the full URL.",
+            matches.len()
+        )));
+    }
+    Ok(matches.first().copied())
+}
+
+/// Calls stored URLs for the leader's loops. The default, for the simulation, has no key.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Client(Option<Arc<Sealing>>);
+
+impl Client {
+    pub(crate) fn new(sealing: &Arc<Sealing>) -> Self {
+        Self(Some(Arc::clone(sealing)))
+    }
+
+    /// Like [`webhook::post`].
+    pub(crate) async fn post(&self, stored: &str, body: &Value) -> Result<Vec<u8>, String> {
+        let url = match &self.0 {
+            Some(sealing) => open(sealing, stored)
+                .await
+                .map_err(|error| format!("cannot decrypt the URL: {error}"))?,
+            None => stored.to_owned(),
+        };
+        webhook::post(&url, body).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SEALED: &str = "sealed:0a1b:c2VhbGVk:https://ci.example:8443";
+
+    #[test]
+    fn clear_and_sealed_urls_are_redacted_alike() {
+        for stored in [SEALED, "https://me:token@ci.example:8443/token?token#token"] {
+            assert_eq!(redact(stored), "https://ci.example:8443/****");
+        }
+    }
+
+    #[test]
+    fn a_client_cannot_submit_a_sealed_url() {
+        assert!(webhook::check(SEALED).is_err());
+    }
+
+    #[test]
+    fn a_redacted_url_must_match_exactly_one_stored_url() {
+        let stored = [SEALED, SEALED, "http://chat/a", "http://chat/b"].map(str::to_owned);
+        let find = |given| find_redacted(given, &stored).map_err(|error| error.message);
+        assert_eq!(find("https://ci.example:8443/****"), Ok(Some(&stored[0])));
+        assert_eq!(find("http://chat/c"), Ok(None));
+        assert!(find("http://chat/****").unwrap_err().contains("matches 2"));
+        assert!(find("http://new/****").unwrap_err().contains("matches 0"));
+    }
+}
