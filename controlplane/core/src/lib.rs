@@ -33,6 +33,7 @@ pub mod rejection;
 pub mod resources;
 pub mod scaling;
 pub mod scheduler;
+pub mod sealed_url;
 pub mod state;
 pub mod targets;
 pub mod time;

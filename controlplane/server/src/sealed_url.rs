@@ -1,52 +1,26 @@
-//! Encrypts the URLs of deployment hooks and alarms, which often contain a token.
+//! Encrypts, decrypts and redacts the URLs of deployment hooks and alarms, which often contain a token.
 //!
-//! The state holds such a URL as `sealed:FINGERPRINT:CIPHERTEXT:ORIGIN`, in the same text field as a clear one. A clear URL was stored
-//! by version 0.3.0 or earlier, or while such a server was a member. Clients cannot submit the sealed form: it is not an HTTP URL.
+//! A stored URL is the text of a [`SealedUrl`], or a clear URL from an older server.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
 use roadstead_core::Rejection;
+use roadstead_core::sealed_url::SealedUrl;
 use serde_json::Value;
 
-use crate::sealing::{CipherError, Sealing, SealingError};
+use crate::sealing::{Sealing, SealingError};
 use crate::webhook;
 
 /// The name under which every URL is sealed. Deployments and queued calls copy the stored text.
 const NAME: &str = "webhook-url";
-const PREFIX: &str = "sealed:";
 const MASK: &str = "/****";
-
-struct SealedUrl<'a> {
-    fingerprint: &'a str,
-    ciphertext: &'a str,
-    origin: &'a str,
-}
-
-impl<'a> SealedUrl<'a> {
-    /// Returns `None` for a clear URL.
-    fn parse(stored: &'a str) -> Option<Self> {
-        let (fingerprint, rest) = stored.strip_prefix(PREFIX)?.split_once(':')?;
-        let (ciphertext, origin) = rest.split_once(':')?;
-        Some(Self {
-            fingerprint,
-            ciphertext,
-            origin,
-        })
-    }
-}
 
 /// Returns the text to store for a URL.
 pub(crate) async fn seal(sealing: &Sealing, url: &str) -> Result<String, SealingError> {
-    let sealed = Box::pin(sealing.seal(NAME, url.as_bytes())).await?;
-    Ok(format!(
-        "{PREFIX}{}:{}:{}",
-        sealed.with,
-        STANDARD_NO_PAD.encode(&sealed.bytes),
-        webhook::public_part(url)
-    ))
+    let value = Box::pin(sealing.seal(NAME, url.as_bytes())).await?;
+    let origin = webhook::public_part(url);
+    Ok(SealedUrl { value, origin }.to_string())
 }
 
 /// Returns the full URL.
@@ -54,24 +28,13 @@ pub(crate) async fn open(sealing: &Sealing, stored: &str) -> Result<String, Seal
     let Some(sealed) = SealedUrl::parse(stored) else {
         return Ok(stored.to_owned());
     };
-    let bytes = STANDARD_NO_PAD
-        .decode(sealed.ciphertext)
-        .map_err(|_| CipherError::Open)?;
-    let url = Box::pin(sealing.open_with(NAME, &bytes, sealed.fingerprint)).await?;
+    let url = Box::pin(sealing.open(NAME, &sealed.value)).await?;
     Ok(String::from_utf8_lossy(&url).into_owned())
-}
-
-/// Returns the fingerprint of the key that sealed a stored URL, or `None` for a clear URL.
-pub(crate) fn fingerprint(stored: &str) -> Option<&str> {
-    SealedUrl::parse(stored).map(|sealed| sealed.fingerprint)
 }
 
 /// Returns the scheme, host and port of a stored URL.
 pub(crate) fn origin(stored: &str) -> String {
-    SealedUrl::parse(stored).map_or_else(
-        || webhook::public_part(stored),
-        |sealed| sealed.origin.to_owned(),
-    )
+    SealedUrl::parse(stored).map_or_else(|| webhook::public_part(stored), |sealed| sealed.origin)
 }
 
 /// Returns a stored URL as viewers see it.
@@ -122,7 +85,7 @@ impl Client {
 mod tests {
     use super::*;
 
-    const SEALED: &str = "sealed:0a1b:c2VhbGVk:https://ci.example:8443";
+    const SEALED: &str = "sealed:0a1b:00ff:https://ci.example:8443";
 
     #[test]
     fn clear_and_sealed_urls_are_redacted_alike() {

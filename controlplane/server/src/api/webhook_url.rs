@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::sealed_url::SealedUrl;
+
 use super::Api;
 use crate::error::Refusal;
 use crate::sealed_url;
@@ -23,7 +25,7 @@ pub(super) async fn seal(
     let key = api.newest().sealing_key.clone();
     let mut sealed_by_url: BTreeMap<String, String> = BTreeMap::new();
     for text in stored {
-        if key.is_some() && sealed_url::fingerprint(text) == key.as_deref() {
+        if SealedUrl::parse(text).is_some_and(|url| Some(url.value.with) == key) {
             let opened = sealed_url::open(sealing, text).await;
             sealed_by_url.extend(opened.ok().map(|url| (url, text.clone())));
         }
@@ -34,7 +36,7 @@ pub(super) async fn seal(
         }
         if let Some(sealed) = sealed_by_url.get(url.as_str()) {
             url.clone_from(sealed);
-        } else if may_seal && sealed_url::fingerprint(url).is_none() {
+        } else if may_seal && SealedUrl::parse(url).is_none() {
             let sealed = sealed_url::seal(sealing, url).await?;
             sealed_by_url.insert(url.clone(), sealed.clone());
             *url = sealed;

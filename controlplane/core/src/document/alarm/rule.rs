@@ -54,6 +54,15 @@ impl PutMetricAlarmRequest {
         ]
     }
 
+    pub fn actions_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let lists = [
+            &mut self.alarm_actions,
+            &mut self.ok_actions,
+            &mut self.insufficient_data_actions,
+        ];
+        lists.into_iter().flatten()
+    }
+
     pub fn watched(&self) -> Result<Expression, String> {
         if self.threshold_metric_id.is_some() {
             return Err("there is no anomaly detection; give a Threshold".to_owned());

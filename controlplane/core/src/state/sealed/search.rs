@@ -1,7 +1,7 @@
 //! Finds and replaces every [`Sealed`] in the state.
 //!
 //! The search reads the encoded state and the text of each document, so a new field of type `Sealed` needs no code here. Certificates
-//! and topic messages store the parts of a `Sealed` in fields of their own. Do not add a third such type.
+//! and topic messages store the parts of a `Sealed` in fields of their own, and webhook URLs in their text. Do not add another such type.
 
 use std::sync::Arc;
 
@@ -121,6 +121,7 @@ impl ClusterState {
                 state.certificates.insert(id.clone(), Arc::new(changed));
             }
         }
+        state.replace_sealed_urls(replace);
         Ok(state)
     }
 }

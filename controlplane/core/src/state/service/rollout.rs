@@ -100,7 +100,7 @@ impl Stage {
 /// Holds a deployment at some stages until a person or a URL lets it go on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hook {
-    /// Usually encrypted by the server. Without one, the hook waits for `ContinueServiceDeployment`.
+    /// A [`SealedUrl`](crate::sealed_url::SealedUrl), or a clear URL. Without one, the hook waits for `ContinueServiceDeployment`.
     pub url: Option<String>,
     pub stages: Vec<Stage>,
     /// JSON that the URL gets with each call.

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use roadstead_core::Command;
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::principal::Principal;
+use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::projects_rpc::CheckChanges;
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};
@@ -212,6 +213,39 @@ async fn an_alarm_url_is_called_and_read_back_but_not_stored() {
     server.ok("cloudwatch:SetAlarmState", fire).await;
     endpoint.assert_is_called().await;
     assert_token_is_not_on_disk(&server);
+}
+
+#[tokio::test]
+async fn a_key_rotation_reaches_every_copy_of_a_url() {
+    let (server, endpoint) = (start_with_definition().await, Endpoint::start().await);
+    let create = with_hook("serviceName", &endpoint.url);
+    server.ok("ecs:CreateService", create).await;
+    let redeploy = json!({"service": "web", "forceNewDeployment": true});
+    server.ok("ecs:UpdateService", redeploy).await;
+    server
+        .ok("cloudwatch:PutMetricAlarm", alarm(&endpoint.url))
+        .await;
+    let fire = json!({"AlarmName": "jobs", "StateValue": "ALARM", "StateReason": "test"});
+    server.ok("cloudwatch:SetAlarmState", fire).await;
+
+    let mut state = ClusterState::clone(&server.api.newest());
+    let old = format!("sealed:{}:", state.sealing_key.as_ref().unwrap());
+    let count = |state: &ClusterState, text: &str| {
+        let encoded = rmp_serde::to_vec_named(state).unwrap();
+        String::from_utf8_lossy(&encoded).matches(text).count()
+    };
+    let copies = count(&state, &old);
+    assert!(copies >= 7, "{copies}");
+    state.replace_sealed_urls(&mut |value: &Sealed| {
+        Some(Sealed {
+            with: "new".to_owned(),
+            ..value.clone()
+        })
+    });
+    assert_eq!(
+        (count(&state, &old), count(&state, "sealed:new:")),
+        (0, copies)
+    );
 }
 
 #[tokio::test]

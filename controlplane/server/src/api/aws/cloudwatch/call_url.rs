@@ -10,12 +10,7 @@ use crate::sealed_url;
 
 /// Returns each action that calls a URL, with that URL. The URL is the end of the action.
 fn calls(alarm: &mut PutMetricAlarmRequest) -> Vec<(&mut String, String)> {
-    let lists = [
-        &mut alarm.alarm_actions,
-        &mut alarm.ok_actions,
-        &mut alarm.insufficient_data_actions,
-    ];
-    let actions = lists.into_iter().flatten();
+    let actions = alarm.actions_mut();
     Vec::from_iter(actions.filter_map(|text| match action(text) {
         Action::Call(url) if !url.starts_with("arn:") => Some((text, url)),
         Action::Call(_) | Action::RollBack(_) | Action::Scale { .. } => None,
