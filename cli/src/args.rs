@@ -262,7 +262,7 @@ mod tests {
         tree().debug_assert();
     }
 
-    /// Each line of the file is a command and its flags, taken from the help of both releases.
+    /// Each line of the file is a command and its flags, taken from the help of every release.
     #[test]
     fn every_released_command_and_flag_still_exists() {
         let mut root = tree();
