@@ -26,3 +26,8 @@ fn opens_the_data_of_release_0_1_0() -> anyhow::Result<()> {
 fn opens_the_data_of_release_0_2_0() -> anyhow::Result<()> {
     check("0.2.0")
 }
+
+#[test]
+fn opens_the_data_of_release_0_3_0() -> anyhow::Result<()> {
+    check("0.3.0")
+}

@@ -23,7 +23,7 @@ from installation import Installation, QueryError, eventually, unpack
 Answers = dict[str, Any]
 
 # Queries and fields whose lists gain entries while a server runs. The recorded entries must still be there, in their order.
-GROWING_QUERIES = ("ctl events", "ctl audit", "aws cloudwatch describe_alarm_history")
+GROWING_QUERIES = ("ctl events", "ctl audit", "ctl setting list", "aws cloudwatch describe_alarm_history")
 GROWING_FIELDS = {"events", "attributes", "Attributes"}
 
 # Answers that a later release changed, as (field, recorded value, new value).

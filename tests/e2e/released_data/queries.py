@@ -29,7 +29,7 @@ def of_0_1_0(host: Installation) -> Iterator[str]:
     for balancer in host.json("load-balancer list")["LoadBalancers"]:
         yield f"ctl listener list {balancer['LoadBalancerName']}"
         for listener in host.json(f"listener list {balancer['LoadBalancerName']}")["Listeners"]:
-            if listener["Protocol"] != "TCP":
+            if listener["Protocol"] not in ("TCP", "UDP"):
                 yield f"ctl rule list {listener['ListenerArn']}"
             if listener["Protocol"] == "HTTPS":
                 yield f"ctl listener certificates {listener['ListenerArn']}"
@@ -114,3 +114,25 @@ def registry(host: Installation) -> Iterator[str]:
             manifest = json.loads(image["imageManifest"])
             for blob in (manifest["config"], *manifest["layers"]):
                 yield f"blob /v2/{name}/blobs/{blob['digest']}"
+
+
+def of_0_3_0(host: Installation) -> Iterator[str]:
+    yield from of_0_2_0(host)
+    # Reading a secret adds an audit event, so these must follow `ctl audit`.
+    yield from ("ctl volume repositories data", aws("ssm", "get_parameter", Name="/shop/versions:1", WithDecryption=True))
+    yield from ("ctl setting list", "ctl notify list", "ctl log-destination list")
+    for noun in ("vpcs", "subnets", "internet_gateways", "route_tables", "addresses", "nat_gateways", "network_acls", "launch_templates"):
+        yield aws("ec2", f"describe_{noun}")
+    yield from (aws("efs", "describe_file_systems"), aws("efs", "describe_access_points"))
+    for files in host.aws("efs", "describe_file_systems")["FileSystems"]:
+        yield aws("efs", "describe_mount_targets", FileSystemId=files["FileSystemId"])
+    yield aws("route53", "list_hosted_zones")
+    for zone in host.aws("route53", "list_hosted_zones")["HostedZones"]:
+        yield aws("route53", "list_resource_record_sets", HostedZoneId=zone["Id"])
+    yield aws("kms", "list_aliases")
+    for key in host.aws("kms", "list_keys")["Keys"]:
+        yield aws("kms", "describe_key", KeyId=key["KeyId"])
+    yield from (aws("logs", "describe_metric_filters"), aws("logs", "describe_query_definitions"))
+    yield from (aws("sns", "list_subscriptions"), aws("events", "list_rules"), aws("scheduler", "list_schedule_groups"))
+    for topic in host.aws("sns", "list_topics")["Topics"]:
+        yield aws("sns", "get_topic_attributes", TopicArn=topic["TopicArn"])

@@ -9,6 +9,7 @@ from typing import Any
 
 import check
 import fill
+import fill_0_3_0
 import queries
 from installation import Installation, QueryError, eventually, unpack
 
@@ -16,13 +17,18 @@ from installation import Installation, QueryError, eventually, unpack
 RELEASES = {
     "0.1.0": (fill.fill_0_1_0, queries.of_0_1_0),
     "0.2.0": (fill.fill_0_2_0, queries.of_0_2_0),
+    "0.3.0": (fill_0_3_0.everything, queries.of_0_3_0),
 }
 
 # Fields that depend on the clock, the machine or the binary, by the start of their query. They are not recorded.
 VOLATILE = {
     "ctl certificate": {"NextAttemptAt", "Failures", "Failure"},
+    "ctl log-group": {"storedBytes"},
+    "ctl notify": {"incidents", "silences"},
+    "ctl setting": {"description"},
+    "ctl volume": {"ageSeconds"},
     "ctl operator provider": {"authorityDigest"},
-    "ctl status": {"term", "appliedIndex", "authority", "loadBalancerNodes", "loadBalancers", "networkProblems", "registryProblems"},
+    "ctl status": {"term", "appliedIndex", "authority", "loadBalancerNodes", "loadBalancers", "networkProblems", "registryProblems", "problems"},
     "aws cloudwatch describe_alarms {}": {"StateValue", "StateReason", "StateUpdatedTimestamp", "StateTransitionedTimestamp"},
 }
 
