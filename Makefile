@@ -59,16 +59,17 @@ test-server:
 
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
-# `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0) and
-# ROADSTEAD_CTL_0_2_0 name their `ctl`.
+# `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
+# ROADSTEAD_CTL_0_2_0 and ROADSTEAD_CTL_0_3_0 name their `ctl`.
 long := $(nextest) --profile long
 ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh d64d75d)
 ROADSTEAD_CTL_0_2_0 ?= $$(tests/released.sh 4255e49)
+ROADSTEAD_CTL_0_3_0 ?= $$(tests/released.sh 4f0f6ea)
 test-long:
 	tests/setup.sh build run test long
 	$(cargo) build --locked --workspace --bins --tests
-	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" || exit; status=0; \
-	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" \
+	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
+	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
 	    $(long) --run-ignored only -E "$$(tests/skipped.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status

@@ -229,13 +229,10 @@ fn redeploy(hosts: &Hosts) -> anyhow::Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-#[ignore = "needs release 0.2.0: `make test-long`"]
-async fn release_0_2_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
-    let released = PathBuf::from(
-        std::env::var_os("ROADSTEAD_CTL_0_2_0").context("ROADSTEAD_CTL_0_2_0 is not set")?,
-    );
-    Process::expect_handovers()?;
+/// Starts every role with the released binary that a variable names, and returns that binary.
+async fn start_release(variable: &str) -> anyhow::Result<(Hosts, PathBuf)> {
+    let released = std::env::var_os(variable).with_context(|| format!("{variable} is not set"))?;
+    let released = PathBuf::from(released);
     let mut hosts = Hosts::new(4)?;
     for host in 0..4 {
         hosts.host(host).program.clone_from(&released);
@@ -243,17 +240,64 @@ async fn release_0_2_0_upgrades_to_this_version_and_not_back() -> anyhow::Result
     hosts.start_control_plane(&SERVERS).await?;
     hosts.start_agent(3).await?;
     hosts.start_load_balancer(0).await?;
+    Ok((hosts, released))
+}
+
+async fn upgrades_and_rejects_a_downgrade(variable: &str, format: u32) -> anyhow::Result<()> {
+    Process::expect_handovers()?;
+    let (mut hosts, released) = start_release(variable).await?;
     let load = under_load(&hosts).await?;
 
     upgrade_all_roles(&mut hosts, &binaries::ctl()).await?;
     redeploy(&hosts)?;
-    let downgrade = ctl(
+    let error = refused(
         &hosts[0],
         &format!("upgrade --binary {}", released.display()),
+    )?;
+    assert!(
+        error.contains(&format!("reads data format {format}")),
+        "{error}"
     );
-    let error = format!("{:#}", downgrade.expect_err("0.2.0 cannot read format 12"));
-    assert!(error.contains("reads data format 11"), "{error}");
 
+    assert_none_failed(load);
+    hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "needs release 0.2.0: `make test-long`"]
+async fn release_0_2_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
+    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_2_0", 11)).await
+}
+
+#[tokio::test]
+#[ignore = "needs release 0.3.0: `make test-long`"]
+async fn release_0_3_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
+    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_3_0", 12)).await
+}
+
+#[tokio::test]
+#[ignore = "needs release 0.3.0: `make test-long`"]
+async fn servers_of_release_0_3_0_read_what_this_version_writes() -> anyhow::Result<()> {
+    const URL: &str = "http://127.0.0.1:9/made-up-token";
+    let (mut hosts, _) = start_release("ROADSTEAD_CTL_0_3_0").await?;
+    let load = under_load(&hosts).await?;
+    for host in [2, 1] {
+        hosts.host(host).role(Role::Server)?.terminate().await?;
+        hosts.host(host).program = binaries::ctl();
+        hosts.host(host).start_server()?;
+        eventually(DEADLINE, "the new server", async || {
+            ctl(&hosts[host], "cluster list").map(Some)
+        })
+        .await?;
+        let deploy = format!("service update {WEB} --force-new-deployment");
+        ctl(&hosts[host], &deploy)?;
+
+        let alarm = format!("alarm set queue{host} --when shop/Queue>5 --call {URL}");
+        ctl(&hosts[host], &alarm)?;
+        let described = json(&hosts[0], &format!("alarm describe queue{host}"))?.to_string();
+        assert!(described.contains(URL), "{described}");
+        redeploy(&hosts)?;
+    }
     assert_none_failed(load);
     hosts.finish().await
 }
