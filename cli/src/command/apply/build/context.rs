@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn no_path_of_a_build_leaves_the_project_through_a_link() {
+    fn only_a_previews_build_cannot_leave_the_project_through_a_link() {
         let (_directory, top, build) = checkout();
         symlink("../private", top.join("shop/link")).unwrap();
         let link = format!("{}/link", build.context);
@@ -167,7 +167,8 @@ mod tests {
             flags: vec![flag],
             ..build.clone()
         };
-        let boundary = Boundary::new(&top.join("shop"), false);
+        let project = Boundary::new(&top.join("shop"), false);
+        let boundary = Boundary::new(&top.join("shop"), true);
         assert_eq!(check(&build, Builder::Docker, &boundary), Ok(None));
         for build in [
             Build {
@@ -182,6 +183,7 @@ mod tests {
             with_flag(format!("--secret=id=a,src=missing,src={link}/key")),
             with_flag(format!("--ssh=a={link}/key")),
         ] {
+            assert_eq!(check(&build, Builder::Docker, &project), Ok(None));
             let error = check(&build, Builder::Docker, &boundary).unwrap_err();
             assert!(
                 error.starts_with(&format!("{link} is a symbolic link")),

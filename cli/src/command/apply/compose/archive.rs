@@ -78,7 +78,7 @@ impl Archive {
             return Ok(None);
         }
         let mut packer = Packer::new(workload);
-        packer.add_path(path, Path::new(ROOT), read_only, boundary)?;
+        packer.add_path(path, path, Path::new(ROOT), read_only, boundary)?;
         let missing = directories
             .iter()
             .flat_map(|directory| directory.ancestors())
@@ -136,6 +136,7 @@ impl Packer {
     /// Symbolic links are replaced with their targets. Live files are omitted.
     fn add_path(
         &mut self,
+        upload: &Path,
         path: &Path,
         name: &Path,
         read_only: bool,
@@ -144,7 +145,9 @@ impl Packer {
         if boundary.is_live(path) {
             return Ok(());
         }
-        check(path, boundary)?;
+        boundary
+            .check_entry(upload, path)
+            .map_err(|problem| io::Error::new(OUT_OF_BOUNDS, problem))?;
         let metadata = fs::metadata(path).map_err(|error| unreadable(path, &error))?;
         let attributes = match metadata.mode() & 0o777 {
             // The owner makes no difference here, and would differ between one checkout and the next.
@@ -170,7 +173,13 @@ impl Packer {
             .iter()
             .filter(|child| *child != ".git")
             .try_for_each(|child| {
-                self.add_path(&path.join(child), &name.join(child), read_only, boundary)
+                self.add_path(
+                    upload,
+                    &path.join(child),
+                    &name.join(child),
+                    read_only,
+                    boundary,
+                )
             })
     }
 

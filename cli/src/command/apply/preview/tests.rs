@@ -199,20 +199,36 @@ fn only_writable_data_paths_are_live() {
 }
 
 #[test]
-fn no_file_is_read_through_a_link_that_leaves_the_project() {
-    for is_preview in [false, true] {
-        let machine = Machine::new(is_preview);
+fn only_the_project_itself_can_name_a_link_that_leaves_its_folder() {
+    let (project, preview) = (Machine::new(false), Machine::new(true));
+    for machine in [&project, &preview] {
         machine.link("shop/conf/link", "private");
-        let mounts = ["./conf", "./conf/link", "./conf/link/key"]
-            .map(|source| web(&format!("volumes: ['{source}:/a:ro']")));
-        for file in readers("conf/link").into_iter().chain(mounts) {
-            let error = machine.convert(&file).unwrap_err();
-            assert!(
-                error.contains("shop/conf/link is a symbolic link that leaves"),
-                "{file}: {error}"
-            );
-        }
+        machine.link("private/alias", "private/key");
     }
+    let mount = |source: &str| web(&format!("volumes: ['{source}:/a:ro']"));
+    let assert_rejected = |machine: &Machine, file: &str, link: &str| {
+        let error = machine.convert(file).unwrap_err();
+        assert!(
+            error.contains(&format!("{link} is a symbolic link that leaves")),
+            "{file}: {error}"
+        );
+    };
+    for file in readers("conf/link") {
+        project.convert(&file).unwrap();
+        assert_rejected(&preview, &file, "shop/conf/link");
+    }
+    for file in ["./conf/link", "./conf/link/key"].map(mount) {
+        assert!(project.sent(&file).contains("private-key"), "{file}");
+        assert_rejected(&preview, &file, "shop/conf/link");
+    }
+
+    // The file does not name a link that is inside an uploaded directory.
+    for machine in [&project, &preview] {
+        assert_rejected(machine, &mount("./conf"), "shop/conf/link");
+    }
+    project.write("other/key", "");
+    project.link("private/other", "other");
+    assert_rejected(&project, &mount("./conf/link"), "shop/conf/link/other");
 }
 
 #[test]

@@ -49,7 +49,9 @@ impl Boundary {
         if self.selected.iter().any(|selected| selected == path) {
             return Ok(());
         }
-        self.check_links(path)?;
+        if self.is_preview {
+            self.check_links(path)?;
+        }
         if self.is_preview && resolve(path).is_some_and(|real| !self.contains(&real)) {
             return Err(format!(
                 "a preview cannot use {}, because it can read only the files in {}, except those in .git",
@@ -72,6 +74,19 @@ impl Boundary {
         }
     }
 
+    /// Like `check`, for a path that was found in the uploaded directory `upload`. The file does not name it, so it must not be a
+    /// link that leaves both the project and that directory.
+    pub(in crate::command) fn check_entry(&self, upload: &Path, path: &Path) -> Result<(), String> {
+        self.check(path)?;
+        let leaves = |real: PathBuf| {
+            !self.contains(&real) && resolve(upload).is_none_or(|root| !is_within(&real, &root))
+        };
+        if path.is_symlink() && resolve(path).is_some_and(leaves) {
+            return Err(self.link_error(path));
+        }
+        Ok(())
+    }
+
     /// Fails if a path in the project leads out of it.
     pub(super) fn check_links(&self, path: &Path) -> Result<(), String> {
         let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
@@ -86,16 +101,20 @@ impl Boundary {
             .filter(|ancestor| ancestor.starts_with(&self.root) && leaves(ancestor))
             .last()
             .unwrap_or(&absolute);
+        Err(self.link_error(link))
+    }
+
+    fn link_error(&self, link: &Path) -> String {
         let hint = if self.is_preview {
             "replace it with a copy"
         } else {
-            "replace it with a copy, or name its target directly"
+            "replace it with a copy, or mount its target separately"
         };
-        Err(format!(
+        format!(
             "{} is a symbolic link that leaves the project's files in {}; {hint}",
             link.display(),
             self.root.display()
-        ))
+        )
     }
 
     pub(in crate::command) fn is_live(&self, path: &Path) -> bool {
@@ -114,11 +133,15 @@ impl Boundary {
             .collect()
     }
 
-    /// CI systems store their tokens in `.git`.
     fn contains(&self, real: &Path) -> bool {
-        real.strip_prefix(&self.root)
-            .is_ok_and(|rest| rest.iter().all(|name| name != ".git"))
+        is_within(real, &self.root)
     }
+}
+
+/// CI systems store their tokens in `.git`.
+fn is_within(real: &Path, root: &Path) -> bool {
+    real.strip_prefix(root)
+        .is_ok_and(|rest| rest.iter().all(|name| name != ".git"))
 }
 
 /// Returns `None` if the path is missing. One that exists without a canonical form, such as a pipe, counts as `/`.
