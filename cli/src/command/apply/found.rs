@@ -221,7 +221,10 @@ async fn preview(
 }
 
 /// Returns the newest active revision of a family, if it has one.
-async fn newest(connection: &Connection, family: &str) -> Result<Option<Revision>, Error> {
+pub(super) async fn newest(
+    connection: &Connection,
+    family: &str,
+) -> Result<Option<Revision>, Error> {
     match task_definition::describe(connection, family).await {
         Ok(answer) => Ok(Some(Revision {
             task_definition: answer.task_definition.unwrap_or_default(),

@@ -36,11 +36,15 @@ pub(super) async fn keep_volumes(
         .buffer_unordered(CONCURRENT_IMAGES)
         .collect()
         .await;
-    let deployed = if results.values().any(Result::is_err) {
-        Box::pin(found::deployed_definitions(connection, &project.record)).await?
-    } else {
-        Vec::new()
-    };
+    let mut deployed = Vec::new();
+    if results.values().any(Result::is_err) {
+        deployed = Box::pin(found::deployed_definitions(connection, &project.record)).await?;
+        // The volumes of a deleted service still exist. Only mount paths are taken from its newest revision.
+        for family in undeployed_families(project, &deployed) {
+            let newest = Box::pin(found::newest(connection, &family)).await?;
+            deployed.extend(newest.map(|revision| revision.task_definition));
+        }
+    }
     let mut declared = DeclaredVolumes::new();
     for definition in &project.task_definitions {
         for container in &definition.container_definitions {
@@ -139,6 +143,15 @@ async fn inspect(connection: &Connection, image: &str, host: &str) -> Result<Vec
     Ok(paths)
 }
 
+fn undeployed_families(project: &Project, deployed: &[TaskDefinition]) -> Vec<String> {
+    project
+        .task_definitions
+        .iter()
+        .filter(|wanted| deployed.iter().all(|other| other.family != wanted.family))
+        .map(|wanted| wanted.family().to_owned())
+        .collect()
+}
+
 fn deployed_paths(
     project: &Project,
     deployed: &[TaskDefinition],
@@ -152,4 +165,20 @@ fn deployed_paths(
         .filter(|other| other.name() == container)
         .flat_map(|other| image_volumes::mounted_paths(project, other))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::apply::compose::tests::convert;
+
+    #[test]
+    fn only_a_family_without_a_deployed_revision_falls_back_to_its_newest() {
+        let (project, _) = convert("services: {web: {image: a}, db: {image: b}}").unwrap();
+        let web = TaskDefinition {
+            family: Some("shop-web".to_owned()),
+            ..TaskDefinition::default()
+        };
+        assert_eq!(undeployed_families(&project, &[web]), ["shop-db"]);
+    }
 }
