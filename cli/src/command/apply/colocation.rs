@@ -25,13 +25,21 @@ pub(super) async fn hosts(
     connection: &Connection,
     filter: Option<String>,
 ) -> Result<Vec<ContainerInstance>, Error> {
+    hosts_with_status(connection, Some("ACTIVE".to_owned()), filter).await
+}
+
+/// Without a status, draining hosts are included.
+pub(super) async fn hosts_with_status(
+    connection: &Connection,
+    status: Option<String>,
+    filter: Option<String>,
+) -> Result<Vec<ContainerInstance>, Error> {
     let pool = connection.to_cluster(
         instance::pool(connection)
             .await
             .or(connection.cluster.clone()),
     );
-    let arns =
-        unless_unavailable(instance::chosen(&pool, Some("ACTIVE".to_owned()), filter).await)?;
+    let arns = unless_unavailable(instance::chosen(&pool, status, filter).await)?;
     unless_unavailable(instance::describe_all(&pool, &arns).await)
 }
 

@@ -11,7 +11,7 @@ use super::compose::{self, Context};
 use super::project::Project;
 use super::record::{self, Record};
 use super::source::Source;
-use super::{colocation, found, images, preview, site, variables, view};
+use super::{colocation, images, preview, site, variables, view};
 use crate::command::secret;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -165,21 +165,19 @@ async fn from_compose(
         salt: record.project.salt().to_owned(),
         environment: sources.environment.clone(),
     };
-    // A user who cannot list the hosts may still be on one.
-    let is_on_host =
-        hosts.is_empty() || hosts.iter().any(|host| own_name == host.ec2_instance_id());
-    let neighbour = original.filter(|_| is_on_host);
-    if let Some(project) = neighbour {
-        let definitions = Box::pin(found::deployed_definitions(connection, project)).await?;
-        context
-            .boundary
-            .add_live(&preview::written_host_paths(&definitions, &sources.folder));
-    }
+    let live = match original {
+        Some(project) => {
+            let name = project.project.name();
+            Box::pin(preview::live_files(connection, name, &sources.folder)).await?
+        }
+        None => preview::LiveFiles::default(),
+    };
+    context.boundary.add_live(&live.paths);
     let inherited = Vec::from_iter(original.into_iter().flat_map(Record::variables));
     let (model, new_secrets) =
         variables::load(sources, &mut context, &settings.secrets, &inherited)?;
-    if let Some(project) = neighbour {
-        preview::protect_data_folders(&model.document, &mut context, project);
+    if live.includes_own_mounts {
+        preview::protect_data_folders(&model.document, &mut context);
     }
     if original.is_none() && !new_secrets.is_empty() {
         preview::warn_about_plain_copies(connection, record.project.name()).await?;

@@ -69,7 +69,7 @@ impl Machine {
         let (model, secrets) = variables::load(&sources, &mut context, &[], &self.inherited)
             .map_err(|error| error.to_string())?;
         if self.is_preview {
-            protect_data_folders(&model.document, &mut context, &Record::default());
+            protect_data_folders(&model.document, &mut context);
         }
         let (mut project, _) = compose::convert(&model.document, &context)
             .map_err(|problems| String::from_iter(problems.iter().map(ToString::to_string)))?;
@@ -174,6 +174,24 @@ fn a_preview_neither_mounts_nor_receives_live_files() {
     ] {
         let error = machine.convert(&file).unwrap_err();
         assert!(error.contains("mounts it for writing"), "{error}");
+    }
+}
+
+#[test]
+fn a_separate_checkout_has_no_live_files() {
+    for (response, expected) in [
+        (json!({"project": {"hostFolder": "/srv/shop"}}), true),
+        (json!({"workloads": [{}]}), true),
+        (json!({"project": {"hostFolder": "/srv/other"}}), false),
+        (json!({"project": {}, "workloads": [{}]}), false),
+        (json!({}), false),
+    ] {
+        let response: GetProjectResponse = serde_json::from_value(response).unwrap();
+        assert_eq!(
+            may_have_data_in(&response, Path::new("/srv/shop")),
+            expected,
+            "{response:?}"
+        );
     }
 }
 
