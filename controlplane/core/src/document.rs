@@ -70,11 +70,6 @@ pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
     state.documents.contains_key(&id::<T>(name))
 }
 
-/// The same as [`readable`]. It never fails, because one unreadable document must not break the others.
-pub fn all<T: Document>(state: &ClusterState) -> Result<Vec<T>, Rejection> {
-    Ok(readable(state))
-}
-
 /// Returns the command that puts a document in the place of the one that this state has.
 pub fn replacement<T: Document>(
     state: &ClusterState,

@@ -117,7 +117,7 @@ impl Document for Alarm {
 
 /// Returns the alarms of users, and those of target tracking policies.
 pub fn all(state: &ClusterState) -> Result<Vec<Alarm>, Rejection> {
-    let mut alarms = super::all::<Alarm>(state)?;
+    let mut alarms = super::readable::<Alarm>(state);
     alarms.extend(tracking_alarms(state)?.into_iter().map(Alarm::from));
     Ok(alarms)
 }

@@ -118,7 +118,7 @@ pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Reje
 
 /// Returns the namespace that a request of ECS means by its name or its ARN.
 pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resource>, Rejection> {
-    let mut all = super::all::<Resource>(state)?.into_iter();
+    let mut all = super::readable::<Resource>(state).into_iter();
     Ok(all.find(|one| {
         one.service().is_none() && (one.id == id_of(text) || one.name.eq_ignore_ascii_case(text))
     }))
@@ -126,7 +126,7 @@ pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resour
 
 /// Returns the names of the namespaces of DNS.
 pub fn zones(state: &ClusterState) -> Result<Vec<String>, Rejection> {
-    let all = super::all::<Resource>(state)?.into_iter();
+    let all = super::readable::<Resource>(state).into_iter();
     Ok(all
         .filter(|one| one.kind == Kind::DnsNamespace)
         .map(|one| one.name.to_ascii_lowercase())

@@ -72,7 +72,7 @@ impl Zone {
     }
 
     pub fn public(state: &ClusterState) -> Result<Vec<Self>, Rejection> {
-        let mut zones = super::all::<Self>(state)?;
+        let mut zones = super::readable::<Self>(state);
         zones.retain(|zone| !zone.is_private());
         Ok(zones)
     }

@@ -244,7 +244,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
                 name,
                 lifecycle_policy: text,
                 ..
-            } in document::all(&state)?
+            } in document::readable(&state)
             {
                 match text.as_deref().map(lifecycle_policy).transpose() {
                     Ok(policy) => policies.extend(policy.map(|policy| (name, policy))),

@@ -77,7 +77,7 @@ pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Resu
         .into_iter()
         .map(crate::convert::dns::to_proto)
         .collect();
-    let orders = document::all::<Order>(state)?.into_iter();
+    let orders = document::readable::<Order>(state).into_iter();
     for challenge in orders.flat_map(|order| order.challenges) {
         match challenge.method {
             Method::Dns => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::ClusterState;
 pub(crate) use roadstead_core::document::{
-    Document, all, find, is_there, readable, removal, replacement,
+    Document, find, is_there, readable, removal, replacement,
 };
 
 use crate::error::Refusal;

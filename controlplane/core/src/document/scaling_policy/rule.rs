@@ -31,7 +31,7 @@ pub struct TrackingAlarm {
 
 pub fn tracking_alarms(state: &ClusterState) -> Result<Vec<TrackingAlarm>, Rejection> {
     let mut alarms = Vec::new();
-    for policy in document::all::<ScalingPolicy>(state)? {
+    for policy in document::readable::<ScalingPolicy>(state) {
         let Some(tracking) = &policy.tracking else {
             continue;
         };

@@ -48,7 +48,7 @@ impl Tagged for ScalableTarget {
     type Tags = BTreeMap<String, String>;
 
     fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
-        let mut targets = document::all::<Self>(state)?.into_iter();
+        let mut targets = document::readable::<Self>(state).into_iter();
         let Some(found) = targets.find(|one| arn(state, &one.resource) == wanted) else {
             let text = format!("No scalable target has the ARN {wanted}");
             return Err(Fault::new("ResourceNotFoundException", text).into());
@@ -251,7 +251,7 @@ async fn describe(
     )?;
     let state = api.read().await?;
     let wanted = &request.resource_ids;
-    let targets = document::all::<ScalableTarget>(&state)?.into_iter();
+    let targets = document::readable::<ScalableTarget>(&state).into_iter();
     let targets = targets.filter(|one| wanted.is_empty() || wanted.contains(&one.resource));
     let targets = targets.map(|one| Described {
         service_namespace: NAMESPACE,

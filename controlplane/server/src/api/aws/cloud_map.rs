@@ -105,7 +105,7 @@ fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Re
 /// Stores a resource, unless its request has been carried out before. Returns the one that is stored.
 async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, Refusal> {
     let namesake = |state: &ClusterState| {
-        let mut all = document::all::<Resource>(state)?.into_iter();
+        let mut all = document::readable::<Resource>(state).into_iter();
         Ok::<_, Refusal>(all.find(|one| {
             one.namespace_id() == resource.namespace_id()
                 && one.name.eq_ignore_ascii_case(&resource.name)
@@ -162,7 +162,7 @@ struct Filter {
 impl ListRequest {
     /// Returns those of a kind that fit every filter.
     fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, Refusal> {
-        let mut all = document::all::<Resource>(state)?;
+        let mut all = document::readable::<Resource>(state);
         all.retain(|one| one.service().is_some() == services);
         for filter in &self.filters {
             let value: fn(&Resource) -> &str = match (filter.name.as_str(), services) {

@@ -65,7 +65,7 @@ struct ListDashboardsRequest {
 
 async fn list(api: &Api, request: ListDashboardsRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
-    let mut dashboards = document::all::<Dashboard>(&state)?;
+    let mut dashboards = document::readable::<Dashboard>(&state);
     dashboards.retain(|dashboard| dashboard.name.starts_with(&request.dashboard_name_prefix));
     Ok(
         json!({"DashboardEntries": Vec::from_iter(dashboards.iter().map(|dashboard| summary(&state, dashboard)))}),

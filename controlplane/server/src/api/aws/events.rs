@@ -179,7 +179,7 @@ async fn put(api: &Api, request: PutRuleRequest) -> Result<Value, Refusal> {
     change(api, &new.name, &request.event_bus_name, &|state, known| {
         let Some(EventRule { targets, tags, .. }) = known else {
             within(
-                document::all::<EventRule>(state)?.len() + 1,
+                document::readable::<EventRule>(state).len() + 1,
                 MAX_RULES,
                 "The list of rules",
             )?;
@@ -269,7 +269,7 @@ struct ListRulesRequest {
 async fn list(api: &Api, request: ListRulesRequest) -> Result<Value, Refusal> {
     check_bus(&request.event_bus_name)?;
     let state = api.read().await?;
-    let rules = document::all::<EventRule>(&state)?
+    let rules = document::readable::<EventRule>(&state)
         .into_iter()
         .filter(|rule| rule.name.starts_with(&request.name_prefix));
     page(

@@ -42,7 +42,7 @@ struct IdRequest {
 }
 
 fn find(state: &ClusterState, id: &str) -> Result<Zone, Refusal> {
-    let zone = document::all::<Zone>(state)?
+    let zone = document::readable::<Zone>(state)
         .into_iter()
         .find(|zone| zone.id() == short_id(id));
     zone.ok_or_else(|| {

@@ -197,8 +197,9 @@ struct ListSchedulesRequest {
 
 async fn list(api: &Api, request: ListSchedulesRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
-    let schedules = document::all::<EventSchedule>(&state)?.into_iter().filter(
-        |EventSchedule { definition, .. }| {
+    let schedules = document::readable::<EventSchedule>(&state)
+        .into_iter()
+        .filter(|EventSchedule { definition, .. }| {
             let wanted = [
                 (&request.group_name, &definition.group_name),
                 (&request.state, &definition.state),
@@ -207,8 +208,7 @@ async fn list(api: &Api, request: ListSchedulesRequest) -> Result<Value, Refusal
                 && wanted
                     .iter()
                     .all(|(wanted, own)| wanted.is_none() || wanted == own)
-        },
-    );
+        });
     let summaries = schedules.map(|schedule| {
         let mut summary = describe(&state, &schedule);
         summary["Target"] = json!({"Arn": schedule.definition.target.arn});

@@ -126,7 +126,7 @@ async fn delete(api: &Api, request: TopicRequest) -> Result<Value, Refusal> {
 
 async fn list(api: &Api, _request: ListRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
-    let topics = document::all::<Topic>(&state)?
+    let topics = document::readable::<Topic>(&state)
         .into_iter()
         .map(|topic| json!({"TopicArn": state.arns().of("sns", &topic.name)}));
     Ok(json!({"Topics": Vec::from_iter(topics)}))

@@ -87,7 +87,7 @@ pub(crate) async fn link(
         principal,
         access_key,
     };
-    let (mut own, over): (Vec<ConsoleSession>, _) = document::all(&state)?
+    let (mut own, over): (Vec<ConsoleSession>, _) = document::readable(&state)
         .into_iter()
         .partition(|one: &ConsoleSession| holds(one, &state));
     own.retain(|one| one.name == link.name);
@@ -111,7 +111,7 @@ pub(in crate::api) fn removals(
     state: &ClusterState,
     name: &str,
 ) -> Result<Vec<Command>, Rejection> {
-    let own = document::all::<ConsoleSession>(state)?
+    let own = document::readable::<ConsoleSession>(state)
         .into_iter()
         .filter(|one| one.name == name);
     Ok(own
@@ -189,7 +189,7 @@ async fn end_all(
     request: wire::EndConsoleSessionsRequest,
 ) -> Result<wire::EndConsoleSessionsResponse, Refusal> {
     let state = api.read().await?;
-    let mut sessions = document::all::<ConsoleSession>(&state)?;
+    let mut sessions = document::readable::<ConsoleSession>(&state);
     sessions.retain(|one| {
         request
             .user

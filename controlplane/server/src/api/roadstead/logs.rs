@@ -133,7 +133,7 @@ async fn put_destination(
     };
     document::change(api, name, |state, known: Option<LogDestination>| {
         within(
-            document::all::<LogDestination>(state)?.len() + usize::from(known.is_none()),
+            document::readable::<LogDestination>(state).len() + usize::from(known.is_none()),
             MAX_DESTINATIONS,
             "The list of destinations",
         )?;
@@ -208,7 +208,7 @@ async fn list_destinations(
         api.read().await?,
         api.services.logs.refresh_summary().await?,
     );
-    let destinations = document::all::<LogDestination>(&state)?
+    let destinations = document::readable::<LogDestination>(&state)
         .into_iter()
         .map(|destination| {
             let problems = summary.forwarding.get(&destination.name).cloned();

@@ -85,7 +85,7 @@ async fn put(
             .into());
         }
         within(
-            document::all::<Channel>(state)?.len() + usize::from(known.is_none()),
+            document::readable::<Channel>(state).len() + usize::from(known.is_none()),
             MAX_CHANNELS,
             "The list of channels",
         )?;
@@ -155,10 +155,10 @@ async fn test(
     request: wire::ChannelRequest,
 ) -> Result<wire::TestChannelsResponse, Refusal> {
     let (state, notifier) = (api.read().await?, &api.notifier());
-    let channels = request.name.map_or_else(
-        || document::all(&state),
-        |name| Ok(vec![find(&state, &name)?]),
-    )?;
+    let channels = match request.name {
+        Some(name) => vec![find(&state, &name)?],
+        None => document::readable(&state),
+    };
     if channels.is_empty() {
         return Err(
             not_found("There are no channels. Add one with `ctl notify add`.".to_owned()).into(),
@@ -180,7 +180,7 @@ async fn describe(
     _request: wire::DescribeNotificationsRequest,
 ) -> Result<wire::DescribeNotificationsResponse, Refusal> {
     let state = api.read().await?;
-    let channels = document::all::<Channel>(&state)?;
+    let channels = document::readable::<Channel>(&state);
     let incidents = notify::incidents(&state)
         .into_iter()
         .map(|incident| wire::Incident {
@@ -198,7 +198,7 @@ async fn describe(
         });
     Ok(wire::DescribeNotificationsResponse {
         incidents: incidents.collect(),
-        silences: document::all::<Silence>(&state)?
+        silences: document::readable::<Silence>(&state)
             .into_iter()
             .filter(|silence| clock::now() < silence.until)
             .map(silence_to_proto)

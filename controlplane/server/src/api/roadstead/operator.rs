@@ -101,7 +101,7 @@ async fn list(
     _: wire::ListOperatorsRequest,
 ) -> Result<wire::ListOperatorsResponse, Refusal> {
     let state = api.read().await?;
-    let users = document::all::<User>(&state)?.into_iter();
+    let users = document::readable::<User>(&state).into_iter();
     Ok(wire::ListOperatorsResponse {
         operators: users
             .map(|user| describe_user(&state, user))

@@ -13,7 +13,7 @@ use tracing::warn;
 /// Returns the services that scale, with their policies.
 pub(super) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target>, Rejection> {
     let mut policies = by_resource(state)?;
-    let targets = document::all::<ScalableTarget>(state)?
+    let targets = document::readable::<ScalableTarget>(state)
         .into_iter()
         .filter_map(|one| {
             let target = Target {
@@ -32,7 +32,7 @@ fn by_resource(
     state: &ClusterState,
 ) -> Result<BTreeMap<String, BTreeMap<String, Policy>>, Rejection> {
     let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
-    for policy in document::all::<ScalingPolicy>(state)? {
+    for policy in document::readable::<ScalingPolicy>(state) {
         match policy.rule() {
             Ok(rule) => drop(
                 all.entry(policy.resource)

@@ -26,7 +26,7 @@ pub(crate) fn timetables(
     now: Timestamp,
 ) -> Result<Vec<Timetable>, Rejection> {
     let mut by_resource = BTreeMap::<_, Vec<_>>::new();
-    for action in document::all::<ScheduledAction>(state)? {
+    for action in document::readable::<ScheduledAction>(state) {
         match action.rule() {
             Ok(rule) => by_resource.entry(action.resource).or_default().push(rule),
             // Older versions stored actions unchecked.
@@ -36,7 +36,7 @@ pub(crate) fn timetables(
             ),
         }
     }
-    let targets = document::all::<ScalableTarget>(state)?.into_iter();
+    let targets = document::readable::<ScalableTarget>(state).into_iter();
     let targets = targets.filter(|one| !one.suspended.scheduled_scaling_suspended);
     let timetables = targets.filter_map(|target| {
         let mut actions = by_resource.remove(&target.resource)?;

@@ -93,7 +93,7 @@ pub(super) async fn request(
     let answer = |order: &Order| RequestCertificateResponse {
         certificate_arn: Some(state.arns().certificate(&order.certificate)),
     };
-    let orders = document::all::<Order>(&state)?;
+    let orders = document::readable::<Order>(&state);
     // Terraform replaces a certificate by creating the new one first, so those must not be merged.
     let token = |order: &Order| order.dns.as_ref()?.idempotency_token.clone();
     let is_same = |other: &&Order| {

@@ -164,7 +164,7 @@ pub(super) async fn describe(
     )?;
     let state = api.read().await?;
     let (names, resource) = (&request.policy_names, &request.resource_id);
-    let policies = document::all::<ScalingPolicy>(&state)?.into_iter();
+    let policies = document::readable::<ScalingPolicy>(&state).into_iter();
     let policies = policies.filter(|one| {
         let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
         is_of && (names.is_empty() || names.contains(&one.name))
@@ -214,7 +214,7 @@ pub(super) async fn delete(
 
 /// Deletes all policies of a target.
 pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), Refusal> {
-    for policy in document::all::<ScalingPolicy>(&*api.read().await?)? {
+    for policy in document::readable::<ScalingPolicy>(&*api.read().await?) {
         if policy.resource == resource {
             let key = key(resource, &policy.name);
             document::change::<ScalingPolicy>(api, &key, |_, _| Ok(None)).await?;

@@ -127,7 +127,7 @@ pub(super) async fn describe(
     )?;
     let state = api.read().await?;
     let (names, resource) = (&request.scheduled_action_names, &request.resource_id);
-    let actions = document::all::<ScheduledAction>(&state)?.into_iter();
+    let actions = document::readable::<ScheduledAction>(&state).into_iter();
     let actions = actions.filter(|one| {
         let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
         is_of && (names.is_empty() || names.contains(&one.name))
@@ -181,7 +181,7 @@ pub(super) async fn delete(
 
 /// Deletes all actions of a target.
 pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), Refusal> {
-    for action in document::all::<ScheduledAction>(&*api.read().await?)? {
+    for action in document::readable::<ScheduledAction>(&*api.read().await?) {
         if action.resource == resource {
             let key = key(resource, &action.name);
             document::change::<ScheduledAction>(api, &key, |_, _| Ok(None)).await?;

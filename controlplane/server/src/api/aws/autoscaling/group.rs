@@ -184,7 +184,7 @@ pub(super) async fn describe(
     request: DescribeAutoScalingGroupsRequest,
 ) -> Result<Value, Refusal> {
     let (state, names) = (api.read().await?, request.auto_scaling_group_names);
-    let groups = document::all::<AutoScalingGroup>(&state)?.into_iter();
+    let groups = document::readable::<AutoScalingGroup>(&state).into_iter();
     let groups = groups.filter(|group| names.is_empty() || names.contains(&group.name));
     Ok(json!({"AutoScalingGroups": Vec::from_iter(groups.map(|group| description(&state, group)))}))
 }

@@ -63,7 +63,7 @@ pub(super) async fn describe(
     request: DescribeLaunchConfigurationsRequest,
 ) -> Result<Value, Refusal> {
     let (state, names) = (api.read().await?, request.launch_configuration_names);
-    let all = document::all::<LaunchConfiguration>(&state)?.into_iter();
+    let all = document::readable::<LaunchConfiguration>(&state).into_iter();
     let descriptions = all
         .filter(|stored| names.is_empty() || names.contains(&stored.name))
         .map(|stored| {

@@ -84,7 +84,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, R
     let id = id_of(&request.id);
     let deleted = document::change(api, id, |state, _: Option<Resource>| {
         let name = existing(state, id)?.name;
-        let within = document::all::<Resource>(state)?
+        let within = document::readable::<Resource>(state)
             .into_iter()
             .find(|one| one.namespace_id() == Some(id));
         let connected =

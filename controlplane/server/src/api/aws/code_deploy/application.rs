@@ -61,7 +61,7 @@ pub(super) async fn get(api: &Api, request: ApplicationRequest) -> Result<Value,
 pub(super) async fn delete(api: &Api, request: ApplicationRequest) -> Result<Value, Refusal> {
     let (state, name) = (api.read().await?, &request.application_name);
     let mut removals = vec![document::removal::<CodeDeployApplication>(&state, name)];
-    for group in document::all::<DeploymentGroup>(&state)?
+    for group in document::readable::<DeploymentGroup>(&state)
         .iter()
         .filter(|group| group.application == *name)
     {

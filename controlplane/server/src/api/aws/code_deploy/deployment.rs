@@ -87,7 +87,7 @@ pub(in crate::api) fn find<'a>(
     id: &str,
 ) -> Result<(DeploymentGroup, Entry<'a>), Refusal> {
     let number = id.strip_prefix("d-").and_then(|number| number.parse().ok());
-    let found = document::all::<DeploymentGroup>(state)?
+    let found = document::readable::<DeploymentGroup>(state)
         .into_iter()
         .find_map(|group| {
             let entry = entries(state, state.services.get(&group.service)?, clock::now())

@@ -32,7 +32,7 @@ fn merged(
     group.service = settings.service()?;
     settings.load_balancer(state, state.service(&group.service)?)?;
     settings.deployment_configuration()?;
-    match document::all::<DeploymentGroup>(state)?
+    match document::readable::<DeploymentGroup>(state)
         .iter()
         .find(|other| other.service == group.service && other.key() != group.key())
     {

@@ -24,7 +24,7 @@ use crate::store::document::{self};
 use permission::permissions;
 
 fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, Refusal> {
-    let mut groups = document::all::<SecurityGroup>(state)?;
+    let mut groups = document::readable::<SecurityGroup>(state);
     groups.extend(unchanged_defaults(state));
     Ok(groups)
 }
@@ -297,7 +297,7 @@ fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
     if let Some(task) = tasks.find(|task| is_named(&task.settings.security_groups)) {
         return Ok(Some(format!("task {}", task.id)));
     }
-    let mut groups = document::all::<SecurityGroup>(state)?.into_iter();
+    let mut groups = document::readable::<SecurityGroup>(state).into_iter();
     let group = groups
         .find(|group| group.id != id && group.rules.iter().any(|rule| rule.is_from_group(id)));
     Ok(group.map(|group| format!("security group {}", group.id)))

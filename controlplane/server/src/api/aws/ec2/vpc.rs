@@ -311,7 +311,7 @@ pub(super) async fn delete(api: &Api, request: DeleteVpcRequest) -> Result<Value
 }
 
 fn dependent(state: &ClusterState, Vpc { id, .. }: &Vpc) -> Result<Option<String>, Refusal> {
-    let mut groups = document::all::<SecurityGroup>(state)?.into_iter();
+    let mut groups = document::readable::<SecurityGroup>(state).into_iter();
     let group =
         groups.find(|group| group.vpc.as_ref() == Some(id) && group.id != derived_id("sg", id));
     let dependents = [

@@ -102,7 +102,7 @@ async fn list(
     api: &Api,
     request: ListAccountSettingsRequest,
 ) -> Result<ListAccountSettingsResponse, Refusal> {
-    let mut settings = document::all::<Setting>(&*api.read().await?)?;
+    let mut settings = document::readable::<Setting>(&*api.read().await?);
     if request.effective_settings.unwrap_or(false) {
         for (name, _) in KNOWN {
             if settings.iter().all(|one| one.name != name) {

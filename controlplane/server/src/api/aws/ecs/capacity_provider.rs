@@ -246,7 +246,7 @@ async fn describe(
         auto_scaling_group_provider: None,
         tags: Vec::new(),
     });
-    let kept = document::all::<CapacityProvider>(&state)?.into_iter();
+    let kept = document::readable::<CapacityProvider>(&state).into_iter();
     let mut all: Vec<Described> = own
         .into_iter()
         .chain(kept.map(|one| told(api, one)))

@@ -143,7 +143,7 @@ pub(super) async fn describe(
         }
         (Some(id), None) => vec![find(&state, Kind::AccessPoint, id)?],
         (None, Some(id)) => vec![find(&state, Kind::FileSystem, id)?],
-        (None, None) => document::all(&state)?,
+        (None, None) => document::readable(&state),
     };
     let mut points = BTreeMap::new();
     for system in &systems {

@@ -96,7 +96,7 @@ fn check_new(state: &ClusterState, new: &FileSystem) -> Result<(), Refusal> {
             format!("There can be at most {MAX_FILE_SYSTEMS} file systems."),
         ));
     }
-    let all = document::all::<FileSystem>(state)?;
+    let all = document::readable::<FileSystem>(state);
     match all
         .iter()
         .find(|other| other.creation_token == new.creation_token)
@@ -165,7 +165,7 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let mut systems = match &request.file_system_id {
         Some(id) => vec![find(&state, Kind::FileSystem, id)?],
-        None => document::all(&state)?,
+        None => document::readable(&state),
     };
     if let Some(token) = &request.creation_token {
         systems.retain(|system| system.creation_token == *token);

@@ -74,7 +74,7 @@ async fn get(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
 pub(super) async fn list_for_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
     let role = state.role(&RoleName::new(request.role_name))?;
-    let mut profiles = document::all::<InstanceProfile>(&state)?;
+    let mut profiles = document::readable::<InstanceProfile>(&state);
     profiles.retain(|profile| profile.role.as_ref() == Some(&role.name));
     Ok(
         json!({"InstanceProfiles": Vec::from_iter(profiles.iter().map(|profile| describe(&state, profile))), "IsTruncated": false}),

@@ -305,7 +305,7 @@ struct ListPoliciesResponse {
 async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, Refusal> {
     let state = api.read().await?;
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
-    let mut policies: Vec<Described> = document::all(&state)?
+    let mut policies: Vec<Described> = document::readable(&state)
         .into_iter()
         .map(|one| told(&state, one))
         .collect();

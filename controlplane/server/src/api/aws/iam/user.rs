@@ -220,7 +220,7 @@ struct ListUsersResponse {
 async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse, Refusal> {
     let state = api.read().await?;
     let prefix = request.path_prefix.unwrap_or_default();
-    let users = document::all::<User>(&state)?.into_iter();
+    let users = document::readable::<User>(&state).into_iter();
     let users = users.filter(|user| user.path.starts_with(&prefix));
     Ok(ListUsersResponse {
         users: users.map(|user| told(&state, user)).collect(),

@@ -81,7 +81,7 @@ pub(super) async fn list(api: &Api, request: ListAliasesRequest) -> Result<Value
         .key_id
         .map(|reference| find(&state, &reference))
         .transpose()?;
-    let mut aliases = document::all::<KmsAlias>(&state)?;
+    let mut aliases = document::readable::<KmsAlias>(&state);
     aliases.extend(AWS_MANAGED.map(|name| KmsAlias {
         name: name.to_owned(),
         key_id: name.to_owned(),

@@ -149,7 +149,7 @@ pub(super) struct ListKeysRequest {
 
 pub(super) async fn list(api: &Api, request: ListKeysRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
-    let keys = document::all::<KmsKey>(&state)?
+    let keys = document::readable::<KmsKey>(&state)
         .into_iter()
         .map(|KmsKey { id, .. }| {
             (

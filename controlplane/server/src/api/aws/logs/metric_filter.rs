@@ -168,7 +168,7 @@ pub(super) async fn describe(
         .log_group_name
         .map(|name| group(&state, Some(name), None))
         .transpose()?;
-    let mut filters = document::all::<MetricFilter>(&state)?;
+    let mut filters = document::readable::<MetricFilter>(&state);
     filters.retain(|filter| {
         let wanted = [
             (&group, &filter.group),

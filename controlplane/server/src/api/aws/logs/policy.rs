@@ -36,7 +36,7 @@ pub(super) async fn put(api: &Api, policy: LogPolicy) -> Result<Value, Refusal> 
 pub(super) struct DescribeRequest {}
 
 pub(super) async fn describe(api: &Api, _request: DescribeRequest) -> Result<Value, Refusal> {
-    Ok(json!({"resourcePolicies": document::all::<LogPolicy>(&*api.read().await?)?}))
+    Ok(json!({"resourcePolicies": document::readable::<LogPolicy>(&*api.read().await?)}))
 }
 
 #[derive(Debug, Default, Deserialize)]

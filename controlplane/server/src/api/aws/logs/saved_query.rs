@@ -37,7 +37,7 @@ pub(super) struct DescribeRequest {
 }
 
 pub(super) async fn describe(api: &Api, request: DescribeRequest) -> Result<Value, Refusal> {
-    let mut queries = document::all::<QueryDefinition>(&*api.read().await?)?;
+    let mut queries = document::readable::<QueryDefinition>(&*api.read().await?);
     queries.retain(|query| {
         query
             .name

@@ -108,7 +108,7 @@ pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Resul
                 ),
             ));
         }
-        if document::all::<Zone>(state)?.len() >= MAX_ZONES {
+        if document::readable::<Zone>(state).len() >= MAX_ZONES {
             return Err(fault(
                 "TooManyHostedZones",
                 format!("There can be at most {MAX_ZONES} zones."),
@@ -128,7 +128,7 @@ fn add_vpc(state: &ClusterState, zone: &mut Zone, vpc: &VpcReference) -> Result<
     let id = &vpc.vpc_id;
     resource::find::<Vpc>(state, id)
         .map_err(|error| fault("InvalidVPCId", error.into_message()))?;
-    if document::all::<Zone>(state)?
+    if document::readable::<Zone>(state)
         .iter()
         .any(|other| other.name == zone.name && other.vpcs().any(|other| other == id))
     {
@@ -186,7 +186,7 @@ pub(super) struct ListHostedZonesRequest {
 }
 
 pub(super) async fn list(api: &Api, request: ListHostedZonesRequest) -> Result<Value, Refusal> {
-    let mut zones = document::all::<Zone>(&*api.read().await?)?;
+    let mut zones = document::readable::<Zone>(&*api.read().await?);
     zones.retain(|zone| zone.id() >= request.marker);
     zones.sort_by_cached_key(Zone::id);
     let (mut response, next) = page(&zones, request.max_items);
@@ -211,7 +211,7 @@ pub(super) async fn list_by_name(
         sort_key(&request.dns_name),
         short_id(&request.hosted_zone_id).to_owned(),
     );
-    let mut zones = document::all::<Zone>(&*api.read().await?)?;
+    let mut zones = document::readable::<Zone>(&*api.read().await?);
     zones.retain(|zone| key(zone) >= start);
     zones.sort_by_cached_key(key);
     let (mut response, next) = page(&zones, request.max_items);

@@ -86,7 +86,7 @@ pub(super) async fn delete(api: &Api, request: GroupRequest) -> Result<Value, Re
             );
         }
         let mut commands = vec![document::removal::<ScheduleGroup>(state, &name)];
-        for schedule in document::all::<EventSchedule>(state)?
+        for schedule in document::readable::<EventSchedule>(state)
             .iter()
             .filter(|schedule| schedule.definition.group_name.as_ref() == Some(&name))
         {
@@ -108,7 +108,7 @@ pub(super) struct ListScheduleGroupsRequest {
 
 pub(super) async fn list(api: &Api, request: ListScheduleGroupsRequest) -> Result<Value, Refusal> {
     let state = api.read().await?;
-    let groups = document::all(&state)?
+    let groups = document::readable(&state)
         .into_iter()
         .chain([find(&state, DEFAULT_GROUP)?])
         .filter(|group| group.name.starts_with(&request.name_prefix));

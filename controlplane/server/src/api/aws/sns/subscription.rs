@@ -206,7 +206,7 @@ pub(super) async fn set_attribute(
 }
 
 pub(super) async fn list(api: &Api, _request: ListRequest) -> Result<Value, Refusal> {
-    describe_all(api, &document::all(&*api.read().await?)?).await
+    describe_all(api, &document::readable(&*api.read().await?)).await
 }
 
 pub(super) async fn list_by_topic(api: &Api, request: TopicRequest) -> Result<Value, Refusal> {

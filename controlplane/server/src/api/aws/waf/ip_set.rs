@@ -108,7 +108,7 @@ pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, Refus
             let uses_set = |acl: &&WebAcl| {
                 CompiledAcl::new(state, acl).is_ok_and(|acl| acl.ip_sets.contains_key(&set.id))
             };
-            match document::all(state)?.iter().find(uses_set) {
+            match document::readable(state).iter().find(uses_set) {
                 Some(acl) => Err(resource::in_use(format!(
                     "Web ACL {} uses IP set {}.",
                     acl.name, set.name

@@ -164,7 +164,7 @@ where
         ));
     }
     let state = document::change(api, &resource.id, |state, _| {
-        if document::all::<WafResource<T>>(state)?
+        if document::readable::<WafResource<T>>(state)
             .iter()
             .any(|other| other.name == *name)
         {
@@ -196,7 +196,7 @@ where
     WafResource<T>: Document,
 {
     check_scope(&request.scope)?;
-    let mut resources = document::all::<WafResource<T>>(state)?;
+    let mut resources = document::readable::<WafResource<T>>(state);
     resources.retain(|resource| resource.id >= request.next_marker);
     let size = request
         .limit

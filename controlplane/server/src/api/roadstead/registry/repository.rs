@@ -86,7 +86,7 @@ pub(super) async fn list(
     _: wire::ListRepositoriesRequest,
 ) -> Result<wire::ListRepositoriesResponse, Refusal> {
     let state = api.read().await?;
-    let all = document::all(&state)?;
+    let all = document::readable(&state);
     let repositories = blocking(move || {
         all.into_iter()
             .map(|one| description(&state, one))
