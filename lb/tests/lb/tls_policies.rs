@@ -39,14 +39,14 @@ async fn a_policy_for_tls_1_3_rejects_tls_1_2_on_new_open_and_resumed_connection
     assert_eq!(open_old.get("/").await.status, 200);
 
     change(&mut lb, |table| {
-        table.listeners[0].tls_policy = policy(&TLS_1_3_SUITES, &[])
+        table.listeners[0].tls_policy = policy(&TLS_1_3_SUITES, &[]);
     })
     .await;
     assert_eq!(open_old.get("/").await.status, 421);
     assert_eq!(open_new.get("/").await.status, 200);
     for protocol in ["HTTPS", "TLS"] {
         change(&mut lb, |table| {
-            protocol.clone_into(&mut table.listeners[0].protocol)
+            protocol.clone_into(&mut table.listeners[0].protocol);
         })
         .await;
         // This client has a ticket from its first connection.
@@ -63,7 +63,7 @@ async fn a_handshake_uses_only_the_listed_suites_and_groups() {
     let backend = Backend::text("hello").await;
     let mut lb = start(&backend).await;
     change(&mut lb, |table| {
-        table.listeners[0].tls_policy = policy(&[0x1302, 0xc02c], &[P_384])
+        table.listeners[0].tls_policy = policy(&[0x1302, 0xc02c], &[P_384]);
     })
     .await;
     for (version, expected) in [
@@ -86,7 +86,7 @@ async fn a_session_is_resumed_only_under_the_policy_of_its_key_exchange() {
     let client = TlsClient::of_version(&TLS12);
     assert_eq!(client.connect(lb.address).await.get("/").await.status, 200);
     change(&mut lb, |table| {
-        table.listeners[0].tls_policy = policy(&[], &[P_384])
+        table.listeners[0].tls_policy = policy(&[], &[P_384]);
     })
     .await;
     for expected in [HandshakeKind::Full, HandshakeKind::Resumed] {

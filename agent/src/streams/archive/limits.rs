@@ -190,7 +190,7 @@ mod tests {
             ),
             (
                 read("a", directory, 0, |limits| {
-                    limits.directory_bytes = MAX_DIRECTORY_BYTES
+                    limits.directory_bytes = MAX_DIRECTORY_BYTES;
                 }),
                 "1 GiB",
             ),

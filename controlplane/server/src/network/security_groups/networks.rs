@@ -147,7 +147,7 @@ fn to_ranges(ports: BTreeSet<(Protocol, u16)>) -> Vec<PortRange> {
         let port = u32::from(port);
         match ranges.last_mut() {
             Some(range) if range.protocol == protocol && range.last + 1 == port => {
-                range.last = port
+                range.last = port;
             }
             Some(_) | None => ranges.push(PortRange {
                 protocol,
