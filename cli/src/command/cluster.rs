@@ -162,8 +162,8 @@ async fn set_borrows_hosts(
     })
 }
 
-async fn list(connection: &Connection) -> Result<(), Error> {
-    let cluster_arns = every_page(async |next_token| {
+pub(super) async fn all_arns(connection: &Connection) -> Result<Vec<String>, Error> {
+    every_page(async |next_token| {
         let request = ListClustersRequest {
             next_token,
             max_results: None,
@@ -173,7 +173,11 @@ async fn list(connection: &Connection) -> Result<(), Error> {
             .await?;
         Ok((page.cluster_arns, page.next_token))
     })
-    .await?;
+    .await
+}
+
+async fn list(connection: &Connection) -> Result<(), Error> {
+    let cluster_arns = all_arns(connection).await?;
     if connection.format == Format::Json {
         let all = ListClustersResponse {
             cluster_arns,

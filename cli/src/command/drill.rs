@@ -13,12 +13,12 @@ use roadstead_client::proto::console::{
     DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
 };
 use roadstead_client::proto::ecs::{
-    DescribeServicesRequest, ListClustersRequest, ListServicesRequest, ListTasksRequest, Service,
+    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{confirm, hosts};
+use super::{cluster, confirm, hosts};
 use crate::config;
 use crate::connection::{Connection, every_page};
 use crate::error::Error;
@@ -204,18 +204,8 @@ async fn look(
 
 /// A fault can hit any cluster, because clusters share servers, load balancers and hosts.
 async fn all_services(connection: &Connection) -> Result<Vec<Service>, Error> {
-    let clusters = every_page(async |next_token| {
-        let request = ListClustersRequest {
-            next_token,
-            max_results: None,
-        };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
-            .await?;
-        Ok((page.cluster_arns, page.next_token))
-    });
     let mut all = Vec::new();
-    for cluster in clusters.await? {
+    for cluster in cluster::all_arns(connection).await? {
         all.extend(services(connection, Some(cluster)).await?);
     }
     Ok(all)

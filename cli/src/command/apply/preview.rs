@@ -6,14 +6,15 @@ use roadstead_client::proto::console::network_client::NetworkClient;
 use roadstead_client::proto::console::{
     DescribeNetworkRequest, GetProjectResponse, ListProjectsRequest,
 };
-use roadstead_client::proto::ecs::{ContainerInstance, ListClustersRequest, TaskDefinition};
+use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
 use roadstead_core::state::task_definition::may_hold_data;
 use serde_json::Value;
 
 use super::compose::{self, Context};
 use super::record::{self, Record, unless_unavailable};
 use super::{colocation, found};
-use crate::connection::{Connection, every_page};
+use crate::command::cluster;
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::last_part;
 
@@ -31,7 +32,7 @@ pub(super) async fn live_files(
     project: &str,
     folder: &Path,
 ) -> Result<LiveFiles, Error> {
-    let arns = unless_unavailable(cluster_arns(connection).await)?;
+    let arns = unless_unavailable(cluster::all_arns(connection).await)?;
     let mut may_be_hidden = arns.is_empty();
     let own = last_part(connection.cluster.as_deref().unwrap_or("default"));
     let others = arns.iter().map(|arn| last_part(arn));
@@ -52,20 +53,6 @@ pub(super) async fn live_files(
         live.includes_own_mounts = true;
     }
     Ok(live)
-}
-
-async fn cluster_arns(connection: &Connection) -> Result<Vec<String>, Error> {
-    every_page(async |next_token| {
-        let request = ListClustersRequest {
-            next_token,
-            max_results: None,
-        };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
-            .await?;
-        Ok((page.cluster_arns, page.next_token))
-    })
-    .await
 }
 
 /// Returns whether the cluster has the project's record. At most one cluster has it.
