@@ -182,6 +182,10 @@ impl Routing {
             ["HTTP", "HTTPS", "TCP", "TLS"].contains(&protocol),
             "protocol {protocol} is not supported"
         );
+        if !["HTTPS", "TLS"].contains(&protocol) {
+            // It restricts nothing without TLS, and `CreateListener` rejects it.
+            request.ssl_policy = None;
+        }
         let is_http = protocol.starts_with("HTTP");
         if let Some(other) = self
             .listeners()
