@@ -7,6 +7,7 @@ mod efs;
 pub mod extensions;
 mod fargate;
 mod firelens;
+mod host_access;
 mod linux_parameters;
 mod log_configuration;
 mod order;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use crate::id::{Family, TaskDefinitionId};
+use crate::id::{ClusterName, Family, TaskDefinitionId};
 use crate::resources::{Protocol, Resources};
 use crate::scheduler::Constraint;
 use crate::{Event, Rejection, Timestamp};
@@ -34,6 +35,7 @@ pub use advanced::{
 };
 pub use efs::{EfsAuthorization, EfsVolume};
 pub use firelens::{Firelens, FirelensType};
+pub use host_access::{HostAccess, Reach};
 pub use linux_parameters::{Device, LinuxParameters, Tmpfs};
 pub use log_configuration::{LogConfiguration, LogDriver};
 pub use requirement::Requirement;
@@ -192,6 +194,9 @@ pub struct TaskDefinition {
     /// Set when it goes as soon as nothing uses it.
     #[serde(default)]
     pub deleted_at: Option<Timestamp>,
+    /// Set if the user who registered it had a role in these clusters only. Schedules and rules of other clusters do not follow it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub registered_for: Vec<ClusterName>,
 }
 
 impl TaskDefinition {
@@ -261,6 +266,12 @@ impl TaskDefinition {
             .any(|one| one.essential && one.reports_health())
     }
 
+    /// Returns whether a schedule or rule of this cluster that names only the family may run it.
+    #[must_use]
+    pub fn is_followed_in(&self, cluster: &ClusterName) -> bool {
+        self.registered_for.is_empty() || self.registered_for.contains(cluster)
+    }
+
     /// Returns whether new tasks may use it.
     #[must_use]
     pub fn active(&self) -> bool {
@@ -313,6 +324,7 @@ impl ClusterState {
     pub(super) fn register_task_definition(
         &mut self,
         content: NewTaskDefinition,
+        registered_for: Vec<ClusterName>,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         content.check()?;
@@ -348,6 +360,7 @@ impl ClusterState {
             registered_at: at,
             deregistered_at: None,
             deleted_at: None,
+            registered_for,
         };
         self.families.insert(id.family.clone(), revision.get());
         self.task_definitions

@@ -68,6 +68,7 @@ fn registered(content: NewTaskDefinition) -> TaskDefinition {
         registered_at: Timestamp(0),
         deregistered_at: None,
         deleted_at: None,
+        registered_for: Vec::new(),
     }
 }
 

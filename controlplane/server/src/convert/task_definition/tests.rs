@@ -26,6 +26,7 @@ fn described(request: RegisterTaskDefinitionRequest) -> ecs::TaskDefinition {
         registered_at: Timestamp(0),
         deregistered_at: None,
         deleted_at: None,
+        registered_for: Vec::new(),
     };
     to_proto(&ClusterState::default().arns(), &definition)
 }
