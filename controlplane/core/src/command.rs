@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
+use crate::automation::Automation;
 use crate::deployment::analysis::Comparison;
 use crate::id::{
     AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, DeploymentId, JoinTokenId,
@@ -16,6 +17,7 @@ use crate::id::{
 };
 use crate::state::Identity;
 use crate::state::alarm::AlarmChange;
+use crate::state::author::Author;
 use crate::state::certificate::Certificate;
 use crate::state::container_instance::{InstanceCondition, InstanceRegistration, InstanceStatus};
 use crate::state::document::DocumentId;
@@ -167,6 +169,12 @@ pub enum Command {
     // Task definitions
     RegisterTaskDefinition {
         definition: NewTaskDefinition,
+        at: Timestamp,
+    },
+    /// Registers a revision for a user who has a role in these clusters only.
+    RegisterForClusters {
+        definition: NewTaskDefinition,
+        clusters: Vec<ClusterName>,
         at: Timestamp,
     },
     DeregisterTaskDefinition {
@@ -598,6 +606,18 @@ pub enum Command {
         name: RoleName,
     },
 
+    // Authors of automations
+    /// Applies a command that defines automations, and records their author.
+    Authored {
+        author: Box<Author>,
+        automations: Vec<Automation>,
+        command: Box<Command>,
+    },
+    SetAuthor {
+        author: Box<Author>,
+        automations: Vec<Automation>,
+    },
+
     // Tags and documents of any resource
     Tag {
         resource: Tagged,
@@ -611,4 +631,25 @@ pub enum Command {
         before: Option<String>,
         after: Option<String>,
     },
+}
+
+impl Command {
+    /// Returns the command without the record of its author.
+    #[must_use]
+    pub fn unwrapped(&self) -> &Self {
+        if let Self::Authored { command, .. } = self {
+            command.unwrapped()
+        } else {
+            self
+        }
+    }
+
+    /// Returns the name by which the action log and the audit log know it.
+    #[must_use]
+    pub fn name(&self) -> String {
+        if matches!(self, Self::RegisterForClusters { .. }) {
+            return "RegisterTaskDefinition".to_owned();
+        }
+        crate::action::name_of(self.unwrapped())
+    }
 }

@@ -81,4 +81,5 @@ pub enum Event {
     ScalingActivityEnded(ServiceId),
     ScheduleChanged(ScheduleId),
     LoadBalancerChanged(LoadBalancerName),
+    AuthorChanged(crate::automation::Automation),
 }

@@ -14,6 +14,7 @@ mod volume;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::automation::Automation;
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::document::DocumentId;
 use crate::{ClusterState, Timestamp};
@@ -165,6 +166,8 @@ pub struct Observed {
     pub without_room: BTreeMap<ContainerInstanceId, String>,
     /// From [`unreadable::Scanner`].
     pub unreadable: Vec<DocumentId>,
+    /// The automations that their authors may not run, each with the reason.
+    pub refused: Vec<(Automation, String)>,
 }
 
 /// A member of the control plane.
@@ -200,6 +203,12 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     let mut rows = control_plane::rows(state, observed, now);
     rows.extend(jobs::rows(state));
     rows.extend(observed.unreadable.iter().map(unreadable::row));
+    rows.extend(
+        observed
+            .refused
+            .iter()
+            .map(|(automation, reason)| jobs::refused(automation, reason)),
+    );
     rows.extend(
         state
             .volumes

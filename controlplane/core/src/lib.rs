@@ -9,8 +9,10 @@
 pub mod action;
 pub mod alarm;
 pub mod arn;
+pub mod automation;
 pub mod bucket_url;
 pub mod calendar;
+pub mod change;
 pub mod command;
 pub mod cost;
 pub mod deployment;

@@ -5,6 +5,7 @@
 
 pub mod access_key;
 pub mod alarm;
+pub mod author;
 pub mod certificate;
 pub mod cluster;
 pub mod container_instance;
@@ -44,6 +45,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::arn::Arns;
+use crate::automation::Automation;
 use crate::id::{
     AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, Family, JoinTokenId, ListenerRef,
     LoadBalancerName, NodeId, ParameterName, RoleName, SecretName, ServiceId, TargetGroupName,
@@ -150,6 +152,8 @@ pub struct ClusterState {
     pub restore: Option<Restore>,
     #[serde(default)]
     pub settings: Settings,
+    #[serde(default)]
+    pub authors: OrdMap<Automation, Arc<author::Author>>,
     #[serde(skip)]
     task_index: TaskIndex,
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::compute::Settings;
 use super::{Document, DocumentKind, Tags};
-use crate::id::ServiceId;
+use crate::id::{ServiceId, TargetGroupName};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -36,6 +36,19 @@ impl DeploymentGroup {
     #[must_use]
     pub fn key(&self) -> String {
         format!("{}/{}", self.application, self.name)
+    }
+
+    /// Returns the target groups between which it shifts traffic.
+    #[must_use]
+    pub fn target_groups(&self) -> Vec<TargetGroupName> {
+        let info = self.settings.get("loadBalancerInfo");
+        let groups =
+            info.and_then(|info| info["targetGroupPairInfoList"][0]["targetGroups"].as_array());
+        let names = groups
+            .into_iter()
+            .flatten()
+            .filter_map(|group| group["name"].as_str());
+        names.map(TargetGroupName::new).collect()
     }
 
     #[must_use]

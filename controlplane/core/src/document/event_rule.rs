@@ -26,7 +26,7 @@ impl Document for EventRule {
     const KIND: DocumentKind = DocumentKind::EventRule;
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Target {
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -47,7 +47,7 @@ pub struct Target {
     pub retry_policy: Option<Value>,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct InputTransformer {
     pub input_paths_map: BTreeMap<String, String>,

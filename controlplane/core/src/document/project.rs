@@ -104,7 +104,7 @@ pub fn uploader(secret: &str) -> Option<&str> {
     (hash.len() == 24 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(slug)
 }
 
-/// Deletes the uploads that are a day old, and that neither a recent revision nor a service or its rollback needs.
+/// Deletes the uploads that are a day old, and that no recent revision, schedule, service or rollback needs.
 #[must_use]
 pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     let slugs = BTreeSet::from_iter(
@@ -126,7 +126,15 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
             .map(|deployment| &deployment.task_definition)
             .chain(&service.completed)
     });
+    let scheduled = BTreeSet::from_iter(state.schedules.values().filter_map(|schedule| {
+        let request: serde_json::Value = schedule.request.parse().ok()?;
+        Some(crate::arn::short_name(request["taskDefinition"].as_str()?).to_owned())
+    }));
+    let pinned = state.task_definitions.values().filter(|definition| {
+        !scheduled.is_empty() && scheduled.contains(&definition.id.to_string())
+    });
     let containers = recent
+        .chain(pinned)
         .chain(deployed.filter_map(|id| state.task_definitions.get(id)))
         .flat_map(|definition| &definition.content.containers);
     let used = BTreeSet::from_iter(

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::{Health, Kind, Row, Rows, sentence};
+use crate::automation::Automation;
 use crate::document::notification::Channel;
 use crate::document::{backup_schedule, readable};
 use crate::id::TaskId;
@@ -47,6 +48,22 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
         .chain(channels)
         .chain(topics)
         .chain(rules)
+}
+
+/// The row of a schedule or rule replaces the one about its last run, so that a refusal is one problem.
+pub(super) fn refused(automation: &Automation, reason: &str) -> Row {
+    let reason = format!("{}: {reason}", automation.consequence());
+    let row = if let Automation::Schedule(id) = automation {
+        failed(Kind::Schedule, &id.name, &reason)
+    } else if let Automation::RuleTarget { rule, .. } = automation {
+        failed(Kind::ControlPlane, &format!("event rule {rule}"), &reason)
+    } else {
+        failed(Kind::ControlPlane, &automation.to_string(), &reason)
+    };
+    Row {
+        cluster: automation.cluster(),
+        ..row
+    }
 }
 
 fn failed(kind: Kind, name: &str, reason: &str) -> Row {

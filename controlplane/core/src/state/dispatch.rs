@@ -36,6 +36,16 @@ impl ClusterState {
                 Ok(events)
             }
 
+            Command::Authored {
+                author,
+                automations,
+                command,
+            } => self.apply_authored(*author, automations, *command),
+            Command::SetAuthor {
+                author,
+                automations,
+            } => Ok(self.set_author(*author, automations)),
+
             Command::CreateCluster { cluster } => self.create_cluster(cluster),
             Command::UpdateCluster {
                 cluster,
@@ -83,8 +93,13 @@ impl ClusterState {
             }
 
             Command::RegisterTaskDefinition { definition, at } => {
-                self.register_task_definition(definition, at)
+                self.register_task_definition(definition, Vec::new(), at)
             }
+            Command::RegisterForClusters {
+                definition,
+                clusters,
+                at,
+            } => self.register_task_definition(definition, clusters, at),
             Command::DeregisterTaskDefinition { id, at } => {
                 self.deregister_task_definition(&id, at)
             }

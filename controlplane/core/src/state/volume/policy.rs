@@ -103,6 +103,13 @@ impl Protection {
             .collect()
     }
 
+    /// Returns the snapshot commands that `ctl volume configure` has set.
+    pub fn commands(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.overrides
+            .iter()
+            .filter(|(setting, value)| is_command(setting, value))
+    }
+
     #[must_use]
     pub fn has_explicit_schedule(&self) -> bool {
         self.settings().contains_key(EVERY)
@@ -177,6 +184,11 @@ impl Policy {
         }
         Ok(())
     }
+}
+
+/// Returns whether a setting runs a command in a container.
+pub(crate) fn is_command(setting: &str, value: &str) -> bool {
+    ["snapshot-before", "snapshot-after"].contains(&setting) && !value.trim().is_empty()
 }
 
 /// Validates one setting.
