@@ -6,8 +6,24 @@ use crate::state::settings::SettingChange;
 
 /// Names the part of a command that a server of format 12 would misread.
 pub(super) fn unknown_before(command: &Command) -> Option<String> {
-    if let Command::ChangeSetting(change @ SettingChange::EnforceLimits) = command {
+    if let Command::CreateJoinToken { token, .. } = command {
+        return token
+            .cluster
+            .as_ref()
+            .map(|_| "join tokens for one cluster".to_owned());
+    }
+    if let Command::ChangeSetting(
+        change @ (SettingChange::StrictPermissions(_) | SettingChange::EnforceLimits),
+    ) = command
+    {
         return Some(name_of(change));
     }
-    matches!(command, Command::RotateSealingKey(_)).then(|| name_of(command))
+    let is_new = matches!(
+        command,
+        Command::RotateSealingKey(_)
+            | Command::Authored { .. }
+            | Command::SetAuthor { .. }
+            | Command::RegisterForClusters { .. }
+    );
+    is_new.then(|| name_of(command))
 }

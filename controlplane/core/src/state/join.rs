@@ -7,7 +7,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use crate::id::JoinTokenId;
+use crate::id::{ClusterName, JoinTokenId};
 use crate::{Event, Rejection, Timestamp};
 
 /// More tokens at a time are a mistake.
@@ -72,6 +72,9 @@ pub struct JoinToken {
     /// For [`Role::User`]: the user's name, and the id that tells it from a later one of that name.
     #[serde(default)]
     pub user: Option<(String, String)>,
+    /// For [`Role::Agent`]: the only cluster that the host can join.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<ClusterName>,
 }
 
 /// A server that was admitted.
@@ -190,6 +193,7 @@ mod tests {
             created_at: NOW,
             expires_at: NOW.after(Duration::from_secs(60)),
             user: None,
+            cluster: None,
         }
     }
 

@@ -23,6 +23,8 @@ pub struct Settings {
     /// Where links in notifications point.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_url: Option<String>,
+    /// Closes the gaps in the permission checks that scripts for earlier versions may rely on.
+    pub strict_permissions: bool,
     pub aws: std::sync::Arc<aws::AwsSettings>,
     pub efs: std::sync::Arc<efs::EfsSettings>,
     /// Set by the leader, not by an admin. See [`super::limits`].
@@ -36,6 +38,7 @@ impl Default for Settings {
             host_pool: Some(ClusterName::new("default")),
             load_balancer_domain: None,
             console_url: None,
+            strict_permissions: false,
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
             enforces_limits: false,
@@ -51,6 +54,7 @@ pub enum SettingChange {
     AnyRegion(bool),
     Aws(aws::AwsChange),
     ConsoleUrl(Option<String>),
+    StrictPermissions(bool),
     EfsExport(Option<String>),
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
     EnforceLimits,
@@ -87,6 +91,7 @@ impl ClusterState {
                 std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
             }
             SettingChange::EnforceLimits => self.settings.enforces_limits = true,
+            SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)

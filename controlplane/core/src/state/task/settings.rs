@@ -36,6 +36,9 @@ pub struct TaskSettings {
     pub task_role_arn: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub execution_role_arn: Option<String>,
+    /// `enableExecuteCommand` of a standalone task. `apply` never reads it, so an older server may drop it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub execute_command: bool,
     /// Whether it starts only on an instance that has no other task of its service or group.
     pub distinct_instance: bool,
     /// The task whose place it takes, when rebalancing has started it.
