@@ -1,7 +1,8 @@
 //! What older versions have written must still load: it is on users' disks.
 //!
 //! `snapshots/N.state` is an encoded state, `snapshots/N.log` the commands that led to it. A change of
-//! format adds a pair (`UPDATE=1` writes the newest anew while it is unreleased) and keeps the others.
+//! format adds a pair (`UPDATE=1` writes the newest anew while it is unreleased) and keeps the others. The numbers count
+//! the pairs: 13 is stored format 12, and 14 is format 13.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
 
-const NEWEST: u32 = 13;
+const NEWEST: u32 = 14;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -65,6 +66,7 @@ fn eventful() -> World {
     world.rotate_revoke_and_restore();
     // A restore of the control plane would drop the running jobs.
     world.keep_volume_jobs();
+    world.keep_what_format_13_adds();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -119,6 +121,9 @@ fn every_stored_state_and_log_still_loads() {
             );
             assert_eq!(state.trust.predecessor().is_none(), version < 12);
             assert_eq!(state.restore.is_none(), version < 12);
+            assert_eq!(state.authors.is_empty(), version < 14);
+            assert_eq!(state.is_rotating_key(), version >= 14);
+            assert_eq!(state.settings.strict_permissions, version >= 14);
             assert_eq!(state.storage.jobs.is_empty(), version < 13);
             assert_eq!(state.storage.fences.is_empty(), version < 13);
             assert_eq!(state.storage.repositories.is_empty(), version < 13);

@@ -4,6 +4,7 @@ mod agents;
 mod aws;
 mod daemon;
 mod format_12;
+mod format_13;
 mod network;
 pub(crate) mod registry;
 mod scaling;

@@ -251,6 +251,7 @@ impl World {
                 created_at: at,
                 expires_at: at.after(Duration::from_secs(3600)),
                 user: None,
+                cluster: None,
             },
             at,
         });

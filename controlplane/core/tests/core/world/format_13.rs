@@ -1,0 +1,109 @@
+//! The data that format 13 adds, for its fixture.
+
+use std::time::Duration;
+
+use roadstead_core::Command;
+use roadstead_core::automation::Automation;
+use roadstead_core::id::JoinTokenId;
+use roadstead_core::principal::Principal;
+use roadstead_core::state::author::Author;
+use roadstead_core::state::join::{JoinToken, Role};
+use roadstead_core::state::schedule::{Schedule, ScheduleId};
+use roadstead_core::state::sealed::Sealed;
+use roadstead_core::state::sealed::rotation::RotationStep;
+use roadstead_core::state::settings::SettingChange;
+
+use super::{World, cluster};
+
+impl World {
+    pub(crate) fn keep_what_format_13_adds(&mut self) {
+        let at = self.now;
+        self.must(&Command::ChangeSetting(SettingChange::StrictPermissions(
+            true,
+        )));
+        self.must(&Command::ChangeSetting(SettingChange::EnforceLimits));
+        self.keep_authors();
+        let definition = &self.state.task_definitions[&self.service(0).spec.task_definition];
+        self.must(&Command::RegisterForClusters {
+            definition: definition.content.clone(),
+            clusters: vec![cluster()],
+            at,
+        });
+        let token = JoinToken {
+            id: JoinTokenId::new("for-one-cluster"),
+            role: Role::Agent,
+            secret_hash: vec![7; 32],
+            created_at: at,
+            expires_at: at.after(Duration::from_secs(3600)),
+            user: None,
+            cluster: Some(cluster()),
+        };
+        self.must(&Command::CreateJoinToken { token, at });
+
+        let replaces = self
+            .state
+            .sealing_key
+            .clone()
+            .expect("the world has secrets");
+        let retired = Sealed {
+            bytes: vec![7; 60],
+            with: "rotated".to_owned(),
+            kms_key: None,
+        };
+        self.must(&Command::RotateSealingKey(RotationStep::Start {
+            fingerprint: "rotated".to_owned(),
+            retired_keys: [(replaces.clone(), retired)].into(),
+            replaces,
+            at,
+        }));
+    }
+
+    fn keep_authors(&mut self) {
+        let author = Box::new(Author {
+            name: "alice".to_owned(),
+            principal: Principal::User("alice".to_owned()),
+            user_id: Some("AIDA1".to_owned()),
+            address: Some([192, 0, 2, 7].into()),
+            is_secure: true,
+            region: "us-east-1".to_owned(),
+        });
+        let id = ScheduleId {
+            cluster: cluster(),
+            name: "report".to_owned(),
+        };
+        self.must(&Command::Authored {
+            author: author.clone(),
+            automations: vec![Automation::Schedule(id.clone())],
+            command: Box::new(Command::PutSchedule {
+                id,
+                schedule: Schedule::default(),
+                before: None,
+            }),
+        });
+        // Every variant is in the log. Only those whose resource exists stay in the state.
+        let service = self.service(0).id.clone();
+        let volume = self
+            .state
+            .volumes
+            .keys()
+            .next()
+            .expect("the world has volumes")
+            .clone();
+        let automations = vec![
+            Automation::RuleTarget {
+                rule: "failures".to_owned(),
+                target: "1".to_owned(),
+            },
+            Automation::Hooks(service.clone()),
+            Automation::DeploymentGroup("shop/web".to_owned()),
+            Automation::Scaling(service),
+            Automation::AlarmActions("errors".to_owned()),
+            Automation::SnapshotCommand(volume, "snapshot-before".to_owned()),
+            Automation::PreviewExpiry("default:shop-pr".to_owned()),
+        ];
+        self.must(&Command::SetAuthor {
+            author,
+            automations,
+        });
+    }
+}
