@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use roadstead_core::Command;
 use roadstead_core::health::Health;
+use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::RotationStep;
 use roadstead_core::state::volume::{Cause, VolumeChange};
 
@@ -101,10 +102,15 @@ fn a_running_snapshot_keeps_its_key_and_the_next_one_uses_the_rotated_key() {
     let mut fleet = Fleet::with_database(&[]);
     fleet.state.sealing_key = Some("old".to_owned());
     let job = fleet.start_job(fleet.planner().snapshot(&data()));
+    let old_key = Sealed {
+        bytes: vec![0; 40],
+        with: "new".to_owned(),
+        kms_key: None,
+    };
     fleet.apply(Command::RotateSealingKey(RotationStep::Start {
         fingerprint: "new".to_owned(),
         replaces: "old".to_owned(),
-        retired_keys: std::collections::BTreeMap::new(),
+        retired_keys: [("old".to_owned(), old_key)].into(),
         at: fleet.now,
     }));
     assert_eq!(fleet.state.volume_job_key(job.id), Some("old"));

@@ -22,7 +22,7 @@ use crate::raft::log::Endpoints;
 
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(1);
 
-/// The members that are older than this one, with their formats. Clones share them.
+/// The formats of the other members that have answered. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Formats(Arc<Mutex<BTreeMap<MemberId, u32>>>);
 
@@ -34,7 +34,7 @@ impl Formats {
         mut servers: watch::Receiver<Endpoints>,
     ) -> Self {
         let (formats, metrics) = (Self::default(), raft.metrics());
-        let older = Arc::clone(&formats.0);
+        let shared = Arc::clone(&formats.0);
         tokio::spawn(async move {
             loop {
                 let (own, members) = {
@@ -45,11 +45,11 @@ impl Formats {
                 let asked = others.map(|(id, node)| async { (*id, ask(&peers, node).await) });
                 let answers = join_all(asked).await;
                 {
-                    let mut older = older.lock();
-                    let known = answers
+                    let mut known = shared.lock();
+                    *known = answers
                         .into_iter()
-                        .filter_map(|(id, format)| Some((id, format.or(older.get(&id).copied())?)));
-                    *older = known.filter(|(_, format)| *format < FORMAT).collect();
+                        .filter_map(|(id, format)| Some((id, format.or(known.get(&id).copied())?)))
+                        .collect();
                 }
                 if let Ok(Err(_raft_has_stopped)) =
                     timeout(BETWEEN_QUESTIONS, servers.changed()).await
@@ -66,7 +66,11 @@ impl Formats {
     }
 
     pub(super) fn has_older(&self) -> bool {
-        !self.0.lock().is_empty()
+        self.has_before(FORMAT)
+    }
+
+    pub(super) fn has_answered(&self, member: MemberId) -> bool {
+        self.0.lock().contains_key(&member)
     }
 
     /// Refuses commands of which an older member would misread one.

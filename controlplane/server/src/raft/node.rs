@@ -28,6 +28,7 @@ use super::thread::Thread;
 use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, encode};
 use super::{membership, settings};
 use crate::Config;
+use crate::actions::trail::Trail;
 use crate::actions::{ActionLog, author};
 use crate::raft::log::{Endpoints, Leadership};
 
@@ -53,6 +54,7 @@ pub(crate) struct Node {
     pub(super) raft: Raft<TypeConfig>,
     proposer: Proposer,
     pub(crate) actions: ActionLog,
+    pub(crate) trail: Trail,
     pub(super) elections: Elections,
     pub(super) peers: Peers,
     formats: Formats,
@@ -121,6 +123,7 @@ impl Node {
             raft,
             proposer,
             actions,
+            trail: Trail::default(),
             elections,
             peers,
             formats,
@@ -188,6 +191,7 @@ impl Node {
         {
             return Ok(vec![Err(rejection); commands.len()]);
         }
+        let before = self.newest();
         let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         let mut proposed = true;
         let written = timeout(DEADLINE, async {
@@ -208,6 +212,13 @@ impl Node {
             Err(_) if proposed => return Err(RaftError::Undecided(DEADLINE)),
             Err(_) => return Err(RaftError::NoQuorum(DEADLINE)),
         };
+        let accepted = commands
+            .iter()
+            .zip(&results)
+            .filter(|(_, result)| result.is_ok());
+        for (command, _) in accepted {
+            self.trail.note(&before, command);
+        }
         self.wait_applied(index)
             .await
             .map_err(|_| RaftError::Undecided(DEADLINE))?;
@@ -276,6 +287,23 @@ impl Node {
     /// Returns whether another member reads only stored formats that are older than this one.
     pub(crate) fn has_member_before_format(&self, format: u32) -> bool {
         self.formats.has_before(format)
+    }
+
+    /// Returns whether every server is known to read format 13. A server that has not answered may be older, unless the state has such
+    /// data already.
+    pub(crate) fn has_format_13(&self) -> bool {
+        let state = self.newest();
+        let is_known =
+            |member: &Member| member.id == self.id || self.formats.has_answered(member.id);
+        !self.formats.has_before(13)
+            && (!state.authors.is_empty()
+                || state.key_rotation.is_some()
+                || self.members().iter().all(is_known))
+    }
+
+    /// Rejects commands of which an older member would misread one.
+    pub(crate) fn check_formats(&self, commands: &[Command]) -> Result<(), Rejection> {
+        self.formats.check(commands)
     }
 
     /// Returns this server's number among the members.

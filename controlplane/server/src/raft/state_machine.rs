@@ -12,7 +12,7 @@ use openraft::{
 use parking_lot::Mutex;
 use roadstead_core::action::{self, Action};
 use roadstead_core::state::trust::Trust;
-use roadstead_core::{ClusterState, Event};
+use roadstead_core::{ClusterState, Command, Event};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
@@ -106,7 +106,7 @@ fn apply_proposal(
                 .find(|(own, _)| own.contains(&number));
             let origin = Action {
                 at,
-                command: action::name_of(&command),
+                command: Command::name(&command),
                 by: author.map(|(_, name)| name.clone()),
                 ..Action::default()
             };

@@ -116,6 +116,19 @@ impl ClusterState {
         if self.is_rotating_key() || self.sealing_key.as_deref() != Some(replaces) {
             return Err(Rejection::stale("another rotation has started"));
         }
+        let earlier = self
+            .key_rotation
+            .iter()
+            .flat_map(|rotation| rotation.retired_keys.keys());
+        if !earlier
+            .map(String::as_str)
+            .chain([replaces])
+            .all(|key| retired_keys.contains_key(key))
+        {
+            return Err(Rejection::client(
+                "The rotation would lose a key that older volume snapshots need.",
+            ));
+        }
         let job_key = |job: &u64| {
             (
                 *job,

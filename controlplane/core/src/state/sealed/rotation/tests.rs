@@ -161,7 +161,16 @@ fn one_rotation_runs_at_a_time() {
     state.apply(finish()).unwrap();
     assert_stale(&mut state, finish());
     assert_stale(&mut state, start("third-key", OLD));
-    state.apply(start("third-key", NEW)).unwrap();
+    let forgetful = state.apply(start("third-key", NEW)).unwrap_err();
+    assert!(forgetful.message.contains("would lose a key"));
+    let retired_keys = [OLD, NEW].map(|key| (key.to_owned(), sealed(0, "third-key")));
+    let third = RotationStep::Start {
+        fingerprint: "third-key".to_owned(),
+        replaces: NEW.to_owned(),
+        retired_keys: retired_keys.into(),
+        at: AT,
+    };
+    state.apply(Command::RotateSealingKey(third)).unwrap();
     assert_stale(&mut state, batch);
 }
 
