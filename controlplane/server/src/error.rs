@@ -13,6 +13,9 @@ use crate::sealing::SealingError;
 /// Metadata of a refusal: the name of the exception in AWS's words.
 pub(crate) const EXCEPTION_METADATA: &str = "roadstead-error";
 
+/// The code of a call that lacks a permission.
+pub(crate) const DENIED: &str = "AccessDeniedException";
+
 /// Why an operation was not carried out; each wire tells it in its own way.
 #[derive(Debug)]
 pub(crate) enum Refusal {
@@ -94,7 +97,11 @@ impl From<Refusal> for Status {
                 Self::unavailable(fault.message)
             }
             Refusal::Fault(fault) => {
-                let mut status = Self::failed_precondition(fault.message);
+                let mut status = if fault.code == DENIED {
+                    Self::permission_denied(fault.message)
+                } else {
+                    Self::failed_precondition(fault.message)
+                };
                 if let Ok(code) = fault.code.parse() {
                     status.metadata_mut().insert(EXCEPTION_METADATA, code);
                 }

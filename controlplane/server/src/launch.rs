@@ -2,6 +2,7 @@
 
 mod chosen;
 pub(crate) mod scheduled;
+pub(crate) mod target;
 
 use prost::Message;
 use roadstead_core::document::host_group::HostGroup;
@@ -337,6 +338,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
             .unwrap_or_default(),
         security_groups: network.map(|one| one.security_groups).unwrap_or_default(),
         tags,
+        execute_command: request.enable_execute_command(),
         client_token: token.map(|token| ClientToken {
             token,
             request: fingerprint(request),

@@ -45,8 +45,7 @@ pub(crate) fn allows(
     let by_resource = |names: &[String]| match &policy {
         Some(policy) => policy.decide_for(Taker { kind: "AWS", names }, &request),
         // EFS's default policy allows every client.
-        None if system.policy.is_none() => Decision::Allowed,
-        None => Decision::Denied,
+        None => Decision::Allowed,
     };
     let Some(client) = client else {
         return by_resource(&[]) == Decision::Allowed;

@@ -8,8 +8,11 @@ use std::net::SocketAddr;
 
 use http::StatusCode;
 use roadstead_core::ClusterState;
+use roadstead_core::document::user;
+use roadstead_core::id::ClusterName;
 use roadstead_core::policy::{self, Context, Decision, Policy, Request, Taker};
 use roadstead_core::principal::{Principal, Session};
+use roadstead_core::state::author::Author;
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 
@@ -17,8 +20,10 @@ use crate::access::grant::MinimumRole;
 use crate::access::policies::{self, Rights};
 use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
+use crate::error::{DENIED, Refusal, fault};
 
 const CLUSTER_KEY: &str = "ecs:cluster";
+const REGION_KEY: &str = "aws:RequestedRegion";
 const ASSUME_ROLE: &str = "sts:AssumeRole";
 const VIA_SERVICE_KEY: &str = "kms:ViaService";
 const IDENTITY_POLICY: &str = "identity-based policy";
@@ -33,6 +38,14 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
+    /// Returns the origin of the request in which an author was recorded.
+    pub(crate) fn of(author: &Author) -> Option<Self> {
+        Some(Self {
+            address: SocketAddr::new(author.address?, 0),
+            secure: author.is_secure,
+        })
+    }
+
     /// Returns whether no other host can have read it.
     pub(crate) fn is_private(self) -> bool {
         self.secure || self.address.ip().to_canonical().is_loopback()
@@ -52,7 +65,66 @@ pub(crate) struct Permission {
     /// A session of the task's execution role. If that has the permission, the caller does not need it.
     pub(crate) execution_role: Option<Session>,
     /// Ends the error message when the permission is missing.
-    pub(crate) hint: &'static str,
+    pub(crate) hint: String,
+}
+
+impl Permission {
+    pub(crate) fn new(action: &str, resource: String, role: MinimumRole) -> Self {
+        Self {
+            action: action.to_owned(),
+            resource,
+            role,
+            cluster: None,
+            via: None,
+            execution_role: None,
+            hint: String::new(),
+        }
+    }
+
+    pub(crate) fn in_cluster(self, state: &ClusterState, cluster: &ClusterName) -> Self {
+        let cluster = Some(state.arns().cluster(cluster));
+        Self { cluster, ..self }
+    }
+
+    /// Says in the error message why the permission is needed.
+    pub(crate) fn because(self, reason: &str) -> Self {
+        let hint = format!("; {reason}");
+        Self { hint, ..self }
+    }
+}
+
+/// Whose permissions are checked.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Actor<'a> {
+    /// The caller of a request that is under way.
+    Caller(&'a Author),
+    /// The author of an automation, which acts long after the request.
+    Author(&'a Author),
+}
+
+impl<'a> Actor<'a> {
+    pub(crate) fn principal(self) -> &'a Principal {
+        let (Self::Caller(author) | Self::Author(author)) = self;
+        &author.principal
+    }
+
+    /// `request_keys` are the condition keys that come from the request's fields.
+    pub(crate) fn check(
+        self,
+        state: &ClusterState,
+        permissions: &[Permission],
+        request_keys: Context,
+    ) -> Result<(), Denial> {
+        let (author, rights) = match self {
+            Self::Caller(author) => (author, policies::rights(state, &author.principal)),
+            Self::Author(author) => (author, policies::lasting_rights(state, &author.principal)),
+        };
+        let Some(rights) = rights else { return Ok(()) };
+        let mut context = context(state, &author.principal, Origin::of(author));
+        context.insert(REGION_KEY.to_owned(), vec![author.region.clone()]);
+        context.extend(request_keys);
+        check_all(state, &author.principal, &rights, permissions, context)
+    }
 }
 
 /// A permission that the caller lacks.
@@ -62,6 +134,13 @@ pub(crate) struct Denial {
     pub(crate) message: String,
     /// A policy denies the action, as opposed to none allowing it.
     pub(crate) is_explicit: bool,
+    pub(crate) action: String,
+}
+
+impl From<Denial> for Refusal {
+    fn from(denial: Denial) -> Self {
+        fault(DENIED, denial.message)
+    }
 }
 
 impl Denial {
@@ -75,19 +154,45 @@ impl Denial {
     }
 }
 
-/// Checks the permissions of one request. `request_keys` are the condition keys that come from the request's fields.
-pub(crate) fn check(
+/// Describes a principal and its request.
+pub(crate) fn author(
+    state: &ClusterState,
+    principal: &Principal,
+    origin: Option<Origin>,
+) -> Author {
+    Author {
+        name: principal.name().to_owned(),
+        principal: principal.clone(),
+        user_id: match principal {
+            Principal::User(name) => user::unique_id(state, name),
+            Principal::Operator(_) | Principal::Session(_) => None,
+        },
+        address: origin.map(|origin| origin.address.ip()),
+        is_secure: origin.is_none_or(|origin| origin.secure),
+        region: state.identity.region.clone(),
+    }
+}
+
+/// Returns the condition keys for the tags of a request.
+pub(crate) fn tag_keys(tags: Vec<(String, String)>) -> Context {
+    let mut keys = Context::new();
+    if !tags.is_empty() {
+        let names = tags.iter().map(|(key, _)| key.clone());
+        keys.insert("aws:TagKeys".to_owned(), names.collect());
+    }
+    for (key, value) in tags {
+        keys.insert(format!("aws:RequestTag/{key}"), vec![value]);
+    }
+    keys
+}
+
+fn check_all(
     state: &ClusterState,
     caller: &Principal,
-    origin: Origin,
+    rights: &Rights,
     permissions: &[Permission],
-    request_keys: Context,
+    mut context: Context,
 ) -> Result<(), Denial> {
-    let Some(rights) = policies::rights(state, caller) else {
-        return Ok(());
-    };
-    let mut context = context(state, caller, Some(origin));
-    context.extend(request_keys);
     let mut allowed = BTreeSet::new();
     for permission in permissions {
         // A request can repeat one name thousands of times, and each check parses a resource policy.
@@ -105,14 +210,14 @@ pub(crate) fn check(
         if !allowed.insert(key) || is_allowed_to_execution_role(state, permission)? {
             continue;
         }
-        decide(state, caller, &rights, permission, &mut context)
+        decide(state, caller, rights, permission, &mut context)
             .map_err(|cause| denial(state, caller, permission, cause))?;
     }
     Ok(())
 }
 
-/// The caller's own permission cannot override a resource policy or a boundary that denies the role.
-fn is_allowed_to_execution_role(
+/// Fails if a policy denies the action to the role. The caller's own permission cannot override that.
+pub(super) fn is_allowed_to_execution_role(
     state: &ClusterState,
     permission: &Permission,
 ) -> Result<bool, Denial> {
@@ -127,9 +232,7 @@ fn is_allowed_to_execution_role(
         permission,
         &mut context(state, &role, None),
     ) {
-        Err(cause @ (Decision::Denied, policy)) if policy != IDENTITY_POLICY => {
-            Err(denial(state, &role, permission, cause))
-        }
+        Err(cause @ (Decision::Denied, _)) => Err(denial(state, &role, permission, cause)),
         decision => Ok(decision.is_ok()),
     }
 }
@@ -251,7 +354,7 @@ pub(super) fn context(state: &ClusterState, caller: &Principal, origin: Option<O
     );
     know("kms:CallerAccount", vec![state.identity.account.clone()]);
     know("aws:PrincipalArn", vec![caller.principal_arn(state)]);
-    know("aws:RequestedRegion", vec![state.identity.region.clone()]);
+    know(REGION_KEY, vec![state.identity.region.clone()]);
     know("aws:ViaAWSService", vec![false.to_string()]);
     know("aws:PrincipalAccount", vec![state.identity.account.clone()]);
     know("aws:userid", vec![caller.id()]);
@@ -299,5 +402,6 @@ fn denial(
             "User: {user} is not authorized to perform: {action} on resource: {resource} {reason}{hint}"
         ),
         is_explicit,
+        action: action.clone(),
     }
 }

@@ -9,7 +9,7 @@ use roadstead_core::id::RoleName;
 use roadstead_core::policy::Policy;
 use roadstead_core::principal::Principal;
 use roadstead_core::state::role::Role;
-use roadstead_core::{ClusterState, arn, document};
+use roadstead_core::{ClusterState, Timestamp, arn, document};
 
 use crate::clock;
 
@@ -17,14 +17,27 @@ use crate::clock;
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Rights {
     pub(super) policies: Vec<Policy>,
-    pub(super) grants: Vec<Grant>,
+    pub(crate) grants: Vec<Grant>,
     /// Where present, these must also allow each action.
     pub(super) boundary: Option<Vec<Policy>>,
     pub(super) session_policies: Option<Vec<Policy>>,
 }
 
-/// Returns `None` for an operator, who may do everything. A document that cannot be parsed allows nothing.
+/// Stands in for a policy that cannot be parsed, because that policy may deny something.
+const DENY_ALL: &str =
+    r#"{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "*"}}"#;
+
+/// Returns `None` for an operator, who may do everything.
 pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Rights> {
+    rights_at(state, principal, clock::now())
+}
+
+/// Counts the groups of a user's last login even after it has expired, or a schedule would stop while its author sleeps.
+pub(super) fn lasting_rights(state: &ClusterState, principal: &Principal) -> Option<Rights> {
+    rights_at(state, principal, Timestamp(0))
+}
+
+fn rights_at(state: &ClusterState, principal: &Principal, now: Timestamp) -> Option<Rights> {
     let boundary = |arn: &String| parse(state, std::iter::empty(), std::iter::once(arn));
     let rights = match principal {
         Principal::Operator(_) => return None,
@@ -36,7 +49,7 @@ pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Righ
                     user.inline_policies.values(),
                     user.attached_policies.iter(),
                 ),
-                grants: group_grants(state, &user, clock::now())
+                grants: group_grants(state, &user, now)
                     .into_iter()
                     .map(|(_, grant)| grant)
                     .chain(user.grants)
@@ -69,11 +82,17 @@ fn parse<'a>(
     inline: impl Iterator<Item = &'a String>,
     attached: impl Iterator<Item = &'a String>,
 ) -> Vec<Policy> {
-    let attached = attached.filter_map(|arn| managed_policy(state, arn));
+    let attached = attached.filter_map(|arn| {
+        let is_unreadable = || document::find::<ManagedPolicy>(state, short(arn)).is_err();
+        managed_policy(state, arn).or_else(|| is_unreadable().then(String::new))
+    });
     let texts = inline.cloned().chain(attached);
-    texts
-        .filter_map(|text| serde_json::from_str(&state.localise_policy(&text)).ok())
-        .collect()
+    texts.map(|text| parse_or_deny(state, &text)).collect()
+}
+
+pub(super) fn parse_or_deny(state: &ClusterState, text: &str) -> Policy {
+    serde_json::from_str(&state.localise_policy(text))
+        .unwrap_or_else(|_| serde_json::from_str(DENY_ALL).expect("the constant is a policy"))
 }
 
 /// Returns the text of the managed policy with this ARN.

@@ -4,6 +4,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::document::file_system::FileSystem;
 use roadstead_core::document::kms::KmsKey;
 use roadstead_core::document::repository::Repository;
+use roadstead_core::document::{self, Document};
 use roadstead_core::policy::{Decision, Policy, Request, Taker};
 use roadstead_core::principal::Principal;
 
@@ -43,19 +44,26 @@ pub(super) fn verdict(state: &ClusterState, caller: &Principal, request: &Reques
     }
 }
 
+/// A policy or document that cannot be read denies everything.
 pub(super) fn find(state: &ClusterState, service: &str, resource: &str) -> Option<Policy> {
+    fn stored<T: Document>(
+        state: &ClusterState,
+        name: &str,
+        policy: fn(T) -> Option<String>,
+    ) -> Option<String> {
+        document::find(state, name).map_or_else(|_| Some(String::new()), |found| policy(found?))
+    }
+    let name = |kind| resource.split_once(kind).map(|(_, name)| name);
     let text = match service {
-        "ecr" => {
-            Repository::find(state, resource.split_once(":repository/")?.1)
-                .ok()?
-                .policy?
-        }
-        "secretsmanager" => state.find_secret(resource)?.policy.clone()?,
-        "elasticfilesystem" => {
-            FileSystem::find(state, resource.split_once(":file-system/")?.1)?.policy?
-        }
-        "kms" => KmsKey::find(state, resource.split_once(":key/")?.1)?.policy,
-        _ => return None,
+        "ecr" => stored(state, name(":repository/")?, |repository: Repository| {
+            repository.policy
+        }),
+        "secretsmanager" => state.find_secret(resource)?.policy.clone(),
+        "elasticfilesystem" => stored(state, name(":file-system/")?, |system: FileSystem| {
+            system.policy
+        }),
+        "kms" => stored(state, name(":key/")?, |key: KmsKey| Some(key.policy)),
+        _ => None,
     };
-    serde_json::from_str(&state.localise_policy(&text)).ok()
+    Some(super::policies::parse_or_deny(state, &text?))
 }

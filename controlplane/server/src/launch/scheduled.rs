@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::id::ClusterName;
 use roadstead_core::state::task::NewTask;
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs::{Failure, RunTaskRequest};
 
 use super::{Wanted, check_instances, resolve};
+use crate::convert::name;
 
 /// Returns the text that is kept of a request, unless RunTask would refuse it.
 pub(crate) fn write(state: &ClusterState, request: &RunTaskRequest) -> Result<String, Rejection> {
@@ -43,13 +45,33 @@ pub(crate) fn place(state: &ClusterState, text: &str) -> Result<Vec<NewTask>, Re
     )))
 }
 
+/// Finds the revision that runs now. A family alone means its newest revision, except those from operators of other clusters.
+pub(crate) fn revision<'a>(
+    state: &'a ClusterState,
+    cluster: &ClusterName,
+    reference: Option<&str>,
+) -> Result<&'a TaskDefinition, Rejection> {
+    let newest = &state.task_definitions[&resolve(state, reference)?];
+    let (family, None) = name::revision(state, reference)? else {
+        return Ok(newest);
+    };
+    let mut revisions = state.revisions(&family).rev();
+    let followed = revisions.find(|revision| revision.active() && revision.is_followed_in(cluster));
+    followed.map(AsRef::as_ref).ok_or_else(|| {
+        Rejection::client(format!(
+            "Every revision of {family} was registered by a user without a role in cluster {cluster}. To run one, name it, as in {}.",
+            newest.id
+        ))
+    })
+}
+
 fn checked(
     state: &ClusterState,
     request: RunTaskRequest,
 ) -> Result<(Wanted, &TaskDefinition), Rejection> {
     let wanted = Wanted::read(request)?;
     state.active_cluster(&wanted.cluster)?;
-    let definition = &state.task_definitions[&resolve(state, wanted.definition.as_deref())?];
+    let definition = revision(state, &wanted.cluster, wanted.definition.as_deref())?;
     wanted.check(state, definition)?;
     Ok((wanted, definition))
 }

@@ -21,6 +21,7 @@ use tracing::warn;
 
 use super::agent_convert::names_variable;
 use crate::access::aws_roles::AwsRoles;
+use crate::access::container::check_execution_role;
 use crate::sealing::{self, Sealing, SealingError};
 
 /// A session that waits for a key longer than this could make its agent seem lost.
@@ -102,6 +103,9 @@ async fn of_task(
     sources: &SecretSources,
 ) -> Result<Vec<ContainerSecrets>, Failure> {
     let sealing = &*sources.sealing;
+    if let Some(starting) = state.tasks.get(&TaskId::new(&task.task_id)) {
+        check_execution_role(state, starting).map_err(|denial| Failure::Missing(denial.message))?;
+    }
     let from_aws = sources.aws.values(state, &TaskId::new(&task.task_id))?;
     let from_aws = from_aws.as_ref();
     let mut all = Vec::new();

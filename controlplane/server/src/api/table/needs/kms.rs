@@ -1,27 +1,16 @@
 //! The permissions on a KMS key that reading or writing a secret or parameter needs.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::kms::{KmsKey, key_arn};
+use roadstead_core::document::kms::KmsKey;
 use roadstead_core::state::parameter::Parameter;
-use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::{CURRENT, Secret};
 use roadstead_wire::protocol::Service;
 use roadstead_wire::request;
 
-use super::{Global, Need, Operator, Subject};
+use super::{Permission, Subject};
+use crate::access::container::{decrypt, use_key};
 use crate::api::aws::ssm::parameter::filter::is_below;
 use crate::convert::parameter;
-
-fn use_key(state: &ClusterState, action: &'static str, via: Service, key_id: &str) -> Need {
-    Need {
-        via: Some(via),
-        ..Need::new(action, key_arn(state, key_id), Global(Operator))
-    }
-}
-
-pub(super) fn decrypt(state: &ClusterState, via: Service, value: &Sealed) -> Option<Need> {
-    Some(use_key(state, "kms:Decrypt", via, value.kms_key.as_ref()?))
-}
 
 fn secrets<'s>(subject: &Subject<'s>) -> impl Iterator<Item = &'s Secret> {
     let names = subject
@@ -32,7 +21,7 @@ fn secrets<'s>(subject: &Subject<'s>) -> impl Iterator<Item = &'s Secret> {
         .filter_map(|name| subject.state.find_secret(name))
 }
 
-pub(crate) fn to_read_secret(subject: &Subject<'_>) -> Vec<Need> {
+pub(crate) fn to_read_secret(subject: &Subject<'_>) -> Vec<Permission> {
     let versions =
         secrets(subject).filter_map(|secret| match subject.members.text(&["VersionId"]) {
             Some(id) => secret.version(id),
@@ -44,7 +33,7 @@ pub(crate) fn to_read_secret(subject: &Subject<'_>) -> Vec<Need> {
 }
 
 /// Changing the key re-encrypts the staged versions, so it must not be a way around their current key.
-pub(crate) fn to_write_secret(subject: &Subject<'_>) -> Vec<Need> {
+pub(crate) fn to_write_secret(subject: &Subject<'_>) -> Vec<Permission> {
     let (state, secret) = (subject.state, secrets(subject).next());
     let reference = subject
         .members
@@ -74,7 +63,7 @@ fn find_parameter<'s>(state: &'s ClusterState, reference: &str) -> Option<&'s Pa
     state.parameters.get(&name).map(AsRef::as_ref)
 }
 
-pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Need> {
+pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Permission> {
     let Subject { state, members, .. } = subject;
     let is_on = |field| {
         members
@@ -106,7 +95,7 @@ pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Need> {
         .collect()
 }
 
-pub(crate) fn to_write_parameter(subject: &Subject<'_>) -> Vec<Need> {
+pub(crate) fn to_write_parameter(subject: &Subject<'_>) -> Vec<Permission> {
     let Subject { state, members, .. } = subject;
     let current = || {
         find_parameter(state, members.text(&["Name"])?)?

@@ -1,0 +1,269 @@
+//! The permissions that launching a task, or running a command in a container, needs.
+//!
+//! Direct calls, writes and automations all use these functions, so no path can need less than another.
+
+use roadstead_core::document::file_system::{FileSystem, Storage};
+use roadstead_core::document::kms::key_arn;
+use roadstead_core::document::user::OperatorRole::{Admin, Operator};
+use roadstead_core::id::{RoleName, SecretName};
+use roadstead_core::principal::Session;
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::sealed::Sealed;
+use roadstead_core::state::secret::{Missing, Source};
+use roadstead_core::state::task::{Task, TaskSettings};
+use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
+use roadstead_core::{ClusterState, Rejection, arn, document};
+use roadstead_proto::ecs::TaskOverride;
+use roadstead_wire::protocol::Service;
+
+use super::grant::MinimumRole::{Global, InAnyCluster, InCluster};
+use super::permission::{self, Denial, Permission};
+use super::task_role::{role, role_arn};
+
+pub(crate) const USE_HOST: &str = "roadstead:UseHost";
+pub(crate) const GET_SECRET: &str = "secretsmanager:GetSecretValue";
+
+/// The roles that a request puts in place of the task definition's.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Roles<'a> {
+    task: Option<&'a str>,
+    execution: Option<&'a str>,
+}
+
+impl<'a> Roles<'a> {
+    /// An empty override leaves the definition's role in effect.
+    pub(crate) fn from_overrides(overrides: Option<&'a TaskOverride>) -> Self {
+        let given = |role: &'a str| Some(role).filter(|role| !role.is_empty());
+        Self {
+            task: overrides.map(TaskOverride::task_role_arn).and_then(given),
+            execution: overrides
+                .map(TaskOverride::execution_role_arn)
+                .and_then(given),
+        }
+    }
+
+    pub(crate) fn from_settings(settings: &'a TaskSettings) -> Self {
+        Self {
+            task: settings.task_role_arn.as_deref(),
+            execution: settings.execution_role_arn.as_deref(),
+        }
+    }
+
+    fn or_those_of(self, content: &'a NewTaskDefinition) -> Self {
+        Self {
+            task: self.task.or(content.task_role_arn.as_deref()),
+            execution: self.execution.or(content.execution_role_arn.as_deref()),
+        }
+    }
+
+    pub(crate) fn to_pass(self, state: &ClusterState) -> Vec<Permission> {
+        let minimum = if state.settings.strict_permissions {
+            Global(Admin)
+        } else {
+            InAnyCluster(Operator)
+        };
+        let roles = self.task.into_iter().chain(self.execution);
+        roles
+            .map(|role| Permission::new("iam:PassRole", role_arn(state, role), minimum))
+            .collect()
+    }
+}
+
+/// Returns what registering, running or deploying a task definition needs beyond the operation's own action.
+pub(crate) fn to_launch(
+    state: &ClusterState,
+    content: &NewTaskDefinition,
+    overrides: Roles<'_>,
+) -> Vec<Permission> {
+    let roles = overrides.or_those_of(content);
+    let execution = roles.execution.and_then(|arn| role(state, arn));
+    let reads = content.containers.iter().flat_map(|container| {
+        values(state, container)
+            .into_iter()
+            .chain(to_pull(state, container))
+    });
+    // As in AWS, the execution role reads them where it may.
+    let reads = reads.map(|permission| Permission {
+        execution_role: execution.map(|role| Session::new(role, "task".to_owned())),
+        ..permission
+    });
+    let passes = roles.to_pass(state).into_iter();
+    passes
+        .chain(reads)
+        .chain(to_reach_host(state, content))
+        .collect()
+}
+
+/// Returns everything that a command, a file copy or a forwarded port in a task needs.
+pub(crate) fn to_execute(state: &ClusterState, task: &Task) -> Vec<Permission> {
+    let arn = state.arns().task(&task.cluster, &task.id);
+    let own = Permission::new("ecs:ExecuteCommand", arn, InCluster(Operator));
+    let definition = state.task_definitions.get(&task.task_definition);
+    let host = definition.and_then(|definition| to_reach_host(state, &definition.content));
+    let all = [own].into_iter().chain(host);
+    all.map(|permission| permission.in_cluster(state, &task.cluster))
+        .collect()
+}
+
+/// With strict permissions, `enableExecuteCommand` applies to every caller, as it does in ECS.
+pub(crate) fn check_execute_is_enabled(state: &ClusterState, task: &Task) -> Result<(), Rejection> {
+    let (is_enabled, advice) = match state.service_of(task) {
+        Some(service) => (
+            service.spec.settings.execute_command == Some(true),
+            format!(
+                "Run `ctl service update {} --enable-execute-command`",
+                service.id.service
+            ),
+        ),
+        None => (
+            task.settings.execute_command,
+            "Start it with `ctl task run --enable-execute-command`".to_owned(),
+        ),
+    };
+    if is_enabled || !state.settings.strict_permissions {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "The execute command failed because execute command was not enabled for task {}. {advice}.",
+        task.id
+    )))
+}
+
+/// Fails if a policy denies one of a starting task's values to its execution role, whoever registered or started the task.
+pub(crate) fn check_execution_role(state: &ClusterState, task: &Task) -> Result<(), Denial> {
+    let Some(definition) = state.task_definitions.get(&task.task_definition) else {
+        return Ok(());
+    };
+    let roles = Roles::from_settings(&task.settings).or_those_of(&definition.content);
+    let local = roles.execution.filter(|arn| !state.is_aws_role(arn));
+    let Some(role) = local.and_then(|arn| state.role(&RoleName::new(arn::short_name(arn))).ok())
+    else {
+        return Ok(());
+    };
+    let containers = definition.content.containers.iter();
+    containers
+        .flat_map(|container| values(state, container))
+        .try_for_each(|permission| {
+            let permission = Permission {
+                execution_role: Some(Session::new(role, "task".to_owned())),
+                hint: String::new(),
+                ..permission
+            };
+            permission::is_allowed_to_execution_role(state, &permission).map(drop)
+        })
+}
+
+/// AWS has no such action: its hosts are in the caller's own account, while ours may run the control plane.
+pub(crate) fn use_host(setting: &str) -> Permission {
+    Permission::new(USE_HOST, "*".to_owned(), Global(Admin))
+        .because(&format!("it is needed for {setting}"))
+}
+
+fn to_reach_host(state: &ClusterState, content: &NewTaskDefinition) -> Option<Permission> {
+    let is_strict = state.settings.strict_permissions;
+    // A direct mount of their export would bypass their policies.
+    let has_nfs_file_systems = || {
+        let systems = document::readable::<FileSystem>(state);
+        let local = systems
+            .iter()
+            .filter(|system| system.storage == Storage::Local);
+        state.settings.efs.export.is_some()
+            || local.count() < state.documents_of(DocumentKind::FileSystem).count()
+    };
+    let found = content
+        .host_access()
+        .into_iter()
+        .find(|access| match access.reach {
+            Reach::Mount | Reach::Root => true,
+            Reach::Nfs => is_strict || has_nfs_file_systems(),
+            Reach::Network => is_strict,
+        });
+    Some(use_host(&found?.setting))
+}
+
+fn to_pull(state: &ClusterState, container: &ContainerDefinition) -> Option<Permission> {
+    let image = state.registry.settings.own_image(&container.image);
+    let image = image.filter(|_| state.settings.strict_permissions)?;
+    let repository = state
+        .arns()
+        .of("ecr", &format!("repository/{}", image.repository));
+    Some(value("ecr:BatchGetImage", repository))
+}
+
+pub(crate) fn use_key(
+    state: &ClusterState,
+    action: &str,
+    via: Service,
+    key_id: &str,
+) -> Permission {
+    Permission {
+        via: Some(via),
+        ..Permission::new(action, key_arn(state, key_id), Global(Operator))
+    }
+}
+
+pub(crate) fn decrypt(state: &ClusterState, via: Service, value: &Sealed) -> Option<Permission> {
+    Some(use_key(state, "kms:Decrypt", via, value.kms_key.as_ref()?))
+}
+
+/// A secret, parameter, environment file or image that a task reads.
+fn value(action: &str, resource: String) -> Permission {
+    Permission::new(action, resource, Global(Operator))
+        .because("allow it to the execution role of the task")
+}
+
+fn task_secret(state: &ClusterState, name: &SecretName) -> Permission {
+    value(GET_SECRET, state.arns().secret(name))
+}
+
+/// Returns the permissions to read a container's secrets, parameters and environment files.
+fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permission> {
+    let mut rights = Vec::new();
+    for reference in container.secret_references() {
+        match state.value_source(reference) {
+            Ok(Source::Secret {
+                secret, version, ..
+            }) => {
+                rights.push(task_secret(state, &secret.name));
+                rights.extend(decrypt(state, Service::SecretsManager, &version.value));
+            }
+            Ok(Source::Parameter {
+                name,
+                value: sealed,
+            }) => {
+                rights.push(value("ssm:GetParameters", state.arns().parameter(name)));
+                rights.extend(decrypt(state, Service::Ssm, sealed));
+            }
+            // The version may exist by the time the task starts.
+            Err(Missing::ParameterVersion { parameter, .. }) => {
+                rights.push(value(
+                    "ssm:GetParameters",
+                    state.arns().parameter(&parameter),
+                ));
+                rights.extend(decrypt(
+                    state,
+                    Service::Ssm,
+                    &state.parameters[&parameter].value,
+                ));
+            }
+            Err(Missing::Version { secret, .. } | Missing::Deleted(secret)) => {
+                rights.push(task_secret(state, &secret));
+                rights.extend(
+                    state.secrets[&secret]
+                        .staged_versions()
+                        .filter_map(|version| {
+                            decrypt(state, Service::SecretsManager, &version.value)
+                        }),
+                );
+            }
+            // The secret may be created later.
+            Err(_) if reference.starts_with("arn:") => {
+                rights.push(value(GET_SECRET, reference.to_owned()));
+            }
+            Err(_) => rights.push(task_secret(state, &SecretName::new(reference))),
+        }
+    }
+    let files = container.advanced.environment_files.iter();
+    rights.extend(files.map(|file| value("s3:GetObject", file.clone())));
+    rights
+}
