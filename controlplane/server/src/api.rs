@@ -17,14 +17,15 @@ use std::sync::Arc;
 
 use roadstead_core::health::unreadable::Scanner;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Principal;
 use roadstead_core::state::access_key::AccessKey;
-use roadstead_core::{ClusterState, Exception};
+use roadstead_core::state::author::Author;
+use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio_util::sync::CancellationToken;
 
 use crate::Config;
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
+use crate::access::permission::{Actor, Origin};
 use crate::backup::{self, resume::Resumption};
 use crate::container_logs::ContainerLogs;
 use crate::error::Refusal;
@@ -38,6 +39,7 @@ use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
 use crate::store::Store;
+use context::RequestGuard;
 pub(crate) use context::{Dialect, RequestContext};
 use table::operations;
 
@@ -96,11 +98,26 @@ impl Api {
     ) -> Self {
         let mut store = Store::new(&self.node, seen);
         store.region.clone_from(&self.region);
+        store.guard = Some(Arc::new(RequestGuard {
+            node: Arc::clone(&self.node),
+            context: context.clone(),
+        }));
         Self {
             services: Arc::clone(&self.services),
             context,
             store,
         }
+    }
+
+    /// Returns the API with which the leader makes calls for the author of an automation.
+    pub(crate) fn for_author(&self, author: &Author) -> Self {
+        let mut api = self.in_region(Some(&author.region));
+        api.context = RequestContext {
+            origin: Origin::of(author),
+            is_deferred: true,
+            ..RequestContext::native(Some(author.principal.clone()), author.name.clone())
+        };
+        api
     }
 
     /// Returns an API whose writes change only a copy of the state. Call only handlers that have no other effects.
@@ -120,20 +137,15 @@ impl Api {
 
     /// Checks whether the caller could call another operation, for a handler whose response or effect depends on that.
     pub(crate) fn require(&self, action: &str, input: &serde_json::Value) -> Result<(), Refusal> {
-        let RequestContext { caller, origin, .. } = &self.context;
-        if matches!(caller, Principal::Operator(_)) {
-            return Ok(());
-        }
-        let denied = |message| crate::error::fault("AccessDeniedException", message);
-        let origin =
-            origin.ok_or_else(|| denied(format!("{action} needs a network connection")))?;
-        let check = table::Check::like(
-            action,
-            roadstead_wire::json::parse(&input.to_string()).map_err(denied)?,
-        );
-        check
-            .authorize(&self.newest(), caller, origin)
-            .map_err(|denial| denied(denial.message))
+        let input = roadstead_wire::json::parse(&input.to_string()).map_err(Rejection::invalid)?;
+        let state = self.newest();
+        let user = self.context.to_author(&state);
+        let actor = if self.context.is_deferred {
+            Actor::Author(&user)
+        } else {
+            Actor::Caller(&user)
+        };
+        Ok(table::Check::like(action, input).authorize_as(&state, actor)?)
     }
 
     pub(crate) fn notifier(&self) -> Notifier {

@@ -7,7 +7,7 @@
 //! front                                       protocols: gRPC, AWS, the console, OCI, Prometheus, task metadata
 //! api                                         the table of operations, and their handlers
 //! session  reconcile  backup  acme  notify    sessions with agents and load balancers; the leader's loops; background jobs
-//! container_logs                              stored logs: intake, search and upkeep
+//! container_logs  effects                     stored logs; the permissions that writes and automations need
 //! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
 //! leader                                      state that lasts for one term as the leader
 //! access  network                             callers, permissions and the audit log; each host's view of the task network
@@ -34,6 +34,7 @@ mod config;
 mod container_logs;
 mod convert;
 mod disk;
+mod effects;
 mod error;
 mod front;
 mod hosts;

@@ -5,7 +5,6 @@ pub(crate) mod document;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use roadstead_core::format;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
 use crate::error::Refusal;
@@ -13,6 +12,11 @@ use crate::raft::Node;
 
 /// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
 pub(crate) const MOST_DECISIONS: usize = 100;
+
+/// Checks each command of a user's request, and may replace it with one that records the user.
+pub(crate) trait Guard: std::fmt::Debug + Send + Sync {
+    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal>;
+}
 
 /// A handle to the raft log. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -24,6 +28,8 @@ pub(crate) struct Store {
     pub(crate) region: Option<Arc<str>>,
     /// In a dry run, reads and writes use this copy instead of the log.
     scratch: Option<Arc<Mutex<Arc<ClusterState>>>>,
+    /// `None` for the server's own writes.
+    pub(crate) guard: Option<Arc<dyn Guard>>,
 }
 
 impl Store {
@@ -34,6 +40,7 @@ impl Store {
             seen: Arc::new(Mutex::new(seen)),
             region: None,
             scratch: None,
+            guard: None,
         }
     }
 
@@ -41,6 +48,7 @@ impl Store {
     pub(crate) async fn for_dry_run(&self) -> Result<Self, Refusal> {
         Ok(Self {
             scratch: Some(Arc::new(Mutex::new(self.read().await?))),
+            guard: self.guard.clone(),
             ..Self::new(&self.node, None)
         })
     }
@@ -49,36 +57,27 @@ impl Store {
         self.scratch.is_some()
     }
 
-    async fn propose(&self, commands: Vec<Command>) -> Result<Vec<Result<(), Rejection>>, Refusal> {
-        match &self.scratch {
-            Some(scratch) => Ok(commands
+    async fn propose(
+        &self,
+        mut commands: Vec<Command>,
+    ) -> Result<Vec<Result<(), Rejection>>, Refusal> {
+        if let Some(guard) = &self.guard {
+            let state = self.newest();
+            let admitted = commands
                 .into_iter()
-                .map(|command| self.simulate(scratch, command))
-                .collect()),
-            None => Ok(self.node.propose(commands).await?),
+                .map(|command| guard.admit(&state, command));
+            commands = admitted.collect::<Result<_, _>>()?;
         }
+        let Some(scratch) = &self.scratch else {
+            return Ok(self.node.propose(commands).await?);
+        };
+        self.node.check_formats(&commands)?;
+        let simulate = |command| Arc::make_mut(&mut scratch.lock()).apply(command).map(drop);
+        Ok(commands.into_iter().map(simulate).collect())
     }
 
     async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, Refusal> {
-        match &self.scratch {
-            Some(scratch) => Ok(self.simulate(scratch, command)),
-            None => Ok(self.node.write(command).await?),
-        }
-    }
-
-    fn simulate(
-        &self,
-        scratch: &Mutex<Arc<ClusterState>>,
-        command: Command,
-    ) -> Result<(), Rejection> {
-        if self.node.has_member_before_format(format::FORMAT)
-            && let Some(feature) = format::unknown_to(format::FORMAT - 1, &command)
-        {
-            return Err(Rejection::client(format!(
-                "{feature} needs a newer version on every server; run `ctl upgrade`."
-            )));
-        }
-        Arc::make_mut(&mut scratch.lock()).apply(command).map(drop)
+        Ok(self.propose(vec![command]).await?.pop().unwrap_or(Ok(())))
     }
 
     /// Returns a state as the client sees it. Every state that a store returns has passed through here.

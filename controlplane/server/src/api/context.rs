@@ -1,8 +1,16 @@
 //! The context of one request: the caller, and the dialect that it expects.
 
-use roadstead_core::principal::Principal;
+use std::sync::Arc;
 
-use crate::access::permission::Origin;
+use roadstead_core::principal::Principal;
+use roadstead_core::state::author::Author;
+use roadstead_core::{ClusterState, Command};
+
+use crate::access::permission::{self, Origin};
+use crate::effects;
+use crate::error::Refusal;
+use crate::raft::Node;
+use crate::store::Guard;
 
 /// The name of a caller without an access key or a user: the operator, by the socket or a certificate.
 const OPERATOR: &str = "operator";
@@ -40,6 +48,8 @@ pub(crate) struct RequestContext {
     pub(crate) peer: String,
     /// The empty fields of a task definition, which the handler's request type cannot represent.
     pub(crate) empty_fields: Option<String>,
+    /// The leader makes the call for the author of an automation.
+    pub(crate) is_deferred: bool,
 }
 
 impl RequestContext {
@@ -52,6 +62,33 @@ impl RequestContext {
             address: String::new(),
             peer,
             empty_fields: None,
+            is_deferred: false,
         }
+    }
+
+    /// Describes the caller as the author of an automation.
+    pub(crate) fn to_author(&self, state: &ClusterState) -> Author {
+        Author {
+            name: self.peer.clone(),
+            ..permission::author(state, &self.caller, self.origin)
+        }
+    }
+}
+
+/// Subjects the writes of a request to its caller's permissions.
+#[derive(Debug)]
+pub(super) struct RequestGuard {
+    pub(super) node: Arc<Node>,
+    pub(super) context: RequestContext,
+}
+
+impl Guard for RequestGuard {
+    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal> {
+        let user = self.context.to_author(state);
+        effects::authorize(state, &user, &command)?;
+        if !self.node.has_format_13() {
+            return Ok(command.unwrapped().clone());
+        }
+        Ok(effects::attribute(state, user, command))
     }
 }

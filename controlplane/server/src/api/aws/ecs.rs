@@ -31,9 +31,9 @@ operations! {
         ListTaskDefinitionFamilies: task_definition::families, read(InAnyCluster(Viewer));
         DeregisterTaskDefinition: task_definition::deregister, write(Global(Operator)).on(&[on::ecs::definition]);
         CreateService: service::create,
-            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster().also(needs::to_deploy);
+            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster();
         UpdateService: service::update,
-            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster().also(needs::to_update_service);
+            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster();
         DeleteService: service::delete,
             write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::cluster]).in_cluster();
         DescribeServices: service::describe,

@@ -55,7 +55,7 @@ async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Atte
         return Ok(response);
     }
     let id = resolve(&state, wanted.definition.as_deref())?;
-    // Whoever asks was allowed to run this revision, and no newer one.
+    // A retry places the same revision.
     wanted.definition = Some(id.to_string());
     let definition = &state.task_definitions[&id];
     wanted.check(&state, definition)?;
@@ -72,21 +72,13 @@ async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Atte
         });
     }
     let ids: Vec<_> = tasks.iter().map(|task| task.id.clone()).collect();
-    let written = api
-        .node
-        .write(Command::StartTasks {
-            tasks,
-            at: clock::now(),
-        })
-        .await?;
-    match written {
-        Err(rejection) if rejection.exception == Exception::Stale => {
+    let at = clock::now();
+    let state = match api.write(Command::StartTasks { tasks, at }).await {
+        Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => {
             return Err(Attempt::Overtaken);
         }
-        Err(rejection) => return Err(rejection.into()),
-        Ok(()) => {}
-    }
-    let state = api.node.newest();
+        written => written?,
+    };
     let started = ids.iter().filter_map(|id| state.tasks.get(id));
     let tasks = started
         .map(|task| convert::to_proto(&state, task))

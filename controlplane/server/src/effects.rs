@@ -1,0 +1,241 @@
+//! Checks permissions where a request has its effect, and not only where it arrives.
+//!
+//! Every command that a user's request writes passes through here, whichever operation has produced it. [`authorize`] checks the
+//! launches and the `traffic` in the command. [`attribute`] records the user as the author of the automations that it defines, and
+//! `automation` checks that author each time the leader acts.
+
+pub(crate) mod automation;
+mod traffic;
+
+use std::collections::BTreeSet;
+
+use roadstead_core::automation::{Automation, services_changed_by};
+use roadstead_core::document::event_rule::EventRule;
+use roadstead_core::document::user::OperatorRole::Operator;
+use roadstead_core::document::{self, Document as _};
+use roadstead_core::id::{ClusterName, ServiceId, TaskDefinitionId};
+use roadstead_core::policy::Context;
+use roadstead_core::state::author::Author;
+use roadstead_core::state::service::{Service, ServiceSpec};
+use roadstead_core::state::task_definition::NewTaskDefinition;
+use roadstead_core::{ClusterState, Command};
+use serde_json::Value;
+
+use crate::access::container::{self, Roles};
+use crate::access::grant::MinimumRole::{Global, InCluster};
+use crate::access::permission::{Actor, Denial, Permission};
+use crate::access::policies;
+use crate::error::Refusal;
+use crate::launch::scheduled;
+use traffic::Routes;
+
+/// Checks that a user may cause everything that a command does, now or later.
+pub(crate) fn authorize(
+    state: &ClusterState,
+    user: &Author,
+    command: &Command,
+) -> Result<(), Refusal> {
+    let caller = Actor::Caller(user);
+    if !user.has_full_access() {
+        check(state, caller, command.unwrapped())?;
+    }
+    let automations = match command {
+        // The handler has kept the author of an automation that the user has only moved.
+        Command::Authored { author, .. } if **author != *user => Vec::new(),
+        Command::Authored { automations, .. } => automations.clone(),
+        command => Automation::defined_by(state, command),
+    };
+    if automations.is_empty() {
+        return Ok(());
+    }
+    let mut after = state.clone();
+    // If the command fails here but succeeds in the log, its author is still checked when the automation acts.
+    if after.apply(command.clone()).is_err() {
+        return Ok(());
+    }
+    automations
+        .iter()
+        .try_for_each(|automation| automation::check(&after, caller, automation))
+}
+
+/// Returns the command with a record of its user, if anything that it defines acts later.
+pub(crate) fn attribute(state: &ClusterState, user: Author, command: Command) -> Command {
+    if let Command::RegisterTaskDefinition { definition, at } = &command
+        && let Some(clusters) = only_clusters(state, &user, definition)
+    {
+        let (definition, at) = (definition.clone(), *at);
+        return Command::RegisterForClusters {
+            definition,
+            clusters,
+            at,
+        };
+    }
+    match Automation::defined_by(state, &command) {
+        none if none.is_empty() => command,
+        automations => authored(user, automations, command),
+    }
+}
+
+/// Returns a user's clusters, if nothing but the user's role in them allows the registration of this revision.
+fn only_clusters(
+    state: &ClusterState,
+    user: &Author,
+    definition: &NewTaskDefinition,
+) -> Option<Vec<ClusterName>> {
+    let (action, kind) = if definition.for_daemons {
+        ("ecs:RegisterDaemonTaskDefinition", "daemon-task-definition")
+    } else {
+        ("ecs:RegisterTaskDefinition", "task-definition")
+    };
+    let family = state
+        .arns()
+        .of("ecs", &format!("{kind}/{}:*", definition.family));
+    let everywhere = [Permission::new(action, family, Global(Operator))];
+    Actor::Caller(user)
+        .check(state, &everywhere, Context::new())
+        .err()?;
+    let grants = policies::rights(state, &user.principal)?.grants.into_iter();
+    let clusters = grants
+        .filter(|grant| grant.role >= Operator)
+        .filter_map(|grant| grant.cluster);
+    Some(Vec::from_iter(BTreeSet::from_iter(clusters))).filter(|clusters| !clusters.is_empty())
+}
+
+pub(crate) fn authored(author: Author, automations: Vec<Automation>, command: Command) -> Command {
+    Command::Authored {
+        author: Box::new(author),
+        automations,
+        command: Box::new(command),
+    }
+}
+
+/// Checks what a command launches, routes or rolls back.
+fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(), Refusal> {
+    let needs = match command {
+        Command::RegisterTaskDefinition { definition, .. } => {
+            // It includes the extensions that the handler has copied from an earlier revision.
+            let needs = container::to_launch(state, definition, Roles::default());
+            Vec::from_iter(
+                needs
+                    .into_iter()
+                    .filter(|need| need.action == container::USE_HOST),
+            )
+        }
+        Command::StartTasks { tasks, .. } => tasks
+            .iter()
+            .flat_map(|task| {
+                let roles = Roles::from_settings(&task.settings);
+                to_launch(state, &task.cluster, &task.task_definition, roles)
+            })
+            .collect(),
+        Command::RunSchedule { id, .. } => {
+            let request = scheduled::read(&state.schedule(id)?.request)?;
+            return Ok(automation::check_run(state, caller, &request)?);
+        }
+        Command::CreateService { id, spec, .. } => {
+            traffic::check(
+                state,
+                caller,
+                id,
+                &Routes::from_spec(state, &id.cluster, spec),
+            )?;
+            to_launch(state, &id.cluster, &spec.task_definition, Roles::default())
+        }
+        Command::UpdateService { id, update, .. } => {
+            traffic::check(
+                state,
+                caller,
+                id,
+                &Routes::from_update(state, &id.cluster, update),
+            )?;
+            let service = state.service(id)?;
+            let new = update
+                .task_definition
+                .iter()
+                .filter(|revision| !may_return_to(service, revision));
+            new.flat_map(|revision| to_launch(state, &id.cluster, revision, Roles::default()))
+                .collect()
+        }
+        Command::SetAlarmState { name, .. } => {
+            let alarms = document::alarm::all(state)?;
+            let set = alarms.iter().filter(|alarm| alarm.said.alarm_name == *name);
+            set.flat_map(services_changed_by)
+                .map(|service| to_update(state, &service))
+                .collect()
+        }
+        Command::ChangeDocument {
+            id,
+            before: Some(before),
+            after: Some(after),
+        } if id.kind == EventRule::KIND => {
+            return check_trigger(state, caller, before, after);
+        }
+        // Otherwise a user could hand their own command to someone with more rights.
+        Command::SetAuthor { automations, .. } => {
+            return automations
+                .iter()
+                .try_for_each(|automation| automation::check(state, caller, automation));
+        }
+        _ => return Ok(()),
+    };
+    Ok(caller.check(state, &needs, Context::new())?)
+}
+
+/// A user who chooses when a rule acts, and on which events, needs the permissions of all its targets.
+fn check_trigger(
+    state: &ClusterState,
+    caller: Actor<'_>,
+    before: &str,
+    after: &str,
+) -> Result<(), Refusal> {
+    let [Ok(before), Ok(after)] = [before, after].map(serde_json::from_str::<EventRule>) else {
+        return Ok(());
+    };
+    if (&before.pattern, &before.schedule) == (&after.pattern, &after.schedule) {
+        return Ok(());
+    }
+    after.targets.iter().try_for_each(|target| {
+        automation::check_target(state, caller, &after.name, target, &Value::Null)
+    })
+}
+
+/// A user who may update a service may keep its revision, or roll back to one that it has completed.
+fn may_return_to(service: &Service, revision: &TaskDefinitionId) -> bool {
+    service.spec.settings.managed_daemon().is_none()
+        && (service.primary().task_definition == *revision || service.completed.contains(revision))
+}
+
+fn to_launch(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    revision: &TaskDefinitionId,
+    roles: Roles<'_>,
+) -> Vec<Permission> {
+    let definition = state.task_definitions.get(revision).into_iter();
+    let needs =
+        definition.flat_map(|definition| container::to_launch(state, &definition.content, roles));
+    needs.map(|need| need.in_cluster(state, cluster)).collect()
+}
+
+fn to_update(state: &ClusterState, service: &ServiceId) -> Permission {
+    let arn = state.arns().service(service);
+    Permission::new("ecs:UpdateService", arn, InCluster(Operator))
+        .in_cluster(state, &service.cluster)
+}
+
+/// Checks whether a user may deploy a copy of a service's current revision to it.
+pub(crate) fn check_redeploy(
+    state: &ClusterState,
+    user: Actor<'_>,
+    id: &ServiceId,
+    spec: &ServiceSpec,
+) -> Result<(), Denial> {
+    let mut needs = vec![to_update(state, id)];
+    needs.extend(to_launch(
+        state,
+        &id.cluster,
+        &spec.task_definition,
+        Roles::default(),
+    ));
+    user.check(state, &needs, Context::new())
+}
