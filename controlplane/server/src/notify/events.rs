@@ -4,7 +4,7 @@
 //! instead of losing them. An event's ID is the same on every server, which lets topics and `RunTask` drop the repetitions.
 
 mod shape;
-pub(crate) mod target;
+mod target;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

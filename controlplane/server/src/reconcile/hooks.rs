@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use roadstead_core::automation::Automation;
 use roadstead_core::id::DeploymentId;
 use roadstead_core::state::service::{ALL_TRAFFIC, DeploymentChange, Hook, HookStatus, Service};
 use roadstead_core::{ClusterState, Command, weights};
@@ -13,6 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::effects::automation::authorize;
 use crate::{clock, sealed_url};
 
 /// After IN_PROGRESS, unless the answer names another time; as in ECS.
@@ -28,7 +30,7 @@ pub(super) struct Calls(BTreeMap<(DeploymentId, usize), Call>);
 #[derive(Debug)]
 struct Call {
     outcome: Arc<OnceLock<Result<(), String>>>,
-    _task: AbortOnDropHandle<()>,
+    _task: Option<AbortOnDropHandle<()>>,
 }
 
 #[derive(Deserialize)]
@@ -64,7 +66,13 @@ impl Calls {
             };
             let key @ (deployment, step) = (deployment.id, deployment.progress.step);
             let call = before.remove(&key).unwrap_or_else(|| {
-                Call::begin(client.clone(), url.clone(), event(state, service, hook))
+                match authorize(state, &Automation::Hooks(service.id.clone())) {
+                    Ok(()) => Call::begin(client.clone(), url.clone(), event(state, service, hook)),
+                    Err(reason) => Call {
+                        outcome: Arc::new(OnceLock::from(Err(reason))),
+                        _task: None,
+                    },
+                }
             });
             if let Some(outcome) = call.outcome.get() {
                 let status = if outcome.is_ok() {
@@ -100,7 +108,7 @@ impl Call {
         });
         Self {
             outcome,
-            _task: AbortOnDropHandle::new(task),
+            _task: Some(AbortOnDropHandle::new(task)),
         }
     }
 }

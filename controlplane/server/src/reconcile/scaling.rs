@@ -7,7 +7,8 @@ mod timetable;
 
 use std::sync::Arc;
 
-use roadstead_core::alarm::{Metric, Series, Window};
+use roadstead_core::alarm::{Action, Metric, Series, Window};
+use roadstead_core::automation::Automation;
 use roadstead_core::document;
 use roadstead_core::scaling::{Autoscaler, Rules};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
@@ -16,6 +17,7 @@ use tracing::warn;
 
 use super::{SELDOM, propose};
 use crate::clock;
+use crate::effects::automation::authorize;
 use crate::leader::Reign;
 use crate::metrics::{MetricQuery, Reader};
 use crate::raft::log::Log;
@@ -54,7 +56,7 @@ fn is_of_a_policy(command: &Command) -> bool {
 /// What lasts from one pass to the next.
 #[derive(Debug, Default)]
 struct Passes {
-    /// The documents of this state are those that the rules were read from.
+    /// The rules were read from the documents of this state, and checked against its authors and roles.
     seen: ClusterState,
     autoscaler: Autoscaler,
     timetables: Vec<Timetable>,
@@ -80,14 +82,36 @@ impl Passes {
         metrics: &Reader,
         now: Timestamp,
     ) -> Result<Vec<Command>, Rejection> {
-        if !self.seen.documents.ptr_eq(&state.documents) {
-            let alarms = document::alarm::rules(state)?.into_iter();
-            self.autoscaler.follow(Rules {
-                alarms: alarms.map(|one| (one.name.clone(), one)).collect(),
-                targets: targets(state)?,
-            });
+        let is_current = self.seen.documents.ptr_eq(&state.documents)
+            && self.seen.authors.ptr_eq(&state.authors)
+            && self.seen.roles.ptr_eq(&state.roles);
+        if !is_current {
+            let may_act = |automation| authorize(state, &automation).is_ok();
+            let (mut alarms, mut targets) = (document::alarm::rules(state)?, targets(state)?);
+            for alarm in &mut alarms {
+                if !may_act(Automation::AlarmActions(alarm.name.clone())) {
+                    alarm
+                        .actions
+                        .retain(|(_, action)| matches!(action, Action::Call(_)));
+                }
+            }
+            targets.retain(|service, _| may_act(Automation::Scaling(service.clone())));
             self.timetables = timetables(state, now)?;
+            self.timetables.retain(|timetable| {
+                timetable
+                    .service()
+                    .is_some_and(|service| targets.contains_key(&service))
+            });
+            self.autoscaler.follow(Rules {
+                alarms: alarms
+                    .into_iter()
+                    .map(|one| (one.name.clone(), one))
+                    .collect(),
+                targets,
+            });
             self.seen.documents = state.documents.clone();
+            self.seen.authors = state.authors.clone();
+            self.seen.roles = state.roles.clone();
         }
         let mut commands = Vec::new();
         for timetable in &self.timetables {
@@ -131,7 +155,6 @@ fn read(metrics: &Reader, metric: &Metric, window: Window) -> Result<Series, Str
 
 #[cfg(test)]
 mod tests {
-    use roadstead_core::alarm::Action;
     use roadstead_core::state::document::{DocumentId, DocumentKind};
 
     use super::*;

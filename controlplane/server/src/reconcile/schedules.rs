@@ -1,9 +1,11 @@
 //! Starts the tasks of schedules that are due.
 
+use roadstead_core::automation::Automation;
 use roadstead_core::{ClusterState, Command};
 use tracing::warn;
 
 use crate::clock;
+use crate::effects::automation;
 use crate::launch::scheduled;
 
 pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
@@ -12,11 +14,19 @@ pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
     let mut scratch = state.clone();
     let mut commands = Vec::new();
     for (id, schedule) in &state.schedules {
-        let place =
-            || scheduled::place(&scratch, &schedule.request).map_err(|refusal| refusal.message);
-        let Some(run) = schedule.decide(state, now, place) else {
+        let mut refusal = None;
+        let place = || {
+            refusal = automation::authorize(state, &Automation::Schedule(id.clone())).err();
+            if refusal.is_some() {
+                return Ok(Vec::new());
+            }
+            scheduled::place(&scratch, &schedule.request).map_err(|rejection| rejection.message)
+        };
+        let Some(mut run) = schedule.decide(state, now, place) else {
             continue;
         };
+        // A refused run is over, while a run without room waits.
+        run.tasks = refusal.map_or(run.tasks, Err);
         if let Err(why) = &run.tasks {
             warn!(cluster = %id.cluster, schedule = id.name, why, "a schedule is due and starts no task");
         }

@@ -20,7 +20,7 @@ use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
 use crate::store::Store;
-use crate::{Config, acme, backup, notify, reconcile, renewal, sealed_url};
+use crate::{Config, acme, backup, effects, notify, reconcile, renewal, sealed_url};
 
 /// The jobs run on `tasks` until `stop`.
 pub(crate) fn start(
@@ -66,7 +66,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 11] {
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 12] {
     let Services {
         config,
         sealing,
@@ -101,6 +101,10 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 11] {
         Box::pin(orders.run(stop.clone())),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
         until_stop(Box::pin(resume)),
+        until_stop(Box::pin(effects::automation::audit_runs(
+            Arc::clone(node),
+            Arc::clone(audit),
+        ))),
         until_stop(Box::pin(
             crate::api::roadstead::project::removal::expire_previews(api.clone()),
         )),

@@ -14,11 +14,11 @@ operations! {
         CreateApplication: application::create, write(Global(Operator)).on(&[on::code_deploy]);
         GetApplication: application::get, read(Global(Viewer)).on(&[on::code_deploy]);
         DeleteApplication: application::delete, write(Global(Operator)).on(&[on::code_deploy]);
-        CreateDeploymentGroup: group::create, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_control_services);
+        CreateDeploymentGroup: group::create, write(Global(Operator)).on(&[on::code_deploy]);
         GetDeploymentGroup: group::get, read(Global(Viewer)).on(&[on::code_deploy]);
-        UpdateDeploymentGroup: group::update, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_control_services);
+        UpdateDeploymentGroup: group::update, write(Global(Operator)).on(&[on::code_deploy]);
         DeleteDeploymentGroup: group::delete, write(Global(Operator)).on(&[on::code_deploy]);
-        CreateDeployment: deployment::create, write(Global(Operator)).on(&[on::code_deploy]).also(needs::to_deploy_app_spec);
+        CreateDeployment: deployment::create, write(Global(Operator)).on(&[on::code_deploy]);
         GetDeployment: deployment::get, read(Global(Viewer)).on(&[on::code_deploy]);
         ContinueDeployment: deployment::approve, write(Global(Operator)).on(&[on::code_deploy]);
         StopDeployment: deployment::stop, write(Global(Operator)).on(&[on::code_deploy]);

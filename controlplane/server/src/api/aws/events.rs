@@ -3,8 +3,9 @@
 mod target;
 pub(super) mod timed_task;
 
+use roadstead_core::automation::Automation;
 use roadstead_core::calendar::Calendar;
-use roadstead_core::document::event_rule::EventRule;
+use roadstead_core::document::event_rule::{EventRule, Target};
 use roadstead_core::event_bus::Pattern;
 use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
@@ -90,7 +91,23 @@ fn pattern(text: &str) -> Result<Pattern, Refusal> {
     })
 }
 
-fn timed_tasks(rule: &EventRule) -> Vec<TimedTask<'_>> {
+/// `stored` are the rule's targets before the request.
+fn timed_tasks<'a>(
+    state: &'a ClusterState,
+    rule: &'a EventRule,
+    stored: &[Target],
+) -> Vec<TimedTask<'a>> {
+    let author = |target: &Target| {
+        let automation = Automation::RuleTarget {
+            rule: rule.name.clone(),
+            target: target.id.clone(),
+        };
+        state
+            .authors
+            .get(&automation)
+            .filter(|_| stored.contains(target))
+            .map(AsRef::as_ref)
+    };
     let targets = rule
         .schedule
         .iter()
@@ -100,6 +117,7 @@ fn timed_tasks(rule: &EventRule) -> Vec<TimedTask<'_>> {
             name: &rule.name,
             scope: format!("target {}", target.id),
             target,
+            author: author(target),
             expression,
             timezone: None,
             is_enabled: rule.is_enabled,
@@ -116,13 +134,16 @@ type Edit<'a> =
 async fn change(api: &Api, name: &str, bus: &str, edit: Edit<'_>) -> Result<Value, Refusal> {
     check_bus(bus)?;
     timed_task::write(api, &|state| {
-        let before = document::find(state, name)?;
+        let before: Option<EventRule> = document::find(state, name)?;
         let after = edit(state, before.clone())?.map(|rule| EventRule {
             failure: None,
             ..rule
         });
-        let [old, new] =
-            [&before, &after].map(|rule| rule.as_ref().map_or_else(Vec::new, timed_tasks));
+        let stored = before.as_ref().map_or(&[][..], |rule| &rule.targets);
+        let [old, new] = [&before, &after].map(|rule| {
+            rule.as_ref()
+                .map_or_else(Vec::new, |rule| timed_tasks(state, rule, stored))
+        });
         let own = after.as_ref().map_or_else(
             || Ok(document::removal::<EventRule>(state, name)),
             |rule| document::replacement(state, name, rule),

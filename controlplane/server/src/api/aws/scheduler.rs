@@ -66,6 +66,7 @@ fn timed(schedule: &ScheduleDefinition) -> Result<TimedTask<'_>, Rejection> {
         name: &schedule.name,
         scope: key_of(schedule),
         target: &schedule.target,
+        author: None,
         expression: &schedule.schedule_expression,
         timezone: schedule.schedule_expression_timezone.clone(),
         is_enabled: is_enabled(schedule.state.as_deref())?,

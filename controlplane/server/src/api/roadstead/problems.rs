@@ -119,6 +119,7 @@ pub(crate) async fn observe(api: &Api) -> Observed {
 
 async fn observe_clusters(api: &Api, observed: &mut Observed) {
     observed.unreadable = find_unreadable(api, api.newest()).await;
+    observed.refused = super::automation::refused(api).await;
     let traffic = observe_traffic(api, observed).await;
     note_failure(observed, "metrics", traffic);
     let alarms = observe_alarms(api, observed).await;

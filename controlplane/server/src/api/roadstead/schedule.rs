@@ -1,5 +1,6 @@
 //! Schedules of tasks, for `ctl schedule` and the console.
 
+use roadstead_core::automation::Automation;
 use roadstead_core::id::TaskId;
 use roadstead_core::state::schedule::{Run, STARTED_BY, Schedule, ScheduleId};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp, health};
@@ -10,11 +11,11 @@ use serde::Deserialize;
 use crate::api::table::prelude::{InCluster, Operator, on, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
 use crate::api::{Api, operations};
-use crate::clock;
 use crate::convert::given;
 use crate::convert::{name, seconds};
 use crate::error::Refusal;
 use crate::launch::scheduled;
+use crate::{clock, effects};
 
 operations! {
     [grpc(console::schedules_rpc)] {
@@ -89,11 +90,18 @@ pub(super) async fn put(
             }
             schedule.next = next.filter(|_| !schedule.paused);
         }
-        Ok(Command::PutSchedule {
+        let put = Command::PutSchedule {
             id: id.clone(),
             schedule,
             before: known.map(|one| one.version),
-        })
+        };
+        // Saving a schedule unchanged takes it over.
+        let automations = vec![Automation::Schedule(id.clone())];
+        Ok(effects::authored(
+            api.context.to_author(state),
+            automations,
+            put,
+        ))
     });
     described(&*put.await?, &id)
 }
@@ -123,7 +131,13 @@ async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::S
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let started = api.change(|state| {
         let schedule = state.schedule(&id)?;
-        let place = || scheduled::place(state, &schedule.request);
+        let place = || {
+            let allowed = effects::automation::authorize(state, &Automation::Schedule(id.clone()));
+            allowed.map_err(|reason| {
+                Rejection::client(format!("The schedule cannot run: {reason}."))
+            })?;
+            scheduled::place(state, &schedule.request)
+        };
         Ok(Command::RunSchedule {
             id: id.clone(),
             run: schedule.run_now(state, clock::now(), place)?,

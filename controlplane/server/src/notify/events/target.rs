@@ -1,87 +1,26 @@
-//! The targets of rules and schedules: SNS topics, log groups and ECS tasks.
+//! Delivers an event to the target of a rule: SNS topics, log groups and ECS tasks.
 
+use roadstead_core::automation::Automation;
+use roadstead_core::change::Change;
 use roadstead_core::document::event_rule::Target;
 use roadstead_core::document::monitoring::LogStream;
+use roadstead_core::state::author::Author;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::{Value, json};
 
+use crate::access::permission::Actor;
+use crate::actions::trail::{Changes, Outcome, Run, recording};
 use crate::container_logs::stream::declared;
+use crate::effects::automation::{authorize_with, check_run, check_target};
 use crate::error::Refusal;
 use crate::launch::scheduled;
+use crate::launch::target::{Kind, kind, run_task};
 use crate::notify::Notifier;
 use crate::store::document;
 use crate::{clock, id};
 
 const STARTED_BY: &str = "events-rule/";
-
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Kind<'a> {
-    Topic,
-    LogGroup(&'a str),
-    Task,
-}
-
-pub(crate) fn kind(target: &Target) -> Result<Kind<'_>, Rejection> {
-    match (
-        &Vec::from_iter(target.arn.split(':'))[..],
-        &target.ecs_parameters,
-    ) {
-        (["arn", _, "sns", _, _, _], None) => Ok(Kind::Topic),
-        (["arn", _, "logs", _, _, "log-group", group, ..], None) => Ok(Kind::LogGroup(group)),
-        (["arn", _, "ecs", _, _, resource], Some(Value::Object(_)))
-            if resource.starts_with("cluster/") =>
-        {
-            Ok(Kind::Task)
-        }
-        _ => Err(Rejection::validation(format!(
-            "The target {:.200} is not supported. Use an SNS topic, a log group, or an ECS cluster with EcsParameters.",
-            target.arn
-        ))),
-    }
-}
-
-/// Returns the request that an ECS target makes for an event. Its input becomes the task's overrides.
-pub(crate) fn run_task(
-    target: &Target,
-    event: &Value,
-    rule: &str,
-) -> Result<RunTaskRequest, Rejection> {
-    let invalid = |reason: String| {
-        Rejection::validation(format!(
-            "The target's EcsParameters, or the task overrides in its input, are not valid: {reason}"
-        ))
-    };
-    let parameters = target
-        .ecs_parameters
-        .iter()
-        .filter_map(Value::as_object)
-        .flatten();
-    let mut request = Value::from_iter(parameters.map(|(name, value)| {
-        let name = match name.as_str() {
-            "TaskDefinitionArn" => "taskDefinition",
-            "TaskCount" => "count",
-            name => name,
-        };
-        (name, value.clone())
-    }));
-    request["cluster"] = target.arn.as_str().into();
-    if target.input_path.is_some() {
-        return Err(invalid(
-            "use Input or InputTransformer instead of InputPath".to_owned(),
-        ));
-    }
-    if target.input.is_some() || target.input_transformer.is_some() {
-        request["overrides"] = serde_json::from_str(&target.input_for(event, rule))
-            .map_err(|error| invalid(format!("its input must be JSON: {error}")))?;
-    }
-    let request = roadstead_wire::request::read(
-        &roadstead_wire::json::parse(&request.to_string()).map_err(invalid)?,
-    );
-    request.map_err(|problems| {
-        invalid(Vec::from_iter(problems.iter().map(ToString::to_string)).join("; "))
-    })
-}
 
 impl Notifier {
     pub(super) async fn invoke(
@@ -91,7 +30,15 @@ impl Notifier {
         event: &Value,
     ) -> Result<(), Refusal> {
         let id = id::derived(&format!("{rule} {} {}", target.id, event["id"]));
-        match kind(target)? {
+        let (kind, automation) = (kind(target)?, automation(rule, target));
+        let state = self.store.newest();
+        let check =
+            |author: &Author| check_target(&state, Actor::Author(author), rule, target, event);
+        if let Err(reason) = authorize_with(&state, &automation, &check) {
+            self.audit(automation, &kind, Vec::new(), Outcome::Failed);
+            return Err(Rejection::client(reason).into());
+        }
+        match kind {
             Kind::Topic => {
                 let source = self
                     .store
@@ -123,6 +70,27 @@ impl Notifier {
         }
     }
 
+    /// Deliveries to topics and log groups are audited only when they are refused, because there is one for every event.
+    fn audit(
+        &self,
+        automation: Automation,
+        kind: &Kind<'_>,
+        changes: Vec<Change>,
+        outcome: Outcome,
+    ) {
+        let action = match kind {
+            Kind::Topic => "sns:Publish",
+            Kind::LogGroup(_) => "logs:PutLogEvents",
+            Kind::Task => "ecs:RunTask",
+        };
+        self.store.node.trail.push(Run {
+            automation: Some(automation),
+            action,
+            changes,
+            outcome,
+        });
+    }
+
     async fn log_event(&self, group: &str, rule: &str, message: &str) -> Result<(), Refusal> {
         let mut state = self.store.newest();
         if declared(&state, group, rule).is_none() && state.named_log_groups().contains_key(group) {
@@ -152,7 +120,7 @@ impl Notifier {
             client_token: Some(token),
             ..run_task(target, event, rule)?
         };
-        // The target's author was only checked for the roles that do not depend on an event.
+        // Any user who can stop a task controls a part of its event.
         let roles = |request: RunTaskRequest| {
             request.overrides.map_or((None, None), |overrides| {
                 (overrides.task_role_arn, overrides.execution_role_arn)
@@ -168,14 +136,27 @@ impl Notifier {
             return Ok(());
         }
         let text = json!(request).to_string();
-        self.store
-            .change(|state| {
-                Ok(Command::StartTasks {
-                    tasks: scheduled::place(state, &text)?,
-                    at: clock::now(),
-                })
+        let start = self.store.change(|state| {
+            // A revision may have been registered since the first check.
+            let check = |author: &Author| Ok(check_run(state, Actor::Author(author), &request)?);
+            authorize_with(state, &automation(rule, target), &check).map_err(Rejection::client)?;
+            Ok(Command::StartTasks {
+                tasks: scheduled::place(state, &text)?,
+                at: clock::now(),
             })
-            .await
-            .map(drop)
+        });
+        let changes = Changes::default();
+        let started = recording(changes.clone(), start).await;
+        let outcome = started.as_ref().map_or(Outcome::Failed, |_| Outcome::Done);
+        let changes = std::mem::take(&mut *changes.lock());
+        self.audit(automation(rule, target), &Kind::Task, changes, outcome);
+        started.map(drop)
+    }
+}
+
+fn automation(rule: &str, target: &Target) -> Automation {
+    Automation::RuleTarget {
+        rule: rule.to_owned(),
+        target: target.id.clone(),
     }
 }

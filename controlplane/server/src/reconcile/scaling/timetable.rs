@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::document::scalable_target::ScalableTarget;
 use roadstead_core::document::scheduled_action::ScheduledAction;
+use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::scaling::service_of;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp, scaling};
 use tracing::warn;
@@ -54,6 +55,10 @@ pub(crate) fn timetables(
 }
 
 impl Timetable {
+    pub(crate) fn service(&self) -> Option<ServiceId> {
+        service_of(&self.target.resource)
+    }
+
     /// Returns the commands for what is due. The count changes first: if the rest is lost, the actions are still due.
     pub(crate) fn due(
         &self,
@@ -62,8 +67,7 @@ impl Timetable {
     ) -> Result<Vec<Command>, Rejection> {
         let due =
             (self.next <= now).then(|| self.target.bounds().after_actions(&self.actions, now));
-        let Some(((bounds, name), service)) = due.flatten().zip(service_of(&self.target.resource))
-        else {
+        let Some(((bounds, name), service)) = due.flatten().zip(self.service()) else {
             return Ok(Vec::new());
         };
         let target = ScalableTarget {

@@ -1,6 +1,7 @@
 //! Deployments. The ID `d-N` names the service deployment `ecs-svc/N`.
 
 use roadstead_core::ClusterState;
+use roadstead_core::automation::Automation;
 use roadstead_core::document::code_deploy::DeploymentGroup;
 use roadstead_core::state::service::Failure;
 use roadstead_proto::ecs;
@@ -14,7 +15,8 @@ use crate::api::Api;
 use crate::api::aws::ecs::{service, service_deployment};
 use crate::clock;
 use crate::convert::service::history::{Entry, entries, hook_id};
-use crate::error::{Refusal, fault};
+use crate::effects::automation;
+use crate::error::{DENIED, Refusal, fault};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,6 +40,7 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
             request.application_name, request.deployment_group_name
         ),
     )?;
+    check_author(&state, &group)?;
     let target = request.revision.target()?;
     let service = state.service(&group.service)?;
     // A service's first deployment often has a placeholder image and never completes, so it blocks nothing.
@@ -80,6 +83,16 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
     Ok(
         json!({"deploymentId": format!("d-{}", api.newest().service(&group.service)?.primary().id.0)}),
     )
+}
+
+/// A deployment group lets others deploy its service. In AWS the group's role limits that; here its author's permissions do.
+fn check_author(state: &ClusterState, group: &DeploymentGroup) -> Result<(), Refusal> {
+    automation::authorize(state, &Automation::DeploymentGroup(group.key())).map_err(|reason| {
+        fault(
+            DENIED,
+            format!("The deployment group cannot deploy: {reason}."),
+        )
+    })
 }
 
 pub(in crate::api) fn find<'a>(
@@ -150,7 +163,8 @@ pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Val
         "deploymentWaitType must be READY_WAIT.",
     )?;
     let state = api.read().await?;
-    let (_, entry) = find(&state, &request.deployment_id)?;
+    let (group, entry) = find(&state, &request.deployment_id)?;
+    check_author(&state, &group)?;
     if status(entry) != "Ready" {
         return Err(fault(
             "DeploymentIsNotInReadyStateException",
@@ -167,11 +181,11 @@ pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Val
 }
 
 pub(super) async fn stop(api: &Api, request: DeploymentRequest) -> Result<Value, Refusal> {
+    let state = api.read().await?;
+    let (group, entry) = find(&state, &request.deployment_id)?;
+    check_author(&state, &group)?;
     let stop = ecs::StopServiceDeploymentRequest {
-        service_deployment_arn: find(&*api.read().await?, &request.deployment_id)?
-            .1
-            .brief()
-            .service_deployment_arn,
+        service_deployment_arn: entry.brief().service_deployment_arn,
         stop_type: (request.auto_rollback_enabled == Some(false)).then(|| "ABORT".to_owned()),
     };
     service_deployment::stop(api, stop).await?;

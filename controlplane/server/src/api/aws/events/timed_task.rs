@@ -1,6 +1,8 @@
 //! Keeps a schedule for each task that a rule or a Scheduler schedule runs, so that `ctl schedule` and the problem list cover it.
 
+use roadstead_core::automation::Automation;
 use roadstead_core::document::event_rule::Target;
+use roadstead_core::state::author::Author;
 use roadstead_core::state::schedule::{STARTED_BY, Schedule, ScheduleId};
 use roadstead_core::{ClusterState, Command, Exception, Rejection, Timestamp};
 use serde_json::{Value, json};
@@ -9,9 +11,9 @@ use crate::api::Api;
 use crate::convert::name;
 use crate::error::Refusal;
 use crate::launch::scheduled;
-use crate::notify::events::target::{Kind, kind, run_task};
+use crate::launch::target::{Kind, kind, run_task};
 use crate::store::MOST_DECISIONS;
-use crate::{clock, id};
+use crate::{clock, effects, id};
 
 #[derive(Debug)]
 pub(in crate::api) struct TimedTask<'a> {
@@ -19,6 +21,8 @@ pub(in crate::api) struct TimedTask<'a> {
     /// Tells it from others with the same name.
     pub(in crate::api) scope: String,
     pub(in crate::api) target: &'a Target,
+    /// The author of a target that the request leaves unchanged.
+    pub(in crate::api) author: Option<&'a Author>,
     pub(in crate::api) expression: &'a str,
     pub(in crate::api) timezone: Option<String>,
     pub(in crate::api) is_enabled: bool,
@@ -80,10 +84,14 @@ impl TimedTask<'_> {
                 .filter(|_| self.is_enabled);
         }
         schedule.request = json!(request).to_string();
-        Ok(Command::PutSchedule {
+        let put = Command::PutSchedule {
             before: known.map(|known| known.version),
-            id,
+            id: id.clone(),
             schedule,
+        };
+        Ok(match self.author.filter(|_| known.is_none()) {
+            Some(author) => effects::authored(author.clone(), vec![Automation::Schedule(id)], put),
+            None => put,
         })
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use roadstead_core::ClusterState;
+use roadstead_core::automation::Automation;
 use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::DocumentKind;
@@ -12,8 +14,11 @@ use serde_json::json;
 use tracing::{info, warn};
 
 use super::inventory::{Inventory, delete_action};
+use crate::access::audit;
+use crate::actions::trail::recording;
 use crate::api::Api;
 use crate::convert::{given, mirror, name};
+use crate::effects::automation::authorize_with;
 use crate::error::{Refusal, fault};
 use crate::store::document;
 use crate::{actions, clock};
@@ -132,7 +137,7 @@ fn authorize(
         .try_for_each(|call| call.authorize(api))
 }
 
-/// The server deletes an expired preview with full rights, so the caller must be allowed to delete its resources.
+/// An expired preview is deleted with its author's permissions, so they must be enough from the start.
 pub(super) fn authorize_expiry(
     api: &Api,
     cluster: &ClusterName,
@@ -145,6 +150,11 @@ pub(super) fn authorize_expiry(
     };
     authorize(api, &inventory, &inventory.resources())?;
     // The other resources do not exist yet.
+    authorize_kinds(api, cluster, project)
+}
+
+/// Checks that the caller may delete the project, and every resource of its kinds.
+fn authorize_kinds(api: &Api, cluster: &ClusterName, project: &Project) -> Result<(), Refusal> {
     let kinds = BTreeSet::from_iter(
         project
             .resources
@@ -152,17 +162,48 @@ pub(super) fn authorize_expiry(
             .map(|resource| resource.kind)
             .chain([Kind::Service, Kind::Files]),
     );
-    kinds
+    let actions = kinds
         .into_iter()
         .filter(|kind| *kind != Kind::Volume)
-        .try_for_each(|kind| {
-            api.require(delete_action(kind), &json!({"cluster": cluster.as_str()}))
-        })
+        .map(delete_action);
+    let request = json!({"cluster": cluster.as_str()});
+    actions
+        .chain(["roadstead:DeleteProject"])
+        .try_for_each(|action| api.require(action, &request))
+}
+
+/// Fails if the author of a preview may not delete it any more.
+pub(in crate::api) fn authorize_author(
+    api: &Api,
+    state: &ClusterState,
+    key: &str,
+) -> Result<(), String> {
+    authorize_with(
+        state,
+        &Automation::PreviewExpiry(key.to_owned()),
+        &|author| {
+            let (api, project) = (
+                api.for_author(author),
+                document::find::<Project>(state, key)?,
+            );
+            let Some(((cluster, _), project)) = key.split_once(':').zip(project) else {
+                return Ok(());
+            };
+            // Finding the resources reads all tasks and secrets, so it waits until the preview is due.
+            let is_due = project.expires_at_ms.is_some_and(|at| at <= clock::now().0);
+            let check = if is_due {
+                authorize_expiry
+            } else {
+                authorize_kinds
+            };
+            check(&api, &ClusterName::new(cluster), &project)
+        },
+    )
 }
 
 /// Deletes expired previews while this server leads.
 pub(crate) async fn expire_previews(api: Api) {
-    let mut paused_until = BTreeMap::new();
+    let (mut paused_until, mut authors) = (BTreeMap::new(), api.newest().authors.clone());
     loop {
         tokio::time::sleep(EXPIRY_INTERVAL).await;
         if api.services.reigns.current().is_err() {
@@ -170,6 +211,11 @@ pub(crate) async fn expire_previews(api: Api) {
         }
         let (state, now) = (api.newest(), clock::now());
         paused_until.retain(|_, until| now < *until);
+        if !authors.ptr_eq(&state.authors) {
+            // A preview that was taken over need not wait.
+            paused_until.clear();
+            authors = state.authors.clone();
+        }
         let mut expired = Vec::new();
         for (key, text) in state.documents_of(DocumentKind::Project) {
             if !paused_until.contains_key(key)
@@ -199,12 +245,30 @@ async fn expire(api: &Api, key: &str) -> Result<(), String> {
         name: Some(name.to_owned()),
         ..Default::default()
     };
-    let response = actions::by(
-        format!("the expiry of preview {name}"),
-        delete(api, request),
-    )
-    .await
-    .map_err(|error| Fault::from(error).message)?;
+    let (state, automation) = (api.newest(), Automation::PreviewExpiry(key.to_owned()));
+    let entry = api
+        .services
+        .audit
+        .begin_for(&state, Some(&automation), "roadstead:DeleteProject");
+    if let Err(reason) = authorize_author(api, &state, key) {
+        entry.end(audit::DENIED);
+        return Err(reason);
+    }
+    let api = state
+        .authors
+        .get(&automation)
+        .map_or_else(|| api.clone(), |author| api.for_author(author));
+    let deletion = recording(entry.changes(), delete(&api, request));
+    let response = actions::by(format!("the expiry of preview {name}"), deletion)
+        .await
+        .map_err(Fault::from);
+    match &response {
+        // Most passes only wait for tasks to stop.
+        Ok(_) if entry.changes().lock().is_empty() => entry.forget(),
+        Ok(_) => entry.end(audit::DONE),
+        Err(fault) => entry.end(&fault.code),
+    }
+    let response = response.map_err(|fault| fault.message)?;
     if !response.kept.is_empty() {
         return Err(response.kept.join("; "));
     }
