@@ -7,10 +7,10 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_client::proto::agent::{DesiredTask, VolumeJobPart, VolumeJobSpec};
 use roadstead_client::{durable, with_causes};
+use tracing::warn;
 
 use super::Host;
 use super::snapshot::{tasks_with, writing_containers};
-use crate::health::{Probe, ProbeResult};
 use crate::runtime::{ContainerId, Runtime as _};
 
 const TIMEOUT: Duration = Duration::from_mins(5);
@@ -64,17 +64,20 @@ async fn run(host: &Host, part: &VolumeJobPart, command: &str) -> Result<(), Str
     }
     let mut tasks = tasks_with(host, std::slice::from_ref(part));
     // Otherwise the author of one task definition could run commands in another's containers.
+    let is_trusted = part
+        .trusted_commands
+        .iter()
+        .any(|trusted| trusted == command);
     tasks.retain(|(_, task)| {
-        part.trusted_commands
-            .iter()
-            .any(|trusted| trusted == command)
-            || has_label(task, command)
+        let is_permitted =
+            part.permitted_tasks.is_empty() || part.permitted_tasks.contains(&task.task_id);
+        is_trusted && is_permitted || has_label(task, command)
     });
     tasks.sort_by_key(|(_, task)| (!task.group.starts_with("service:"), task.family.clone()));
     let containers = Vec::from_iter(tasks.iter().flat_map(|(id, task)| {
         writing_containers(task, part).map(|index| ContainerId::new(id, index))
     }));
-    let probe = Probe::Command(["/bin/sh", "-c", command].map(String::from).into());
+    let shell = ["/bin/sh", "-c", command].map(String::from);
     for id in containers {
         if host
             .containerd
@@ -83,13 +86,12 @@ async fn run(host: &Host, part: &VolumeJobPart, command: &str) -> Result<(), Str
             .map_err(|error| with_causes(&error))?
             .is_some()
         {
-            return match Box::pin(host.containerd.probe(&id, None, &probe, TIMEOUT))
-                .await
-                .map_err(|error| with_causes(&error))?
-            {
-                ProbeResult::Passed => Ok(()),
-                ProbeResult::Failed(reason) => Err(reason),
-            };
+            let ended = Box::pin(host.containerd.run_to_end(&id, &shell, TIMEOUT)).await;
+            return ended.map_err(|error| with_causes(&error))?.map_err(|failure| {
+                // The output may hold secrets, and every viewer can read the job's error.
+                warn!(volume = part.name, container = %id, output = failure.output, "a snapshot command failed");
+                format!("{}; its output is in the journal of the agent on the volume's host", failure.cause)
+            });
         }
     }
     Ok(())

@@ -113,7 +113,10 @@ hidden.rename(volumes_directory(1) / "shared/data")
 
 step("a failing command fails the snapshot, and the second command still runs")
 ctl("volume configure data --snapshot-before 'echo locked; exit 3' --snapshot-after 'touch /released'")
-contains(failure(start("ctl volume snapshot data")), "the snapshot-before command failed: exit code 3: locked")
+error = failure(start("ctl volume snapshot data"))
+contains(error, "the snapshot-before command failed: exit code 3; its output is in the journal")
+assert "locked" not in error, "every viewer can read the error"
+contains(ctl("audit --resource snapshot-before"), "ecs:ExecuteCommand")
 shell("test -e /released")
 assert volume()["taskArns"] == [task], "no fault so far may restart the task"
 

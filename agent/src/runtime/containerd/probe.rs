@@ -43,14 +43,39 @@ enum End {
     Refused(String),
 }
 
+/// Why a command in a container did not succeed.
+#[derive(Debug)]
+pub(crate) struct CommandFailure {
+    /// Such as `exit code 1`.
+    pub(crate) cause: String,
+    pub(crate) output: String,
+}
+
 impl Containerd {
-    /// Runs a command in a container as its user, with its environment.
     pub(super) async fn run_probe(
         &self,
         id: &ContainerId,
         command: &[String],
         limit: Duration,
     ) -> Result<ProbeResult, RuntimeError> {
+        Ok(match self.run_to_end(id, command, limit).await? {
+            Ok(()) => ProbeResult::Passed,
+            Err(CommandFailure { cause, output }) if output.is_empty() => {
+                ProbeResult::Failed(cause)
+            }
+            Err(CommandFailure { cause, output }) => {
+                ProbeResult::Failed(format!("{cause}: {output}"))
+            }
+        })
+    }
+
+    /// Runs a command in a container as its user, with its environment.
+    pub(crate) async fn run_to_end(
+        &self,
+        id: &ContainerId,
+        command: &[String],
+        limit: Duration,
+    ) -> Result<Result<(), CommandFailure>, RuntimeError> {
         let exec_id = format!("probe-{:016x}", rand::random::<u64>());
         let output = Output::open(&self.probes, &exec_id);
         // A machine that is out of room says nothing about the container's health.
@@ -76,18 +101,14 @@ impl Containerd {
             }
         };
         self.remove_probe(id, exec_id).await;
-        let how = match ended.transpose().map_err(|error| probe_failed(id, error))? {
-            Some(End::Exited(0)) => return Ok(ProbeResult::Passed),
+        let cause = match ended.transpose().map_err(|error| probe_failed(id, error))? {
+            Some(End::Exited(0)) => return Ok(Ok(())),
             Some(End::Exited(code)) => format!("exit code {code}"),
             Some(End::Refused(message)) => message,
             None => format!("not finished after {} s", limit.as_secs()),
         };
-        let printed = output.text();
-        Ok(ProbeResult::Failed(if printed.is_empty() {
-            how
-        } else {
-            format!("{how}: {printed}")
-        }))
+        let output = output.text();
+        Ok(Err(CommandFailure { cause, output }))
     }
 
     async fn run_process(

@@ -12,6 +12,7 @@ use roadstead_proto::agent::{
 use roadstead_proto::ecs::ContainerDefinition;
 
 use crate::convert::task_definition::container_to_proto;
+use crate::effects::automation::authorize_snapshot;
 use crate::error::Refusal;
 use crate::registry::Registry;
 use crate::sealing::Sealing;
@@ -117,14 +118,18 @@ impl VolumeKeys {
                 .filter(|_| *asker == job.host)
             {
                 let policy = volume.protection.policy();
-                described.trusted_commands = ["snapshot-before", "snapshot-after"]
-                    .iter()
-                    .filter_map(|name| volume.protection.overrides.get(*name).cloned())
-                    .collect();
-                (described.before, described.after) = (
-                    policy.before.unwrap_or_default(),
-                    policy.after.unwrap_or_default(),
-                );
+                // A snapshot without its commands is still crash-consistent, which is better than none.
+                if authorize_snapshot(state, &part.volume).is_ok() {
+                    let commands = volume.protection.commands();
+                    described.trusted_commands =
+                        commands.map(|(_, command)| command.clone()).collect();
+                    let tasks = state.tasks_with_volume(&part.volume);
+                    described.permitted_tasks = tasks.map(ToString::to_string).collect();
+                    if !described.permitted_tasks.is_empty() {
+                        described.before = policy.before.unwrap_or_default();
+                        described.after = policy.after.unwrap_or_default();
+                    }
+                }
                 spec.max_pause_ms = spec
                     .max_pause_ms
                     .min(policy.max_pause.as_millis().try_into().unwrap_or(u64::MAX));

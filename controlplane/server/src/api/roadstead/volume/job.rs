@@ -2,7 +2,7 @@
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
 use roadstead_core::state::container_instance::InstanceStatus;
-use roadstead_core::state::volume::{Cause, Job, Outcome, VolumeChange};
+use roadstead_core::state::volume::{Cause, Job, JobKind, Outcome, VolumeChange};
 use roadstead_core::volumes::Planner;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_proto::console::{
@@ -12,6 +12,7 @@ use roadstead_proto::console::{
 use super::volume_id;
 use crate::api::Api;
 use crate::convert::{self, name};
+use crate::effects::automation::authorize_snapshot;
 use crate::error::Refusal;
 use crate::{clock, id};
 
@@ -31,6 +32,12 @@ pub(super) async fn start(api: &Api, request: StartVolumeJobRequest) -> Result<V
         api.read().await?,
     );
     let job = plan(&state, &id, &request)?;
+    if matches!(job.kind, JobKind::Snapshot(_)) {
+        for part in &job.parts {
+            authorize_snapshot(&state, &part.volume)
+                .map_err(|reason| Rejection::client(format!("The {reason}.")))?;
+        }
+    }
     let described = convert::volume::job(&state, &job);
     let not_started = |status: &str, detail| {
         Ok(VolumeJob {
