@@ -32,7 +32,9 @@ restic = f"env RESTIC_PASSWORD={repository['password']} restic --no-cache --no-l
 assert run(f"{restic} dump {first} /data/hook") == "before\n"
 contains(ctl("drill restore"), "restored and verified")
 
-step("it is restored as a new volume, and in place")
+step("after two rotations of the sealing key, it is restored as a new volume, and in place")
+for _ in range(2):
+    ctl("authority rotate-sealing-key")
 shell("echo two >/data/note")
 ctl("volume restore data --snapshot latest --as copy")
 restored = files("copy")
@@ -66,6 +68,7 @@ contains(ctl("volume failover data --yes"), "s old", "Later writes will be missi
 fault("power_on", 1)
 wait_for_agent(1)
 assert (host_of(), shell("cat /data/note"), (lost / "note").read_text()) == (0, "three", "four\n")
+contains(ctl("audit --action StartVolumeJob"), "(snapshot)", "(restore)", "(move)", "(failover)")
 
 step("a drain warns if the volume cannot move")
 contains(ctl(f"instance drain {instance(1)} {instance(0)}"), "warning: volume data", "has not moved")
