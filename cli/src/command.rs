@@ -357,7 +357,7 @@ pub(crate) fn run(
     }
     let context = crate::context::find(globals, environment)?;
     let mut connection = Connection::new(context, globals.output);
-    if let Command::Operator(_) = &command {
+    if let Command::Operator(_) | Command::Token(_) = &command {
         connection.cluster.clone_from(&globals.cluster);
     }
     // Who retires an authority must have left it.

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use roadstead_client::proto::console::operators_client::OperatorsClient;
 use roadstead_client::proto::console::{
     DeleteOperatorRequest, DescribeLoginProviderRequest, ListOperatorsRequest,
-    PutLoginProviderRequest, PutOperatorRequest,
+    PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest,
 };
 
 use crate::connection::Connection;
@@ -51,6 +51,8 @@ Examples:
     ///
     /// Ends the user's certificates, connections, console sessions and access keys. Tokens and access keys that the
     /// user created under other names stay valid.
+    ///
+    /// The user's schedules, rules and other automations stop until you run `ctl operator take-over`.
     #[command(after_help = "Examples:\n  ctl operator delete alice")]
     #[command(alias = "remove")]
     Delete {
@@ -59,6 +61,16 @@ Examples:
         /// For a user who joined with a token from `ctl token create`, use the name from `ctl join --name`.
         name: String,
     },
+    /// Give a user's schedules, rules and other automations a new author.
+    ///
+    /// An automation runs with its author's permissions. Review it first: it runs with the new author's from now on.
+    #[command(after_help = "\
+Examples:
+  ctl operator take-over alice --dry-run
+  ctl operator take-over alice --to bob
+  ctl operator take-over role/ci --only prod/nightly
+  ctl operator take-over --unowned --to bob")]
+    TakeOver(TakeOver),
     /// Show or set the OpenID Connect provider for `ctl login`.
     ///
     /// Without flags, shows the current provider.
@@ -80,6 +92,25 @@ pub(crate) struct Grant {
     /// context.
     #[arg(long)]
     role: String,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TakeOver {
+    /// The current author: a user, or `role/NAME` for temporary credentials.
+    #[arg(required_unless_present = "unowned")]
+    name: Option<String>,
+    /// Select the automations without an author, which versions before 0.4.0 stored.
+    #[arg(long, conflicts_with = "name")]
+    unowned: bool,
+    /// The new author [default: you].
+    #[arg(long, value_name = "USER")]
+    to: Option<String>,
+    /// Select only the automations whose name contains this text.
+    #[arg(long, value_name = "TEXT")]
+    only: Option<String>,
+    /// List the automations, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -157,11 +188,42 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                         "{name} has no role; revoked the access of anyone who joined under that name"
                     )
                 };
-                format!("{who}; access keys deleted: {}", removed.access_keys())
+                let mut lines = vec![format!("{who}; access keys deleted: {}", removed.access_keys())];
+                for (automations, heading) in [
+                    (&removed.stopped, "these automations have stopped:"),
+                    (&removed.continuing, "these automations keep running with full access:"),
+                ] {
+                    lines.extend(automations.first().map(|_| heading.to_owned()));
+                    lines.extend(automations.iter().map(|automation| format!("  {}", automation.name())));
+                }
+                if lines.len() > 1 {
+                    lines.push(format!("hint: to give them a new author, run `ctl operator take-over {name} --to USER`"));
+                }
+                lines.join("\n")
             })
         }
+        Command::TakeOver(args) => take_over(connection, args).await,
         Command::Provider(provider) => name_provider(connection, provider).await,
     }
+}
+
+async fn take_over(connection: &Connection, args: TakeOver) -> Result<(), Error> {
+    if connection.cluster.is_some() {
+        let message = "--cluster does not select automations; use --only CLUSTER/";
+        return Err(Error::Unfit(message.to_owned()));
+    }
+    let request = TakeOverRequest {
+        name: args.name,
+        to: args.to,
+        only: args.only,
+        dry_run: Some(args.dry_run),
+    };
+    let response = connection
+        .call(async |to| OperatorsClient::new(to).take_over(request.clone()).await)
+        .await?;
+    connection.show(&response, |response| {
+        output::people::automations(&response.automations)
+    })
 }
 
 fn grant_request(connection: &Connection, grant: Grant) -> PutOperatorRequest {

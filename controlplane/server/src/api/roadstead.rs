@@ -3,6 +3,7 @@
 pub(super) mod actions;
 pub(super) mod audit;
 pub(super) mod authority;
+mod automation;
 pub(super) mod backup;
 pub(crate) mod console_session;
 pub(super) mod control_plane;
@@ -35,6 +36,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     actions::OPERATIONS,
     audit::OPERATIONS,
     authority::OPERATIONS,
+    automation::OPERATIONS,
     backup::OPERATIONS,
     console_session::OPERATIONS,
     control_plane::OPERATIONS,

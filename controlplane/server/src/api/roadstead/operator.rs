@@ -12,7 +12,7 @@ use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 
 use crate::api::aws::iam::user::{self, User};
-use crate::api::roadstead::{authority, membership};
+use crate::api::roadstead::{authority, automation, membership};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::count;
@@ -57,7 +57,7 @@ async fn put(
     let token = match valid {
         Some(valid) => {
             let of_user = Some((user.name.clone(), user.id.clone()));
-            membership::make_token(&api.node, Role::User, of_user, valid)
+            membership::make_token(api, Role::User, of_user, None, valid)
                 .await?
                 .token
         }
@@ -144,8 +144,13 @@ async fn delete(
         &state,
         &Role::Operator.holder(name),
     )?);
-    api.write_all(commands).await?;
+    let state = api.write_all(commands).await?;
+    let own = automation::of_author(&state, Some(name));
+    let own = own.iter().map(|own| automation::describe(api, &state, own));
+    let (stopped, continuing) = own.partition(|own| own.problem.is_some());
     Ok(wire::DeleteOperatorResponse {
+        stopped,
+        continuing,
         had_user: Some(user.is_some()),
         access_keys,
     })

@@ -1,0 +1,121 @@
+//! Lists the automations that their authors may not run, and gives automations another author.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::automation::Automation;
+use roadstead_core::document::user;
+use roadstead_core::principal::Principal;
+use roadstead_core::state::author::Author;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::console as wire;
+
+use super::project::removal;
+use crate::access::permission;
+use crate::api::{Api, operations};
+use crate::blocking::blocking;
+use crate::effects;
+use crate::error::Refusal;
+
+operations! {
+    [grpc(console::operators_rpc)] {
+        TakeOver: take_over, write(Global(Admin));
+    }
+}
+
+fn authorize(api: &Api, state: &ClusterState, automation: &Automation) -> Result<(), String> {
+    match automation {
+        Automation::PreviewExpiry(key) => removal::authorize_author(api, state, key),
+        other => effects::automation::authorize(state, other),
+    }
+}
+
+/// Returns the enabled automations that would be refused if they acted now, each with the reason.
+pub(super) async fn refused(api: &Api) -> Vec<(Automation, String)> {
+    let (api, state) = (api.clone(), api.newest());
+    // `enableExecuteCommand` applies to full access too.
+    let can_be_refused = |automation: &Automation, author: &Author| {
+        !author.has_full_access() || matches!(automation, Automation::SnapshotCommand(..))
+    };
+    if !state
+        .authors
+        .iter()
+        .any(|(automation, author)| can_be_refused(automation, author))
+    {
+        return Vec::new();
+    }
+    blocking(move || {
+        let refusal = |automation: Automation| {
+            let author = state.authors.get(&automation)?;
+            let is_checked = can_be_refused(&automation, author) && automation.is_enabled(&state);
+            let reason = is_checked
+                .then(|| authorize(&api, &state, &automation))?
+                .err()?;
+            Some((automation, reason))
+        };
+        Automation::all(&state)
+            .into_iter()
+            .filter_map(refusal)
+            .collect()
+    })
+    .await
+}
+
+/// Returns the automations of a user or of `role/NAME`, or those without an author.
+pub(super) fn of_author(state: &ClusterState, identity: Option<&str>) -> Vec<Automation> {
+    let mut all = Automation::all(state);
+    all.retain(|automation| {
+        let author = state.authors.get(automation);
+        author.map(|author| author.identity()).as_deref() == identity
+    });
+    all
+}
+
+pub(super) fn describe(
+    api: &Api,
+    state: &ClusterState,
+    automation: &Automation,
+) -> wire::Automation {
+    wire::Automation {
+        name: Some(automation.to_string()),
+        author: state
+            .authors
+            .get(automation)
+            .map(|author| author.identity()),
+        problem: authorize(api, state, automation).err(),
+    }
+}
+
+async fn take_over(
+    api: &Api,
+    request: wire::TakeOverRequest,
+) -> Result<wire::TakeOverResponse, Refusal> {
+    let state = api.read().await?;
+    let author = match &request.to {
+        None => api.context.to_author(&state),
+        Some(name) if user::exists(&state, name) => {
+            permission::author(&state, &Principal::User(name.clone()), api.context.origin)
+        }
+        Some(name) => {
+            let message =
+                format!("There is no user {name:.64}. `ctl operator list` shows the users.");
+            return Err(Rejection::client(message).into());
+        }
+    };
+    let mut automations = BTreeSet::from_iter(of_author(&state, request.name.as_deref()));
+    automations.retain(|automation| automation.to_string().contains(request.only()));
+    let state = if automations.is_empty() || request.dry_run() {
+        state
+    } else {
+        api.write(Command::SetAuthor {
+            author: Box::new(author),
+            automations: automations.iter().cloned().collect(),
+        })
+        .await?
+    };
+    let described = automations
+        .iter()
+        .map(|automation| describe(api, &state, automation));
+    Ok(wire::TakeOverResponse {
+        automations: described.collect(),
+    })
+}
