@@ -452,7 +452,9 @@ join_control_plane() {
     else
         command+=(--server "$(own_endpoint)")
         say "$role: joining by this host's server"
-        operator token create --role "$(certified "$role")" --valid 5m |
+        local scope=()
+        [ "$role" != agent ] || [ -z "$cluster" ] || scope=(--cluster "$cluster")
+        operator token create --role "$(certified "$role")" --valid 5m "${scope[@]}" |
             as_user "$(user_of "$role")" "${command[@]}"
     fi
     changed "$role has joined"

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    CreateJoinTokenRequest, DeleteJoinTokenRequest, ListJoinTokensRequest,
+    CreateJoinTokenRequest, DeleteJoinTokenRequest, JoinToken, ListJoinTokensRequest,
 };
 
 use crate::config::{self, ConfigError};
@@ -20,11 +20,13 @@ pub(crate) enum Command {
     #[command(after_help = "\
 Examples:
   ctl token create --role agent > token
+  ctl token create --role agent --cluster prod > token
   ctl token create --role server --valid 10m > token")]
     Create {
         /// Role to join as: server, agent, load-balancer or operator.
         ///
         /// A server or operator token gives full access. To give a user limited access, use `ctl operator create`.
+        /// With --cluster, an agent token joins only that cluster.
         #[arg(long)]
         role: String,
         /// How long the token is valid, up to 24h.
@@ -46,8 +48,14 @@ Examples:
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Create { role, valid } => {
+            if role != "agent" && connection.cluster.is_some() {
+                eprintln!(
+                    "warning: --cluster limits only agent tokens; this token is valid for the whole control plane"
+                );
+            }
             let request = CreateJoinTokenRequest {
                 role: Some(role),
+                cluster: connection.cluster.clone(),
                 valid_seconds: Some(seconds(&valid)?),
             };
             let response = connection
@@ -55,6 +63,12 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     membership.create_join_token(request.clone()).await
                 })
                 .await?;
+            let is_unbound = |token: &JoinToken| token.role() == "agent" && token.cluster.is_none();
+            if request.cluster.is_some() && response.join_token.as_ref().is_some_and(is_unbound) {
+                eprintln!(
+                    "warning: the server is too old to limit a token to one cluster; run `ctl upgrade`"
+                );
+            }
             connection.show(&response, |response| {
                 response.token.clone().unwrap_or_default()
             })

@@ -11,7 +11,8 @@ pub(crate) fn tokens(tokens: &[JoinToken]) -> String {
             text(token.id.as_ref()),
             text(token.role.as_ref()),
             time(token.expires_at),
+            text(token.cluster.as_ref()),
         ]
     });
-    grid(["TOKEN", "ROLE", "EXPIRES"], rows)
+    grid(["TOKEN", "ROLE", "EXPIRES", "CLUSTER"], rows)
 }

@@ -22,7 +22,7 @@ use rustls::pki_types::{CertificateDer, CertificateSigningRequestDer};
 use sha2::{Digest as _, Sha256};
 
 use crate::clock;
-pub(crate) use holder::Holder;
+pub(crate) use holder::{Holder, cluster_label};
 
 /// Clocks of hosts differ, and some jump.
 const CLOCK_SKEW: Duration = Duration::from_hours(24);

@@ -88,6 +88,7 @@ impl Server {
 
     async fn token(&self, role: &str, valid_seconds: i32) -> Token {
         let request = CreateJoinTokenRequest {
+            cluster: None,
             role: Some(role.to_owned()),
             valid_seconds: Some(valid_seconds),
         };
@@ -288,6 +289,37 @@ async fn nobody_speaks_for_another() {
         ask(2, &endpoint.to_string()).await,
         Code::FailedPrecondition
     );
+}
+
+#[tokio::test]
+async fn an_agent_registers_only_in_the_cluster_of_its_token() {
+    let server = Server::start().await;
+    // `open_to` registers in `default`.
+    for (cluster, registers) in [("staging", false), ("default", true)] {
+        let create = CreateClusterRequest {
+            cluster_name: Some(cluster.to_owned()),
+            ..CreateClusterRequest::default()
+        };
+        let mut ecs = EcsClient::new(server.local.connect().await.unwrap());
+        ecs.create_cluster(create).await.unwrap();
+        let request = CreateJoinTokenRequest {
+            cluster: Some(cluster.to_owned()),
+            role: Some("agent".to_owned()),
+            valid_seconds: Some(600),
+        };
+        let created = server.membership().await.create_join_token(request).await;
+        let token = created
+            .unwrap()
+            .into_inner()
+            .token
+            .unwrap()
+            .parse()
+            .unwrap();
+        let applicant = Applicant::Agent(AGENT.to_owned());
+        let joined = eventually(async || server.join(&token, applicant.clone()).await.ok()).await;
+        let open = open_to(&server.channel(&joined.credentials).await).await;
+        assert_eq!(open.contains("agent"), registers, "{cluster}");
+    }
 }
 
 #[tokio::test]

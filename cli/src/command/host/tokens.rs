@@ -35,6 +35,7 @@ impl Issuer<'_> {
             Self::Api(connection) => {
                 let request = CreateJoinTokenRequest {
                     role: Some(role.to_owned()),
+                    cluster: connection.cluster.clone(),
                     valid_seconds: Some(VALID_MINUTES * 60),
                 };
                 let response = connection

@@ -6,12 +6,13 @@
 use roadstead_core::ClusterState;
 use roadstead_core::document::user;
 use roadstead_core::principal::Principal;
+use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::join::Role;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
 use tonic::{Extensions, Request, Status};
 
-use crate::pki::Holder;
 use crate::pki::renewal::Refused;
+use crate::pki::{Holder, cluster_label};
 
 /// Who calls.
 #[derive(Debug, Clone)]
@@ -40,6 +41,32 @@ impl Caller {
 
     pub(crate) fn is_person(&self) -> bool {
         matches!(self, Self::Holder(holder) if matches!(holder.role, Role::Operator | Role::User))
+    }
+
+    /// Rejects an agent that registers outside the cluster of its join token. An admin may have moved its host since.
+    pub(crate) fn check_cluster(
+        &self,
+        state: &ClusterState,
+        instance: &InstanceRegistration,
+    ) -> Result<(), Status> {
+        let Self::Holder(Holder {
+            cluster: Some(label),
+            ..
+        }) = self
+        else {
+            return Ok(());
+        };
+        let known = state.container_instances.get(&instance.id);
+        if *label == cluster_label(&instance.cluster)
+            || known.is_some_and(|known| known.cluster == instance.cluster)
+        {
+            return Ok(());
+        }
+        Err(Status::permission_denied(format!(
+            "this host joined with a token for another cluster than {0}; set the agent's cluster to the token's, or run `ctl agent delete` \
+             and join with a token from `ctl token create --role agent --cluster {0}`",
+            instance.cluster
+        )))
     }
 
     /// Names it for logs: by the certificate, or by the user on this host.

@@ -3,9 +3,11 @@
 //!     agent.roadstead            the role, which TLS itself checks
 //!     ID.agent.roadstead         which one
 //!     2.generation.roadstead     how often that name had been revoked when it joined; absent for never
+//!     HASH.cluster.roadstead     the only cluster that an agent may register in; absent for any
 //!     login.roadstead            it came by a login, and is not renewed
 
 use roadstead_core::ClusterState;
+use roadstead_core::id::ClusterName;
 use roadstead_core::state::join::Role;
 use roadstead_core::state::trust::Trust;
 use rustls::pki_types::CertificateDer;
@@ -22,6 +24,13 @@ pub(crate) struct Holder {
     /// The name of a user, which is the certificate's subject: it need not be a DNS label.
     pub(crate) user: Option<String>,
     pub(crate) has_logged_in: bool,
+    /// For an agent whose token named a cluster: the [`cluster_label`] of that cluster.
+    pub(crate) cluster: Option<String>,
+}
+
+/// A cluster's name can be too long for a DNS label, and letter case matters in it.
+pub(crate) fn cluster_label(cluster: &ClusterName) -> String {
+    crate::id::derived(cluster.as_str())
 }
 
 impl Holder {
@@ -33,6 +42,7 @@ impl Holder {
             generation: state.trust.generation(&role.holder(id)),
             user: None,
             has_logged_in: false,
+            cluster: None,
         }
     }
 
@@ -47,10 +57,11 @@ impl Holder {
     /// Reads a certificate that somebody else has found to be the authority's.
     pub(crate) fn of(der: &CertificateDer<'_>) -> Option<Self> {
         let certificate = webpki::EndEntityCert::try_from(der).ok()?;
-        let (mut named, mut generation, mut has_logged_in) = (None, 0, false);
+        let (mut named, mut generation, mut has_logged_in, mut cluster) = (None, 0, false, None);
         for name in certificate.valid_dns_names() {
             match name.strip_suffix(".roadstead")?.split_once('.') {
                 Some((number, "generation")) => generation = number.parse().ok()?,
+                Some((label, "cluster")) => cluster = Some(label.to_owned()),
                 Some((id, "user")) => named = Some((Role::User, id)),
                 Some((id, role)) => named = Some((Role::named(role)?, id)),
                 None => has_logged_in |= name == LOGIN,
@@ -68,6 +79,7 @@ impl Holder {
             generation,
             user,
             has_logged_in,
+            cluster,
         })
     }
 
@@ -84,6 +96,11 @@ impl Holder {
         let mut names = vec![format!("{}.roadstead", self.role.name()), self.name()];
         names.extend(
             (self.generation > 0).then(|| format!("{}.generation.roadstead", self.generation)),
+        );
+        names.extend(
+            self.cluster
+                .iter()
+                .map(|label| format!("{label}.cluster.roadstead")),
         );
         names.extend(self.has_logged_in.then(|| LOGIN.to_owned()));
         names

@@ -130,10 +130,10 @@ impl<L: Log> Agents<L> {
         }
     }
 
-    /// Opens a session with an agent for which `itself` lets the caller speak.
+    /// Opens a session with an agent, if `admit` lets the caller register as that instance.
     pub(crate) async fn open<S>(
         &self,
-        itself: impl Fn(&str) -> Result<(), Status>,
+        admit: impl Fn(&InstanceRegistration) -> Result<(), Status>,
         mut messages: S,
     ) -> Result<ReceiverStream<AgentInstruction>, Status>
     where
@@ -163,7 +163,7 @@ impl<L: Log> Agents<L> {
         };
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
-        itself(id.as_str())?;
+        admit(&instance)?;
         Box::pin(self.reject_clone(&instance)).await?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
@@ -281,7 +281,12 @@ impl AgentSession for Agents {
         request: Request<Streaming<AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let itself = caller::itself(&request, Role::Agent);
-        let outgoing = self.open(itself, request.into_inner()).await?;
+        let caller = caller::Caller::of(request.extensions());
+        let admit = move |instance: &InstanceRegistration| {
+            itself(instance.id.as_str())?;
+            caller.check_cluster(&self.log.newest(), instance)
+        };
+        let outgoing = self.open(admit, request.into_inner()).await?;
         Ok(Response::new(Box::pin(outgoing.map(Ok))))
     }
 

@@ -63,7 +63,7 @@ impl join_server::Join for Join {
         self.api
             .services
             .audit
-            .begin(who, from, "roadstead:Join".to_owned(), token)
+            .begin(who, from, audit::Call::new("roadstead:Join", token))
             .end(audit::DONE);
         Ok(Response::new(answer))
     }
@@ -111,8 +111,8 @@ impl join_server::Join for Join {
             renewed().map_err(|refused| Status::permission_denied(refused.to_string()))?;
         if renewed != certificate {
             let who = holder.user.clone().unwrap_or_else(|| holder.name());
-            let action = "roadstead:RenewCertificate".to_owned();
-            let entry = self.api.services.audit.begin(who, from, action, Vec::new());
+            let call = audit::Call::new("roadstead:RenewCertificate", vec![holder.name()]);
+            let entry = self.api.services.audit.begin(who, from, call);
             entry.end(audit::DONE);
         }
         Ok(Response::new(RenewResponse {
@@ -140,8 +140,7 @@ impl join_server::Join for Join {
             self.api.services.audit.begin(
                 name.to_owned(),
                 from,
-                "roadstead:Login".to_owned(),
-                Vec::new(),
+                audit::Call::new("roadstead:Login", vec![format!("user/{name}")]),
             )
         };
         match login::finish(
@@ -211,7 +210,10 @@ async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse)
     let holder = match (&token.user, token.role) {
         (Some((name, id)), _) => Holder::of_user(&state, name, id),
         (None, Role::Server) => Holder::joining(&state, Role::Server, &member_id.to_string()),
-        (None, role) => Holder::joining(&state, role, &request.name),
+        (None, role) => Holder {
+            cluster: token.cluster.as_ref().map(pki::cluster_label),
+            ..Holder::joining(&state, role, &request.name)
+        },
     };
     check_name(&state, holder.role, &holder.id)?;
     let lifetime = if request.renews {
@@ -246,6 +248,11 @@ fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a Jo
                 "the join token is not valid, or no longer; `ctl token create` makes a new one",
             )
         })?;
+    if token.role == Role::Agent && token.cluster.is_none() && state.settings.strict_permissions {
+        return Err(Status::permission_denied(
+            "the join token has no cluster, which strict permissions require; create another with `ctl token create --role agent --cluster NAME`",
+        ));
+    }
     let role = if token.role == Role::User {
         Role::Operator
     } else {

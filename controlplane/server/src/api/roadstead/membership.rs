@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::join::Token;
-use roadstead_core::id::JoinTokenId;
+use roadstead_core::id::{ClusterName, JoinTokenId};
 use roadstead_core::state::join::{JoinToken, Role};
 use roadstead_core::state::trust::TrustChange;
 use roadstead_core::{Command, Rejection};
@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 use tonic::Status;
 
 use crate::api::{Api, operations};
-use crate::convert::seconds;
+use crate::convert::{name, seconds};
 use crate::error::Refusal;
 use crate::raft::Node;
 use crate::{clock, id, pki};
@@ -73,12 +73,15 @@ async fn create_token(
     api: &Api,
     request: CreateJoinTokenRequest,
 ) -> Result<CreateJoinTokenResponse, Refusal> {
-    let name = request.role.unwrap_or_default();
-    let role = Role::named(&name).ok_or_else(|| {
+    let role = Role::named(request.role()).ok_or_else(|| {
         let names: Vec<&str> = Role::ALL.iter().map(|role| role.name()).collect();
         Rejection::invalid(format!("role must be one of {}.", names.join(", ")))
     })?;
-    make_token(&api.node, role, None, validity(request.valid_seconds)?).await
+    let state = api.read().await?;
+    let is_bound =
+        role == Role::Agent && (request.cluster.is_some() || state.settings.strict_permissions);
+    let cluster = is_bound.then(|| name::cluster(request.cluster.as_deref()));
+    make_token(api, role, None, cluster, validity(request.valid_seconds)?).await
 }
 
 pub(in crate::api) fn validity(seconds: Option<i32>) -> Result<Duration, Rejection> {
@@ -94,12 +97,13 @@ pub(in crate::api) fn validity(seconds: Option<i32>) -> Result<Duration, Rejecti
 
 /// Makes a token; the answer is the only place where its secret stands.
 pub(in crate::api) async fn make_token(
-    node: &Node,
+    api: &Api,
     role: Role,
     user: Option<(String, String)>,
+    cluster: Option<ClusterName>,
     valid: Duration,
 ) -> Result<CreateJoinTokenResponse, Refusal> {
-    let state = node.read().await?;
+    let state = api.read().await?;
     let authority_digest = pki::digest(pki::authority(&state)?)?;
     let (token_id, secret) = (id::join_token(), id::secret());
     let at = clock::now();
@@ -110,12 +114,13 @@ pub(in crate::api) async fn make_token(
         created_at: at,
         expires_at: at.after(valid),
         user,
+        cluster,
     };
-    node.write(Command::CreateJoinToken {
+    api.command(Command::CreateJoinToken {
         token: token.clone(),
         at,
     })
-    .await??;
+    .await?;
     let written = Token {
         id: token_id.to_string(),
         secret,
@@ -156,5 +161,6 @@ fn to_proto(token: &JoinToken) -> wire::JoinToken {
         role: Some(token.role.name().to_owned()),
         created_at: Some(seconds(token.created_at)),
         expires_at: Some(seconds(token.expires_at)),
+        cluster: token.cluster.as_ref().map(ToString::to_string),
     }
 }

@@ -47,8 +47,7 @@ pub(super) async fn join(
     let entry = api.services.audit.begin(
         holder.name(),
         from,
-        "roadstead:Join".to_owned(),
-        vec![resource],
+        audit::Call::new("roadstead:Join", vec![resource]),
     );
     let admitted = async {
         check_group(api, &state.settings.aws, &identity).await?;
