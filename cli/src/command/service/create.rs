@@ -48,6 +48,9 @@ pub(crate) struct Create {
     /// Route a target group's traffic to a container port (repeatable).
     #[arg(long = "load-balancer", value_name = "TARGET_GROUP:CONTAINER:PORT")]
     load_balancers: Vec<String>,
+    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks when strict permissions are on.
+    #[arg(long)]
+    enable_execute_command: bool,
     #[command(flatten)]
     rollout: Rollout,
     #[command(flatten)]
@@ -172,6 +175,10 @@ fn overlaid(
     Ok(CreateServiceRequest {
         cluster: cluster.or(file.cluster),
         service_name: flags.name.or(file.service_name),
+        enable_execute_command: flags
+            .enable_execute_command
+            .then_some(true)
+            .or(file.enable_execute_command),
         task_definition: flags.task_definition.or(file.task_definition),
         load_balancers,
         desired_count: flags.desired_count.or(file.desired_count),

@@ -44,6 +44,12 @@ pub(crate) struct Change {
     /// Use this flag to pick up a changed secret, or an image tag that has moved.
     #[arg(long)]
     force_new_deployment: bool,
+    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks when strict permissions are on.
+    #[arg(long, conflicts_with = "disable_execute_command")]
+    enable_execute_command: bool,
+    /// Reverse --enable-execute-command.
+    #[arg(long)]
+    disable_execute_command: bool,
     #[command(flatten)]
     rollout: Rollout,
     #[command(flatten)]
@@ -142,6 +148,8 @@ async fn request(
         load_balancers: load_balancers.unwrap_or_default(),
         deployment_configuration: update.rollout.over(None),
         force_new_deployment: update.force_new_deployment.then_some(true),
+        enable_execute_command: (update.enable_execute_command || update.disable_execute_command)
+            .then_some(update.enable_execute_command),
         health_check_grace_period_seconds: update.rollout.health_check_grace_period,
         ..update.placement.request()
     })

@@ -79,6 +79,9 @@ pub(crate) struct Run {
     /// Set the tasks' `startedBy` value, for use with `ctl task list --started-by`.
     #[arg(long)]
     started_by: Option<String>,
+    /// Allow `ctl exec`, `cp` and `port-forward` in the tasks when strict permissions are on.
+    #[arg(long)]
+    enable_execute_command: bool,
     #[command(flatten)]
     placement: Placement,
 }
@@ -168,6 +171,10 @@ fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTas
         count: flags.count.or(file.count),
         group: flags.group.or(file.group),
         started_by: flags.started_by.or(file.started_by),
+        enable_execute_command: flags
+            .enable_execute_command
+            .then_some(true)
+            .or(file.enable_execute_command),
         ..file
     }
 }

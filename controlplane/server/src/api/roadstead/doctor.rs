@@ -1,6 +1,7 @@
 //! The checks of `ctl doctor`: collects the facts here, and judges them in `findings`.
 
 mod findings;
+mod permissions;
 
 use std::cmp::Reverse;
 
@@ -14,6 +15,7 @@ use tonic::Status;
 
 use super::{control_plane, hosts, problems};
 use crate::api::{Api, operations};
+use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::seconds;
 use crate::leader::forward;
@@ -42,6 +44,8 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
             .filter_map(findings::from_health),
     );
     findings.extend(no_effect::notes(&api.newest()).into_iter().map(from_note));
+    let state = api.newest();
+    findings.extend(blocking(move || permissions::findings(&state, clock::now())).await);
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
@@ -57,17 +61,24 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
     })
 }
 
-fn from_note(mut note: no_effect::Note) -> findings::Finding {
+fn shortened(mut names: Vec<String>) -> Vec<String> {
     const MAX_NAMES: usize = 10;
-    if note.resources.len() > MAX_NAMES {
-        let more = note.resources.drain(MAX_NAMES..).count();
-        note.resources.push(format!("and {more} more"));
+    if names.len() > MAX_NAMES {
+        let more = names.drain(MAX_NAMES..).count();
+        names.push(format!("and {more} more"));
     }
+    names
+}
+
+fn from_note(note: no_effect::Note) -> findings::Finding {
     findings::Finding {
         severity: findings::Severity::Note,
         check: "settings",
         about: note.setting.to_owned(),
-        found: format!("stored without effect: {}", note.resources.join(", ")),
+        found: format!(
+            "stored without effect: {}",
+            shortened(note.resources).join(", ")
+        ),
         advice: note.behaviour.to_owned(),
     }
 }

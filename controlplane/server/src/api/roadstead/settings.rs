@@ -29,7 +29,7 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 12] = [
+const SETTINGS: [Setting; 13] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
@@ -167,6 +167,12 @@ const SETTINGS: [Setting; 12] = [
                 domain.map(str::to_ascii_lowercase),
             ))
         },
+    },
+    Setting {
+        name: "strict-permissions",
+        description: "Whether roles, images, host networking, shells and agent tokens are restricted too",
+        get: |state| Some(state.settings.strict_permissions.to_string()),
+        parse: |value| boolean("strict-permissions", value).map(SettingChange::StrictPermissions),
     },
 ];
 

@@ -10,6 +10,7 @@ use roadstead_core::{ClusterState, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::task;
+use crate::access::container::check_execute_is_enabled;
 use crate::api::roadstead::live::container_of;
 use crate::api::{Api, operations};
 use crate::convert::given;
@@ -93,6 +94,7 @@ async fn execute(
     }
     let state = api.read().await?;
     let task = task::find(&state, request.cluster.as_deref(), request.task.as_deref())?;
+    check_execute_is_enabled(&state, task)?;
     let container = container_of(
         &state,
         task,

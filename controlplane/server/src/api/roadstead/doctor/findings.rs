@@ -10,7 +10,7 @@ use roadstead_proto::console::{
 
 use crate::convert::date;
 
-pub(super) const CHECKS: [&str; 12] = [
+pub(super) const CHECKS: [&str; 13] = [
     "roles",
     "health",
     "versions",
@@ -23,6 +23,7 @@ pub(super) const CHECKS: [&str; 12] = [
     "kernel",
     "backups",
     "settings",
+    "permissions",
 ];
 
 /// Seconds: beyond the first, logs of two hosts are out of order; beyond the second, AWS's signatures are about to fail.
@@ -403,10 +404,10 @@ mod tests {
             ..status
         };
         let found = of(&status, &[sound, sick], false, 0.0);
-        // `from_health` and `from_note` make the findings of the other two checks.
+        // Other functions make the findings of these three checks.
         for check in CHECKS
             .into_iter()
-            .filter(|check| !["health", "settings"].contains(check))
+            .filter(|check| !["health", "permissions", "settings"].contains(check))
         {
             assert_eq!(
                 found.iter().filter(|one| one.check == check).count(),

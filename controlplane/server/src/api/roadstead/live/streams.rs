@@ -15,6 +15,7 @@ use tracing::info;
 
 use super::task_logs::container_of;
 use super::volume_files;
+use crate::access::container::check_execute_is_enabled;
 use crate::api::Api;
 use crate::api::aws::ecs::task;
 use crate::api::table::prelude::{Admin, InCluster, Operator, on, read, write};
@@ -44,9 +45,16 @@ pub(super) fn requirement(request: &Request<'_>) -> Requirement {
         Some(Wanted::ReadVolume(read)) => ("CopyVolume", READ_VOLUME, read.name),
         Some(Wanted::WriteVolume(write)) => ("WriteVolume", WRITE_VOLUME, write.name),
         Some(Wanted::InspectImage(image)) => ("InspectImage", INSPECT_IMAGE, image.name),
-        _ => {
+        in_container => {
             let input = fields([("cluster", cluster), ("task", open.task)]);
-            return Check::like("ecs:ExecuteCommand", input).into();
+            return Requirement::from(Check::like("ecs:ExecuteCommand", input)).doing(
+                match in_container {
+                    Some(Wanted::ReadFiles(_)) => "copy-from",
+                    Some(Wanted::WriteFiles(_)) => "copy-to",
+                    Some(Wanted::Connect(_)) => "port-forward",
+                    _ => "exec",
+                },
+            );
         }
     };
     let input = fields([("cluster", cluster)]);
@@ -94,6 +102,7 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     }
     let (cluster, named) = (Some(open.cluster.as_str()), Some(open.task.as_str()));
     let task = task::find(&state, cluster, named).map_err(Refusal::from)?;
+    check_execute_is_enabled(&state, task).map_err(Refusal::from)?;
     let container = container(&state, task, &open, purpose).map_err(Refusal::from)?;
     info!(
         caller,

@@ -310,7 +310,7 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
             "UpdateDaemon",
         ],
         &["enableExecuteCommand"],
-        "ECS Exec is always enabled",
+        "applies only with strict permissions",
     ),
     (
         "ecs",
