@@ -1,7 +1,8 @@
 //! Who may do what, and who has done what, for people.
 
 use roadstead_client::proto::console::{
-    AuditEvent, AuthorityDescription, LoginProvider, Operator, SealingKeyRotation,
+    AuditChange, AuditEvent, AuthorityDescription, Automation, LoginProvider, Operator,
+    SealingKeyRotation,
 };
 use roadstead_core::wording;
 
@@ -96,6 +97,16 @@ pub(crate) fn provider(provider: &LoginProvider) -> String {
     ])
 }
 
+pub(crate) fn automations(automations: &[Automation]) -> String {
+    if automations.is_empty() {
+        return "no automation matches".to_owned();
+    }
+    let rows = automations.iter().map(|automation| {
+        [&automation.name, &automation.author, &automation.problem].map(|cell| text(cell.as_ref()))
+    });
+    grid(["AUTOMATION", "AUTHOR", "PROBLEM"], rows)
+}
+
 pub(crate) fn audit(events: &[AuditEvent]) -> String {
     // Region and account are the same in every line.
     let short = |name: &String| {
@@ -104,20 +115,41 @@ pub(crate) fn audit(events: &[AuditEvent]) -> String {
             .unwrap_or(name)
             .to_owned()
     };
-    let rows = events.iter().map(|event| {
-        let (who, resources) = (
+    let rows = events.iter().flat_map(|event| {
+        let mut action = event.action().to_owned();
+        if let Some(operation) = &event.operation {
+            action = format!("{action} ({operation})");
+        }
+        let resources = Vec::from_iter(event.resources.iter().map(short));
+        let call = [
+            time(event.at),
             wording::caller(&short(&text(event.who.as_ref()))),
-            joined(&Vec::from_iter(event.resources.iter().map(short))),
-        );
-        [
-            &time(event.at),
-            &who,
-            event.from(),
-            event.action(),
-            &resources,
-            event.outcome(),
-        ]
-        .map(str::to_owned)
+            event.via.as_deref().unwrap_or(event.from()).to_owned(),
+            action,
+            joined(&resources),
+            event.outcome().to_owned(),
+        ];
+        // The row of the call already describes a single change to the resource that it names.
+        let is_described = |change: &AuditChange| {
+            let name = change.resource().rsplit('/').next().unwrap_or_default();
+            resources.iter().any(|resource| resource.contains(name))
+        };
+        let changes = match &event.changes[..] {
+            [change] if is_described(change) => &[],
+            changes => changes,
+        };
+        let changes = changes.iter().map(|change| {
+            [
+                "",
+                "",
+                "",
+                &format!("  {}", change.action()),
+                change.resource(),
+                "",
+            ]
+            .map(str::to_owned)
+        });
+        [call].into_iter().chain(changes)
     });
     grid(
         ["TIME", "WHO", "FROM", "ACTION", "RESOURCES", "OUTCOME"],

@@ -4,6 +4,7 @@
 //! disk. Raft never waits for it: when the disk is slow or fails, actions are lost here, and the other servers still have them.
 
 mod author;
+pub(crate) mod trail;
 
 use std::collections::VecDeque;
 use std::io;

@@ -15,8 +15,11 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use roadstead_core::ClusterState;
+use roadstead_core::automation::Automation;
+use roadstead_core::change::{CONTROL_PLANE, Change};
 use roadstead_proto::console::audit_copies_client::AuditCopiesClient;
-use roadstead_proto::console::{AuditEvent, AuditEvents};
+use roadstead_proto::console::{AuditChange, AuditEvent, AuditEvents};
 use roadstead_store::actions::{self as files, Writer};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -24,13 +27,14 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tracing::{debug, warn};
 
+use crate::actions::trail::Changes;
 use crate::config::AuditDestination;
 use crate::convert::seconds;
 use crate::raft::{MAX_MESSAGE, Member, Node};
 use crate::{Config, clock, disk, id};
 
 pub(crate) const DONE: &str = "done";
-pub(crate) const DENIED: &str = "AccessDeniedException";
+pub(crate) use crate::error::DENIED;
 
 const RETENTION: Duration = Duration::from_hours(400 * 24);
 /// Of this server's own events, and as much again of the others'; never more than this share of the disk for each.
@@ -42,6 +46,8 @@ const MOST_RESOURCES: usize = 100;
 const LONGEST_TEXT: usize = 512;
 /// Of the resources of an event as JSON, so that all of it fits a datagram of syslog.
 const MOST_RESOURCE_BYTES: usize = 48 << 10;
+/// Of the changes of an event as JSON. Further changes continue in the next event.
+const MAX_CHANGE_BYTES: usize = 12 << 10;
 /// Events that come within this are written and copied together.
 const GATHER: Duration = Duration::from_millis(50);
 const COPY_DEADLINE: Duration = Duration::from_secs(1);
@@ -59,34 +65,93 @@ pub(crate) struct Audit {
     copies: Arc<Segments>,
 }
 
+/// What a caller has asked for.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) action: String,
+    pub(crate) operation: Option<String>,
+    pub(crate) resources: Vec<String>,
+}
+
+impl Call {
+    pub(crate) fn new(action: &str, resources: Vec<String>) -> Self {
+        Self {
+            action: action.to_owned(),
+            operation: None,
+            resources,
+        }
+    }
+}
+
 /// A call that is under way. Dropped without an end, its caller has hung up, and it may or may not have taken place.
 #[derive(Debug)]
-pub(crate) struct Entry(Arc<Audit>, Option<AuditEvent>);
+pub(crate) struct Entry {
+    audit: Arc<Audit>,
+    event: Option<AuditEvent>,
+    changes: Changes,
+}
 
 impl Entry {
+    /// Returns the list to which [`crate::actions::trail::recording`] adds the call's changes.
+    pub(crate) fn changes(&self) -> Changes {
+        Arc::clone(&self.changes)
+    }
+
     pub(crate) fn end(mut self, outcome: &str) {
-        if let Some(event) = &mut self.1 {
+        if let Some(event) = &mut self.event {
             event.outcome = Some(outcome.to_owned());
         }
     }
 
     /// Nothing was done, and the caller asks another server.
     pub(crate) fn forget(mut self) {
-        self.1 = None;
+        self.event = None;
     }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        let Some(event) = self.1.take() else { return };
-        let mut waiting = self.0.waiting.lock();
+        let Some(event) = self.event.take() else {
+            return;
+        };
+        let events = with_changes(event, std::mem::take(&mut *self.changes.lock()));
+        let mut waiting = self.audit.waiting.lock();
         if waiting.len() < QUEUE {
-            waiting.push(event);
+            waiting.extend(events);
         } else {
-            warn!(?event, "the audit log is behind, and loses an event");
+            warn!(?events, "the audit log is behind, and loses an event");
         }
-        self.0.has_news.notify_one();
+        self.audit.has_news.notify_one();
     }
+}
+
+/// Returns the event, repeated as often as its changes need. An event always names a resource.
+fn with_changes(mut event: AuditEvent, mut changes: Vec<Change>) -> Vec<AuditEvent> {
+    changes.dedup();
+    if event.resources.is_empty() {
+        let first = changes
+            .first()
+            .map(|change| &change.resource)
+            .or(event.via.as_ref());
+        let first = first.map_or(CONTROL_PLANE, String::as_str);
+        event.resources.push(bounded(first.to_owned()));
+    }
+    let (mut events, mut bytes) = (Vec::new(), 0);
+    for Change { action, resource } in changes {
+        let change = AuditChange {
+            action: Some(action),
+            resource: Some(bounded(resource)),
+        };
+        let size = serde_json::json!(change).to_string().len();
+        bytes += size;
+        if bytes > MAX_CHANGE_BYTES {
+            events.push(event.clone());
+            (event.id, event.changes, bytes) = (Some(id::hex32()), Vec::new(), size);
+        }
+        event.changes.push(change);
+    }
+    events.push(event);
+    events
 }
 
 impl Audit {
@@ -114,20 +179,47 @@ impl Audit {
         self: &Arc<Self>,
         who: String,
         from: Option<SocketAddr>,
-        action: String,
-        resources: Vec<String>,
+        call: Call,
     ) -> Entry {
         let event = AuditEvent {
             id: Some(id::hex32()),
             at: Some(seconds(clock::now())),
             who: Some(bounded(who)),
             from: Some(from.map_or_else(|| "socket".to_owned(), |from| from.to_string())),
-            action: Some(bounded(action)),
-            resources: first_resources(resources),
+            action: Some(bounded(call.action)),
+            operation: call.operation.map(bounded),
+            resources: first_resources(call.resources),
             outcome: Some("unknown".to_owned()),
             server: Some(self.node.id()),
+            ..AuditEvent::default()
         };
-        Entry(Arc::clone(self), Some(event))
+        Entry {
+            audit: Arc::clone(self),
+            event: Some(event),
+            changes: Changes::default(),
+        }
+    }
+
+    /// Notes something that the leader does for the author of an automation, or by itself.
+    pub(crate) fn begin_for(
+        self: &Arc<Self>,
+        state: &ClusterState,
+        automation: Option<&Automation>,
+        action: &str,
+    ) -> Entry {
+        let author = |automation| {
+            state
+                .authors
+                .get(automation)
+                .map_or("unknown", |author| &author.name)
+        };
+        let who = automation.map_or("control plane", author).to_owned();
+        let mut entry = self.begin(who, None, Call::new(action, Vec::new()));
+        if let Some(event) = &mut entry.event {
+            event.from = Some("leader".to_owned());
+            event.via = automation.map(|automation| bounded(automation.to_string()));
+        }
+        entry
     }
 
     /// Writes, copies and ships until `stop`.
@@ -261,6 +353,26 @@ fn newest_position(directory: &Path) -> io::Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_list_of_changes_continues_in_further_events() {
+        let change = |number| Change {
+            action: "DeleteSecret".to_owned(),
+            resource: format!("secret/{number:0200}"),
+        };
+        let events = with_changes(AuditEvent::default(), (0..200).map(change).collect());
+        assert_eq!(
+            events
+                .iter()
+                .map(|event| event.changes.len())
+                .sum::<usize>(),
+            200
+        );
+        for (event, next) in events.iter().zip(&events[1..]) {
+            assert_ne!(event.id, next.id);
+            assert!(serde_json::to_string(event).unwrap().len() < 14_000);
+        }
+    }
 
     #[test]
     fn the_resources_of_an_event_fit_a_datagram() {

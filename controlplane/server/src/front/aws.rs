@@ -63,6 +63,7 @@ pub(super) async fn respond_to(
             return Err(protocol::unknown(protocol, service, operation));
         };
         let context = RequestContext {
+            is_deferred: false,
             caller,
             dialect: Dialect::Aws,
             origin: Some(from),

@@ -52,12 +52,10 @@ impl JsonCall {
         let audit = || {
             let mut resources = check.resources(&state, caller);
             resources.extend(check.subject_names());
-            api.services.audit.begin(
-                peer.clone(),
-                Some(origin.address),
-                check.action(),
-                resources,
-            )
+            let call = check.to_audit(resources);
+            api.services
+                .audit
+                .begin(peer.clone(), Some(origin.address), call)
         };
         let (allowed, protocol) = match via {
             Via::Aws(protocol) => (check.authorize(&state, caller, origin), protocol),
@@ -81,7 +79,12 @@ impl JsonCall {
         let handler = operation
             .json
             .expect("front ends look up only operations that take JSON");
-        let response = actions::by(peer.clone(), (handler.call)(&api, check.input())).await;
+        let changes = entry
+            .as_ref()
+            .map(audit::Entry::changes)
+            .unwrap_or_default();
+        let call = actions::trail::recording(changes, (handler.call)(&api, check.input()));
+        let response = actions::by(peer.clone(), call).await;
         let response = response.map_err(|fault| in_words_of(operation.service, fault));
         let outcome = response
             .as_ref()

@@ -141,8 +141,7 @@ fn log(
             .begin(
                 user.to_owned(),
                 Some(from),
-                action.to_owned(),
-                vec![path.clone()],
+                crate::access::audit::Call::new(action, vec![path.clone()]),
             )
             .end(outcome);
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use roadstead_core::wording;
 use roadstead_proto::console::{
-    AuditEvent, AuditEvents, CopyAuditResponse, ReadAuditRequest, ReadAuditResponse,
+    AuditChange, AuditEvent, AuditEvents, CopyAuditResponse, ReadAuditRequest, ReadAuditResponse,
     audit_copies_server,
 };
 use roadstead_store::actions as files;
@@ -125,8 +125,14 @@ fn matches(request: &ReadAuditRequest, event: &AuditEvent) -> bool {
     event.at() >= request.since()
         && request.until.is_none_or(|until| event.at() < until)
         && (has(event.who(), request.who()) || has(&wording::caller(event.who()), request.who()))
-        && has(event.action(), request.action())
-        && has(&event.resources.join(" "), request.resource())
+        && [event.action(), event.operation()]
+            .into_iter()
+            .chain(event.changes.iter().map(AuditChange::action))
+            .any(|action| has(action, request.action()))
+        && [event.resources.join(" ").as_str(), event.via()]
+            .into_iter()
+            .chain(event.changes.iter().map(AuditChange::resource))
+            .any(|resource| has(resource, request.resource()))
 }
 
 fn unusable(error: &io::Error) -> Status {

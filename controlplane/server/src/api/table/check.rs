@@ -10,7 +10,8 @@ use super::on::{self, Members, Subject};
 use super::prelude::{Admin, Global, write};
 use super::spec::{Access, Source};
 use super::{Operation, Spec};
-use crate::access::permission::{self, Denial, Origin, Permission};
+use crate::access::audit;
+use crate::access::permission::{self, Actor, Denial, Origin, Permission};
 
 /// A larger gRPC request is not converted to JSON for the permission check.
 const MAX_INSPECTED: usize = 1 << 20;
@@ -139,12 +140,40 @@ impl Check {
             .collect()
     }
 
+    /// Describes the call for the audit log, given the resources that the permission check has found.
+    pub(crate) fn to_audit(&self, mut resources: Vec<String>) -> audit::Call {
+        if resources.is_empty() {
+            resources = on::names(&self.input);
+        }
+        let operation = self
+            .spec
+            .operation_field
+            .and_then(|field| on::field(&self.input, field)?.text());
+        audit::Call {
+            action: self.action(),
+            operation: operation.map(str::to_owned),
+            resources,
+        }
+    }
+
     pub(crate) fn authorize(
         &self,
         state: &ClusterState,
         caller: &Principal,
         origin: Origin,
     ) -> Result<(), Denial> {
+        self.authorize_as(
+            state,
+            Actor::Caller(&permission::author(state, caller, Some(origin))),
+        )
+    }
+
+    pub(crate) fn authorize_as(
+        &self,
+        state: &ClusterState,
+        actor: Actor<'_>,
+    ) -> Result<(), Denial> {
+        let caller = actor.principal();
         if matches!(caller, Principal::Operator(_)) {
             return Ok(());
         }
@@ -153,28 +182,22 @@ impl Check {
         if resources.is_empty() {
             resources.push("*".to_owned());
         }
-        let own = resources.into_iter().map(|resource| Permission {
-            cluster: self.cluster(&subject, &resource),
-            action: self.action(),
-            resource,
-            role: self.spec.role,
-            hint: "",
-            via: None,
-            execution_role: None,
-        });
+        let own = resources
+            .into_iter()
+            .map(|resource| Permission::new(&self.action(), resource, self.spec.role));
         let needs = self.spec.also.iter().flat_map(|needs| needs(&subject));
-        let needs = needs.map(|need| need.to_permission(self.cluster(&subject, &need.resource)));
+        let permissions = own.chain(needs).map(|permission| Permission {
+            cluster: permission
+                .cluster
+                .clone()
+                .or_else(|| self.cluster(&subject, &permission.resource)),
+            ..permission
+        });
         let keys = match self.service {
             Some(_) => request_keys(&subject),
             None => Context::new(),
         };
-        permission::check(
-            state,
-            caller,
-            origin,
-            &Vec::from_iter(own.chain(needs)),
-            keys,
-        )
+        actor.check(state, &Vec::from_iter(permissions), keys)
     }
 
     /// Returns the value of the condition key `ecs:cluster`.
@@ -191,20 +214,15 @@ impl Check {
 }
 
 fn request_keys(subject: &Subject<'_>) -> Context {
-    let (members, mut keys) = (&subject.members, Context::new());
+    let (members, mut keys) = (
+        &subject.members,
+        permission::tag_keys(subject.members.tags()),
+    );
     if let Some(boundary) = on::iam::boundary(subject) {
         keys.insert("iam:PermissionsBoundary".to_owned(), vec![boundary]);
     }
     if let Some(policy) = members.text(&["PolicyArn"]) {
         keys.insert("iam:PolicyARN".to_owned(), vec![policy.to_owned()]);
-    }
-    let tags = members.tags();
-    for (key, value) in &tags {
-        keys.insert(format!("aws:RequestTag/{key}"), vec![value.clone()]);
-    }
-    if !tags.is_empty() {
-        let names = tags.into_iter().map(|(key, _)| key);
-        keys.insert("aws:TagKeys".to_owned(), names.collect());
     }
     keys
 }
@@ -225,6 +243,8 @@ pub(crate) struct Requirement {
     others: Vec<Check>,
     /// Names the subject for the audit log where no ARN does.
     names: Vec<String>,
+    /// Tells the call from others with the same action, for the audit log.
+    operation: Option<&'static str>,
 }
 
 impl From<Check> for Requirement {
@@ -234,6 +254,7 @@ impl From<Check> for Requirement {
             first,
             others,
             names,
+            operation: None,
         }
     }
 }
@@ -251,6 +272,17 @@ impl Requirement {
 
     pub(crate) fn about(self, names: Vec<String>) -> Self {
         Self { names, ..self }
+    }
+
+    pub(crate) fn doing(self, operation: &'static str) -> Self {
+        let operation = Some(operation);
+        Self { operation, ..self }
+    }
+
+    pub(crate) fn to_audit(&self, state: &ClusterState, caller: &Principal) -> audit::Call {
+        let mut call = self.first.to_audit(self.resources(state, caller));
+        call.operation = self.operation.map(str::to_owned).or(call.operation);
+        call
     }
 
     pub(crate) fn action(&self) -> String {

@@ -50,6 +50,28 @@ pub(super) fn field<'a>(message: &'a Value, name: &str) -> Option<&'a Value> {
     fields.iter().find(is_it).map(|(_, value)| value)
 }
 
+/// Returns the names and identifiers in a request, for the audit log of a call whose permissions name no resource.
+pub(super) fn names(input: &Value) -> Vec<String> {
+    const ENDINGS: [&str; 6] = ["name", "arn", "id", "object", "family", "holder"];
+    let Value::Members(fields) = input else {
+        return Vec::new();
+    };
+    let naming = fields.iter().filter(|(field, _)| {
+        let field = field.to_ascii_lowercase();
+        ENDINGS
+            .iter()
+            .any(|ending| field.trim_end_matches('s').ends_with(ending))
+    });
+    let values = naming.flat_map(|(_, value)| match value {
+        Value::List(values) => values.as_slice(),
+        value => std::slice::from_ref(value),
+    });
+    let texts = values
+        .filter_map(Value::text)
+        .filter(|text| !text.is_empty());
+    texts.map(str::to_owned).collect()
+}
+
 fn to_arns(texts: Vec<&str>, to_arn: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
     let texts = texts.into_iter();
     texts

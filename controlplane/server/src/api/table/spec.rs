@@ -4,9 +4,9 @@ use roadstead_core::document::user::OperatorRole;
 use roadstead_wire::json::Value;
 
 use super::check::{Check, Request, Requirement};
-use super::needs::Need;
 use super::on::Subject;
 use crate::access::grant::MinimumRole;
+use crate::access::permission::Permission;
 
 /// Decides whether a permitted call is audited. A denied call always is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,8 +36,9 @@ pub(crate) struct Spec {
     pub(super) role: MinimumRole,
     pub(super) resources: &'static [Resources],
     pub(super) in_cluster: bool,
-    pub(super) also: Option<fn(&Subject<'_>) -> Vec<Need>>,
+    pub(super) also: Option<fn(&Subject<'_>) -> Vec<Permission>>,
     pub(super) console_alias: Option<fn(&Value) -> Check>,
+    pub(super) operation_field: Option<&'static str>,
     pub(crate) unsigned: bool,
     pub(crate) on_leader: bool,
     pub(crate) large: bool,
@@ -52,6 +53,7 @@ const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
         in_cluster: false,
         also: None,
         console_alias: None,
+        operation_field: None,
         unsigned: false,
         on_leader: false,
         large: false,
@@ -104,7 +106,7 @@ impl Spec {
     }
 
     /// Adds permissions beyond the operation's own action, such as `iam:PassRole`.
-    pub(crate) const fn also(self, needs: fn(&Subject<'_>) -> Vec<Need>) -> Self {
+    pub(crate) const fn also(self, needs: fn(&Subject<'_>) -> Vec<Permission>) -> Self {
         Self {
             also: Some(needs),
             ..self
@@ -115,6 +117,14 @@ impl Spec {
     pub(crate) const fn or_in_console(self, alias: fn(&Value) -> Check) -> Self {
         Self {
             console_alias: Some(alias),
+            ..self
+        }
+    }
+
+    /// This request field chooses among several operations, and the audit log records its value.
+    pub(crate) const fn chosen_by(self, field: &'static str) -> Self {
+        Self {
+            operation_field: Some(field),
             ..self
         }
     }

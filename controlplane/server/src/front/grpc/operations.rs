@@ -73,7 +73,7 @@ pub(super) fn admit(
         if caller.is_person() {
             let (audit, from) = (&api.services.audit, remote_address(connection));
             audit
-                .begin(caller.name(), from, action(), Vec::new())
+                .begin(caller.name(), from, audit::Call::new(&action(), Vec::new()))
                 .end(audit::DENIED);
         }
     })
@@ -119,7 +119,9 @@ impl Call<'_> {
             Some(leader) => forward::call(leader, self.handler.path, incoming, &context.peer).await,
             None => {
                 let api = self.api.for_request(context, None);
-                actions::by(self.caller.name(), (self.handler.call)(&api, incoming)).await
+                let changes = entry.as_ref().map(Entry::changes).unwrap_or_default();
+                let call = actions::trail::recording(changes, (self.handler.call)(&api, incoming));
+                actions::by(self.caller.name(), call).await
             }
         };
         if let Some(entry) = entry {
@@ -154,14 +156,11 @@ impl Call<'_> {
         let state = self.api.newest();
         let requirement = self.operation.requirement(self.user.as_ref(), message);
         let audit = || {
-            let (action, resources) = (
-                requirement.action(),
-                requirement.resources(&state, principal),
-            );
+            let call = requirement.to_audit(&state, principal);
             self.api
                 .services
                 .audit
-                .begin(self.caller.name(), from, action, resources)
+                .begin(self.caller.name(), from, call)
         };
         if let Some(user) = &self.user {
             let address =
