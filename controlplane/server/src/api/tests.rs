@@ -1,11 +1,13 @@
 //! Tests of handlers, in this process. `server` starts a control plane of one server without listeners.
 
 mod alarms;
+mod audit;
 mod bad_requests;
 mod bucket_urls;
 mod dialects;
 mod doctor;
 mod efs;
+mod indirect;
 mod key_rotation;
 mod kms;
 mod listener_access;

@@ -129,6 +129,7 @@ impl Server {
             operation: table::find(action).unwrap(),
             input: json::parse(&input.to_string()).unwrap(),
             context: RequestContext {
+                is_deferred: false,
                 peer: caller.name().to_owned(),
                 caller,
                 dialect: Dialect::Aws,
@@ -151,6 +152,34 @@ impl Server {
         let handler = table::all().find(is_it).unwrap().json.unwrap();
         let input = json::parse(&input.to_string()).unwrap();
         Ok(serde_json::from_str(&(handler.call)(&self.api, &input).await?).unwrap())
+    }
+
+    /// Calls a gRPC method as a user, with the permission check of the front end, and returns its first response.
+    pub(super) async fn grpc_as(
+        &self,
+        user: &Principal,
+        path: &str,
+        message: Vec<u8>,
+    ) -> Result<Vec<u8>, Status> {
+        let operation = table::find(path).unwrap();
+        let origin = Origin {
+            address: "127.0.0.1:1".parse().unwrap(),
+            secure: true,
+        };
+        let requirement = operation.requirement(Some(user), &message);
+        let allowed = requirement.authorize(&self.api.newest(), user, origin);
+        allowed.map_err(|denial| Status::permission_denied(denial.message))?;
+        let context = RequestContext {
+            origin: Some(origin),
+            ..RequestContext::native(Some(user.clone()), user.name().to_owned())
+        };
+        let call = Incoming {
+            first: message.into(),
+            rest: Box::pin(stream::empty()),
+        };
+        let api = self.api.for_request(context, None);
+        let mut responses = (operation.grpc.unwrap().call)(&api, call).await?;
+        Ok(responses.next().await.unwrap()?.into())
     }
 
     /// Calls the handler of a gRPC method, and returns its first response.

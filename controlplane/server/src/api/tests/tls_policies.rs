@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_core::state::load_balancer::{ListenerAttribute, TlsPolicy};
 use roadstead_core::{Command, no_effect};
+use roadstead_proto::elb::{ModifyListenerRequest, elb_rpc};
 use roadstead_proto::lb::NodeReport;
 use serde_json::{Value, json};
 
@@ -73,9 +74,15 @@ async fn a_policy_can_be_set_and_removed_but_must_be_enforceable() {
         .rejects(MODIFY, plain, "needs the protocol HTTPS or TLS")
         .await;
     let version = server.api.newest().routing_version;
+    let removal = ModifyListenerRequest {
+        listener_arn: Some(arn),
+        ssl_policy: Some(String::new()),
+        ..ModifyListenerRequest::default()
+    };
     server
-        .ok(MODIFY, json!({"ListenerArn": arn, "SslPolicy": ""}))
-        .await;
+        .grpc(&elb_rpc::ModifyListener.0, &removal)
+        .await
+        .unwrap();
     assert_eq!(in_effect(&server), None);
     assert!(server.api.newest().routing_version > version);
     assert_eq!(problems(false), "");
