@@ -62,6 +62,11 @@ async fn listeners_relay_udp_rewrite_urls_and_apply_web_acls() -> anyhow::Result
 }
 
 #[tokio::test]
+async fn what_a_user_sets_up_has_only_that_users_rights() -> anyhow::Result<()> {
+    on_a_host(binaries::python_with_boto3()?, "authors.py").await
+}
+
+#[tokio::test]
 async fn code_deploy_shifts_traffic_and_reports_failures() -> anyhow::Result<()> {
     on_a_host(binaries::python_with_boto3()?, "code_deploy.py").await
 }

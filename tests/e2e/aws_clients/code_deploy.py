@@ -94,5 +94,6 @@ iam.put_user_policy(UserName="pipeline", PolicyName="deploy", PolicyDocument=jso
 key = iam.create_access_key(UserName="pipeline")["AccessKey"]
 pipeline = client("codedeploy", key["AccessKeyId"], key["SecretAccessKey"])
 rejected(deploy, "roadstead:UseHost", definition=register(privileged=True), caller=pipeline)
-rejected(pipeline.create_deployment_group, "ecs:UpdateService", **GROUP, **settings)
+change = {"currentDeploymentGroupName": "web", "deploymentConfigName": "CodeDeployDefault.ECSLinear10PercentEvery3Minutes"}
+rejected(pipeline.update_deployment_group, "ecs:UpdateService", applicationName="shop", **change)
 wait_for(deploy(v1, pipeline), "Ready")

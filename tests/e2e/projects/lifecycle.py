@@ -58,6 +58,7 @@ def first_deployment():
 
 def changes_under_load():
     ctl("scaling set shop-web --min 2 --max 3")
+    ctl("service update shop-web --enable-execute-command")
     with requests(lambda: run("curl -sS --max-time 30 127.0.0.1:8080", code=None)) as responses:
         assert ctl("up --host shop.test").endswith("\nhttps://shop.test/\n")
         contains(run("curl -sS 127.0.0.1:8080/headers").lower(), "x-forwarded-for")
@@ -75,6 +76,7 @@ def changes_under_load():
     assert {response[:2] for response in responses} == {"v1", "v2"}, responses
     assert https("shop.test").startswith("v2")
     assert workloads()["shop-web"]["desiredCount"] == 2
+    assert query("service describe shop-web")["services"][0]["enableExecuteCommand"]
     contains(ctl("exec shop-web -- env"), "db://app:rotated@db")
     foreign = {"family": "shop-report", "containerDefinitions": [{"name": "report", "image": "foreign", "memory": 16}]}
     ctl("task-definition register -", stdin=json.dumps(foreign))
@@ -113,6 +115,7 @@ def removal():
     contains(ctl("up --no-host"), "delete     listener shop:443")
     contains(ctl("down"), "kept       volume shop_data", "deleted    scalable target shop-web")
     assert kinds_with("shop") == ["secret", "volume"]
+    contains(ctl("audit --action DeleteProject"), "service/default/shop-web", "schedule/default/shop-report")
     contains(ctl("down --volumes", code=1), "--yes")
     ctl("down --volumes --yes")
     assert kinds_with("shop") == [] and query("ps --all")["projects"] == []
