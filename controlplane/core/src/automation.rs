@@ -146,7 +146,7 @@ impl Automation {
         Vec::from_iter(defined)
     }
 
-    /// Returns the automations for which the leader gives a command, each with the name of what it does.
+    /// Returns the automations behind a command of the leader, each with its action for the audit log.
     #[must_use]
     pub fn acting_in(state: &ClusterState, command: &Command) -> Vec<(Self, &'static str)> {
         if let Command::RunSchedule { id, .. } = command {
@@ -234,7 +234,7 @@ impl Automation {
         }
     }
 
-    /// Says what happens while its author may not run it.
+    /// Describes the effect of a refusal, for the problem list.
     #[must_use]
     pub fn consequence(&self) -> &'static str {
         match self {

@@ -109,7 +109,7 @@ pub(crate) fn authored(author: Author, automations: Vec<Automation>, command: Co
     }
 }
 
-/// Checks what a command launches, routes or rolls back.
+/// Checks the permissions for a command's launches, routes and rollbacks.
 fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(), Refusal> {
     let needs = match command {
         Command::RegisterTaskDefinition { definition, .. } => {
@@ -181,7 +181,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
     Ok(caller.check(state, &needs, Context::new())?)
 }
 
-/// A user who chooses when a rule acts, and on which events, needs the permissions of all its targets.
+/// Changing a rule's schedule or event pattern needs the permissions of all its targets.
 fn check_trigger(
     state: &ClusterState,
     caller: Actor<'_>,
@@ -199,7 +199,7 @@ fn check_trigger(
     })
 }
 
-/// A user who may update a service may keep its revision, or roll back to one that it has completed.
+/// Permission to update a service is enough to keep its revision, or to roll back to a completed one.
 fn may_return_to(service: &Service, revision: &TaskDefinitionId) -> bool {
     service.spec.settings.managed_daemon().is_none()
         && (service.primary().task_definition == *revision || service.completed.contains(revision))

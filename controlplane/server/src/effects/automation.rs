@@ -35,7 +35,7 @@ pub(crate) fn authorize(state: &ClusterState, automation: &Automation) -> Result
     })
 }
 
-/// Like [`authorize`], for a caller that knows more about this run than the stored automation says.
+/// Like [`authorize`], with the caller's own check of this run.
 pub(crate) fn authorize_with(
     state: &ClusterState,
     automation: &Automation,
@@ -60,7 +60,7 @@ pub(crate) fn authorize_with(
     ))
 }
 
-/// Checks whether an actor may do what an automation does. An automation that cannot be read does nothing.
+/// Checks that an actor has the permissions that an automation needs. An automation that cannot be read does nothing.
 pub(crate) fn check(
     state: &ClusterState,
     actor: Actor<'_>,
