@@ -48,10 +48,7 @@ async fn a_task_is_explained_from_its_command_to_its_end_and_a_host_by_its_notic
         .add_agent(&["--end-notice-file", &notice.to_string_lossy()])
         .await?;
     cluster.add_load_balancer(&[]).await?;
-    cluster.import(&sample::image(
-        "v1",
-        &fs::read(binaries::sample_service())?,
-    )?)?;
+    cluster.import_archive(&sample::archive("v1")?)?;
     Web::start(&cluster.client, 1).await?;
     let task = cluster.client.tasks(WEB, "RUNNING").await?.remove(0);
     let why = |cluster: &Cluster, name: &str| printed(cluster.ctl(&["why", name])?);

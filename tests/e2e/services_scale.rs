@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context as _, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
-use roadstead_tests::{Cluster, binaries, eventually, sample};
+use roadstead_tests::{Cluster, eventually, sample};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -85,10 +85,7 @@ async fn alarms_policies_and_schedules_act() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     cluster.add_agent(&[]).await?;
     cluster.add_load_balancer(&[]).await?;
-    cluster.import(&sample::image(
-        "v1",
-        &std::fs::read(binaries::sample_service())?,
-    )?)?;
+    cluster.import_archive(&sample::archive("v1")?)?;
     Web::start(&cluster.client, 1).await?;
     mistakes_change_nothing(&cluster)?;
     a_schedule_and_a_call_outlast_the_leader(&mut cluster).await?;

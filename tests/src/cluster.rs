@@ -19,7 +19,7 @@ use roadstead_client::proto::ecs::{ContainerInstance, CreateClusterRequest};
 use self::installation::Installation;
 use crate::image::Image;
 use crate::leftovers::{leftovers, processes};
-use crate::{Client, Process, binaries, eventually, sample};
+use crate::{Client, Process, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
 /// Not the default, so that a `ctl dev` on the same machine is left alone.
@@ -59,9 +59,8 @@ impl Cluster {
         let mut cluster = Self::control_plane_alone().await?;
         cluster.add_agent(&[]).await?;
         cluster.add_load_balancer(flags).await?;
-        let binary = fs::read(binaries::sample_service())?;
         for version in ["v1", "v2"] {
-            cluster.import(&sample::image(version, &binary)?)?;
+            cluster.import_archive(&sample::archive(version)?)?;
         }
         Ok(cluster)
     }

@@ -24,7 +24,7 @@ use self::network::Network;
 use crate::client::Client;
 use crate::cluster::Role;
 use crate::leftovers::{is_isolated, leftovers, processes, runs};
-use crate::{binaries, eventually, sample};
+use crate::{eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "default";
@@ -159,9 +159,13 @@ impl Hosts {
     pub async fn start_agent_with(&mut self, host: usize, flags: &[&str]) -> anyhow::Result<()> {
         let (token, endpoint) = self.invitation("agent")?;
         self.hosts[host].join_as_agent(&endpoint, &token, flags)?;
-        let binary = fs::read(binaries::sample_service())?;
         for version in ["v1", "v2"] {
-            self.hosts[host].import(&sample::image(version, &binary)?)?;
+            let archive = sample::archive(version)?;
+            // It fails until the agent has started its containerd.
+            eventually(START_DEADLINE, "the import of an image", async || {
+                self.hosts[host].import_archive(&archive).map(Some)
+            })
+            .await?;
         }
         let client = self.client()?;
         eventually(START_DEADLINE, "the container instance", async || {

@@ -1,8 +1,13 @@
 //! The image of the sample service: one layer with one static binary.
 
+use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
+use anyhow::ensure;
+
+use crate::binaries;
 use crate::image::{Config, Image, root};
 
 /// A binary cannot be made into an image of its own.
@@ -41,6 +46,37 @@ pub fn image(version: &str, binary: &[u8]) -> Result<Image, SampleError> {
         })
 }
 
+/// Returns the archive of `sample:VERSION` for `ctl image import`.
+///
+/// Hashing the layer takes a second, and most tests need two images on each host. The archive is therefore kept in `target/images`
+/// until the sample service is built again.
+///
+/// # Errors
+/// Fails when the image cannot be built or written.
+pub fn archive(version: &str) -> anyhow::Result<PathBuf> {
+    let service = binaries::sample_service();
+    let built = fs::metadata(&service)?.modified()?;
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/images");
+    fs::create_dir_all(&directory)?;
+    let archive = directory.join(format!("sample-{version}.tar"));
+    // Tests run in parallel.
+    let lock = File::create(archive.with_extension("lock"))?;
+    lock.lock()?;
+    let cached = fs::metadata(&archive).and_then(|file| file.modified());
+    if cached.is_ok_and(|cached| cached == built) {
+        return Ok(archive);
+    }
+    // Symbols are a third of the file, and containerd hashes and unpacks every byte.
+    let draft = archive.with_extension("draft");
+    let mut strip = Command::new("strip");
+    let stripped = strip.arg("-o").args([&draft, &service]).status()?;
+    ensure!(stripped.success(), "cannot strip {}", service.display());
+    fs::write(&draft, image(version, &fs::read(&draft)?)?.archive()?)?;
+    File::open(&draft)?.set_modified(built)?;
+    fs::rename(draft, &archive)?;
+    Ok(archive)
+}
+
 /// Returns whether an ELF binary names a loader (a program header PT_INTERP, elf(5)); `None` if it is no such file.
 fn needs_loader(binary: &[u8]) -> Option<bool> {
     const PT_INTERP: u32 = 3;
@@ -66,7 +102,7 @@ mod tests {
 
     #[test]
     fn a_dynamic_binary_and_a_script_are_refused() {
-        let shell = std::fs::read("/bin/sh").unwrap();
+        let shell = fs::read("/bin/sh").unwrap();
         assert_eq!(needs_loader(&shell), Some(true));
         assert_eq!(needs_loader(b"#!/bin/sh\n"), None);
         assert!(matches!(image("v1", &shell), Err(SampleError::NotStatic)));

@@ -179,6 +179,14 @@ impl Host {
     pub fn import(&self, image: &Image) -> anyhow::Result<()> {
         let archive = self.directory.join("image.tar");
         fs::write(&archive, image.archive()?)?;
+        self.import_archive(&archive)
+    }
+
+    /// Imports the images of an archive into the agent's containerd.
+    ///
+    /// # Errors
+    /// Fails if `ctl image import` does.
+    pub fn import_archive(&self, archive: &Path) -> anyhow::Result<()> {
         let (archive, data) = (archive.display().to_string(), self.data("agent"));
         self.ctl(&["image", "import", &archive, "--data-dir", &data], "")?;
         Ok(())
