@@ -2,13 +2,15 @@
 # Runs a command in its own network, mount and process namespaces. Tests can then use the same ports, subnets and firewall in parallel,
 # and no process outlives its test.
 #
-#   tests/isolate.sh COMMAND...
+#   tests/isolate.sh [--in-memory] COMMAND...
 #
 # nextest starts every end-to-end test through this script. The network has loopback and one interface with a default route, as a
 # real host has, but the route leads nowhere. ROADSTEAD_HOST_NETWORK names the original network, where test images download packages.
+#
+# With --in-memory, the test's hosts keep their data on a tmpfs, so that a stall of this machine's disk cannot fail the test.
 set -euo pipefail
 
-[ $# -gt 0 ] || { echo "usage: $0 COMMAND..." >&2; exit 2; }
+[ $# -gt 0 ] || { echo "usage: $0 [--in-memory] COMMAND..." >&2; exit 2; }
 [ "$(id -u)" = 0 ] || { echo "$0: end-to-end tests need root" >&2; exit 1; }
 
 # A test that was killed leaves directories and control groups, which the harness names after the test's process id.
@@ -16,7 +18,7 @@ set -euo pipefail
 clean_up() {
     local name
     for name in "rs$$[a-z]" "rh$(printf %07d $$)"; do
-        compgen -G "/tmp/$name" >/dev/null || continue
+        compgen -G "/tmp/$name" >/dev/null || [ -e "$scratch/hosts" ] || continue
         find /sys/fs/cgroup -depth -type d -path "*/$name*" -exec rmdir {} + || true
         # shellcheck disable=SC2086 # the name is a pattern
         rm -rf --one-file-system /tmp/$name /run/$name* /run/netns/$name*
@@ -33,6 +35,15 @@ fi
 outer_pid=$1
 shift
 scratch=${ROADSTEAD_HOST_NETWORK%/*}
+
+if [ "$1" = --in-memory ]; then
+    shift
+    export ROADSTEAD_TEST_DIRECTORY=$scratch/hosts
+    mkdir "$ROADSTEAD_TEST_DIRECTORY"
+    mount -t tmpfs tmpfs "$ROADSTEAD_TEST_DIRECTORY"
+    # Containers may run as any user.
+    chmod 0755 "$scratch"
+fi
 
 touch "$ROADSTEAD_HOST_NETWORK"
 mount --bind "/proc/$outer_pid/ns/net" "$ROADSTEAD_HOST_NETWORK"

@@ -9,7 +9,7 @@ mod network;
 
 use std::fs;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -51,7 +51,7 @@ impl Hosts {
     pub fn new(count: u8) -> anyhow::Result<Self> {
         sweep()?;
         let name = format!("{PREFIX}{:07}", std::process::id());
-        let directory = Path::new("/tmp").join(&name);
+        let directory = crate::leftovers::parent_directory().join(&name);
         fs::create_dir(&directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
         let network = Network::new(&name)?;

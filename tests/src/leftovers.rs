@@ -43,6 +43,11 @@ impl FoundProcess {
     }
 }
 
+/// Returns the directory in which a test creates the directories of its hosts. `tests/isolate.sh --in-memory` makes it a tmpfs.
+pub(crate) fn parent_directory() -> std::path::PathBuf {
+    std::env::var_os("ROADSTEAD_TEST_DIRECTORY").map_or_else(|| "/tmp".into(), Into::into)
+}
+
 /// Returns whether this test runs under `isolate.sh`, which hides other tests' processes and cleans up after this one.
 pub(crate) fn is_isolated() -> bool {
     std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some()

@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -44,7 +44,7 @@ impl Installation {
     fn named(name: String) -> Self {
         Self {
             ctl: binaries::ctl(),
-            directory: Path::new("/tmp").join(&name),
+            directory: crate::leftovers::parent_directory().join(&name),
             name,
         }
     }
