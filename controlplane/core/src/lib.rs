@@ -24,6 +24,7 @@ pub mod health;
 pub mod host_scaling;
 pub mod id;
 pub mod max_runtime;
+pub mod msgpack;
 pub mod network;
 pub mod no_effect;
 pub mod notify;

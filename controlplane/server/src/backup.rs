@@ -25,6 +25,7 @@ use prost::Message as _;
 use roadstead_core::format::FORMAT;
 use roadstead_core::id::ClusterName;
 use roadstead_core::id::VolumeId;
+use roadstead_core::msgpack;
 use roadstead_core::state::registry::Location;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_logs::store::EVERY_NAME;
@@ -43,7 +44,6 @@ use crate::registry::Registry;
 use crate::registry::blocking;
 use crate::sealing::Sealing;
 use crate::store::Store;
-use crate::{clock, raft};
 pub use images::{NamedImage, named_images};
 pub use recover::Recovery;
 pub use restore::{Contents, Restored, inspect, restore, verify};
@@ -168,7 +168,7 @@ async fn send_all(
     )
     .await?;
     let whole = Arc::clone(&state);
-    let encoded = blocking(move || raft::encode(&*whole)).await?;
+    let encoded = blocking(move || msgpack::encode_state(&whole)).await?;
     to.send("state", &encoded.map_err(|error| failed(&error))?)
         .await?;
     if let Some(fingerprint) = &state.sealing_key {

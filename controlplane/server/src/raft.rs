@@ -28,6 +28,7 @@ mod thread;
 use std::io::Cursor;
 use std::ops::Range;
 
+use roadstead_core::msgpack::{decode, encode};
 use roadstead_core::{Command, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -66,33 +67,10 @@ pub(crate) type MemberId = u64;
 /// Metadata of a write that a follower passes on to the leader: who gave it.
 const AUTHOR: &str = "roadstead-author-bin";
 
-/// Encodes with field names, so that a later version can add fields.
-pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, rmp_serde::encode::Error> {
-    rmp_serde::to_vec_named(value)
-}
-
-/// Returns how long the encoded value is.
+/// Returns the length of the encoded value.
 fn size<T: Serialize>(value: &T) -> usize {
-    struct Count(usize);
-    impl std::io::Write for Count {
-        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-            self.0 += bytes.len();
-            Ok(bytes.len())
-        }
-        fn flush(&mut self) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-    let mut count = Count(0);
-    // What cannot be encoded is refused where it is written.
-    let _ = rmp_serde::encode::write_named(&mut count, value);
-    count.0
-}
-
-pub(crate) fn decode<'a, T: Deserialize<'a>>(
-    bytes: &'a [u8],
-) -> Result<T, rmp_serde::decode::Error> {
-    rmp_serde::from_slice(bytes)
+    // A value that cannot be encoded is rejected when it is written.
+    encode(value).map_or(0, |encoded| encoded.len())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
+use roadstead_core::msgpack;
 use tokio::time::sleep;
 
 use super::Ensemble;
@@ -44,9 +45,9 @@ impl Ensemble {
         if !std::mem::take(&mut member.is_receiving_snapshot) || member.applied >= index {
             return;
         }
-        let encoded = rmp_serde::to_vec_named(&*state).expect("a state can be encoded");
+        let encoded = msgpack::encode(&*state).expect("a state can be encoded");
         let mut state: ClusterState =
-            rmp_serde::from_slice(&encoded).expect("an encoded state can be decoded");
+            msgpack::decode(&encoded).expect("an encoded state can be decoded");
         state.rebuild_indices();
         (member.state, member.applied, member.purged) = (Arc::new(state), index, index);
         member.publish();

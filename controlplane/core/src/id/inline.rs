@@ -102,9 +102,9 @@ mod tests {
             let (inline, other_inline) = (InlineText::from(&*own), InlineText::from(&*other));
             prop_assert_eq!(inline.cmp(&other_inline), own.cmp(&other));
             prop_assert_eq!(inline == other_inline, own == other);
-            let encoded = rmp_serde::to_vec(&own).unwrap();
-            prop_assert_eq!(&rmp_serde::to_vec(&inline).unwrap(), &encoded);
-            prop_assert_eq!(rmp_serde::from_slice::<InlineText>(&encoded).unwrap(), inline);
+            let encoded = crate::msgpack::encode(&own).unwrap();
+            prop_assert_eq!(&crate::msgpack::encode(&inline).unwrap(), &encoded);
+            prop_assert_eq!(crate::msgpack::decode::<InlineText>(&encoded).unwrap(), inline);
         }
     }
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::strategies::by;
 use crate::world::{Step, World};
 use roadstead_core::deployment::analysis::Verdict;
+use roadstead_core::msgpack;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
 use roadstead_core::{ClusterState, Command};
@@ -78,18 +79,13 @@ fn eventful() -> World {
 fn every_stored_state_and_log_still_loads() {
     if std::env::var_os("UPDATE").is_some() {
         let (state, log) = eventful().into_parts();
-        fs::write(
-            path(NEWEST, "state"),
-            rmp_serde::to_vec_named(&state).unwrap(),
-        )
-        .unwrap();
-        fs::write(path(NEWEST, "log"), rmp_serde::to_vec_named(&log).unwrap()).unwrap();
+        fs::write(path(NEWEST, "state"), msgpack::encode(&state).unwrap()).unwrap();
+        fs::write(path(NEWEST, "log"), msgpack::encode(&log).unwrap()).unwrap();
     }
     for version in 1..=NEWEST {
         let state: ClusterState =
-            rmp_serde::from_slice(&fs::read(path(version, "state")).unwrap()).unwrap();
-        let log: Vec<Command> =
-            rmp_serde::from_slice(&fs::read(path(version, "log")).unwrap()).unwrap();
+            msgpack::decode(&fs::read(path(version, "state")).unwrap()).unwrap();
+        let log: Vec<Command> = msgpack::decode(&fs::read(path(version, "log")).unwrap()).unwrap();
         assert!(!state.join_tokens.is_empty() && !state.servers.is_empty());
         assert!(state.identity.authority.is_some());
         assert_eq!(state.log_groups.is_empty(), version < 3);

@@ -21,6 +21,7 @@ use roadstead_core::id::{
     ClusterName, ContainerInstanceId, DeploymentId, Family, ServiceId, ServiceName,
     TargetGroupName, TaskDefinitionId, TaskId,
 };
+use roadstead_core::msgpack;
 use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::service::{Counts, Service};
 use roadstead_core::state::task::Task;
@@ -172,9 +173,9 @@ impl World {
     }
 
     pub(crate) fn restored_equals(&self) -> bool {
-        let bytes = rmp_serde::to_vec_named(&self.state).expect("a state can be encoded");
+        let bytes = msgpack::encode(&self.state).expect("a state can be encoded");
         let mut restored: ClusterState =
-            rmp_serde::from_slice(&bytes).expect("what was encoded can be decoded");
+            msgpack::decode(&bytes).expect("what was encoded can be decoded");
         restored.rebuild_indices();
         restored == self.state
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::msgpack;
 use roadstead_core::scheduler::{Constraint, Strategy};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::CapacityProvider;
@@ -20,8 +21,8 @@ fn the_constraints_of_a_service_and_of_its_definition_both_hold_and_are_stored()
         spec.settings.placement_constraints =
             vec![member_of("attribute:ecs.availability-zone == a")];
     });
-    let stored = rmp_serde::to_vec_named(&fleet.state).unwrap();
-    fleet.state = rmp_serde::from_slice::<ClusterState>(&stored).unwrap();
+    let stored = msgpack::encode(&fleet.state).unwrap();
+    fleet.state = msgpack::decode::<ClusterState>(&stored).unwrap();
     fleet.settle();
     assert_eq!(fleet.hosts("web"), "a1 a1 a1");
 }

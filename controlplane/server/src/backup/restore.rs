@@ -9,6 +9,7 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_client::Endpoint;
 use roadstead_core::format::FORMAT;
+use roadstead_core::msgpack;
 use roadstead_core::state::join::Server;
 use roadstead_core::state::registry::BlobId;
 use roadstead_core::{ClusterState, Command};
@@ -23,7 +24,7 @@ use super::{Manifest, NamedImage, coverage, named_images, volumes};
 use crate::config::SavedSettings;
 use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
-use crate::{clock, container_logs, id, raft, sealing};
+use crate::{clock, container_logs, id, sealing};
 
 /// What a backup holds.
 #[derive(Debug, Default, Serialize)]
@@ -261,7 +262,7 @@ impl Unpacking<'_> {
                 self.manifest = Some(manifest);
             }
             Some("state") => {
-                let state: ClusterState = raft::decode(&data).map_err(io::Error::other)?;
+                let state = msgpack::decode_state(&data).map_err(io::Error::other)?;
                 self.state.insert(state).rebuild_indices();
             }
             Some("sealing") => {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use roadstead_client::Endpoint;
+use roadstead_core::msgpack;
 use roadstead_logs::store::{Listing, Selector, Stored};
 use roadstead_logs::{Block, Prefilter};
 use roadstead_proto::raft::raft_client::RaftClient;
@@ -85,7 +86,7 @@ impl RawBlock {
 impl ContainerLogs {
     /// Serves another server's [`Request`].
     pub(crate) async fn inspect(&self, request: Payload) -> Result<Payload, Status> {
-        match rmp_serde::from_slice(&request.body)
+        match msgpack::decode(&request.body)
             .map_err(|error| Status::unimplemented(error.to_string()))?
         {
             Request::List(list) => encode(self.list_here(list).await?).await,
@@ -179,13 +180,13 @@ impl ContainerLogs {
         request: &Request,
     ) -> Result<T, Status> {
         let response = Box::pin(self.exchange(member, request)).await?;
-        blocking(move || rmp_serde::from_slice(&response.body))
+        blocking(move || msgpack::decode(&response.body))
             .await
             .map_err(unusable)
     }
 
     async fn exchange(&self, member: &Endpoint, request: &Request) -> Result<Payload, Status> {
-        let body = rmp_serde::to_vec_named(request).map_err(unusable)?;
+        let body = msgpack::encode(request).map_err(unusable)?;
         let mut client = self
             .call(member, |client| async { Ok(Response::new(client)) })
             .await?;
@@ -262,7 +263,7 @@ impl ContainerLogs {
 }
 
 async fn encode(response: impl Serialize + Send + 'static) -> Result<Payload, Status> {
-    blocking(move || rmp_serde::to_vec_named(&response))
+    blocking(move || msgpack::encode(&response))
         .await
         .map(|body| Payload { body })
         .map_err(unusable)

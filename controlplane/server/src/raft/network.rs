@@ -15,6 +15,7 @@ use openraft::raft::{
 use openraft::{BasicNode, LogId, Vote};
 use parking_lot::Mutex;
 use roadstead_client::{Credentials, Endpoint, EndpointError, ReachError};
+use roadstead_core::msgpack;
 use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
 use serde::Serialize;
@@ -155,9 +156,9 @@ pub(super) enum PeerError {
     #[error("the member refused: {0}")]
     Status(#[from] Status),
     #[error("the member's answer cannot be read")]
-    Decode(#[from] rmp_serde::decode::Error),
+    Decode(#[from] msgpack::DecodeError),
     #[error("the request cannot be encoded")]
-    Encode(#[from] rmp_serde::encode::Error),
+    Encode(#[from] msgpack::EncodeError),
 }
 
 type Answer<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;

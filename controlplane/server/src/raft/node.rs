@@ -8,6 +8,7 @@ use std::time::Duration;
 use openraft::error::{ForwardToLeader, InitializeError};
 use openraft::{BasicNode, LogId, Raft, StoredMembership};
 use roadstead_client::{Backoff, Endpoint};
+use roadstead_core::msgpack::encode_commands;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::raft::Payload;
@@ -25,7 +26,7 @@ use super::proposer::{Answer, Proposer, Written};
 use super::snapshot::SnapshotError;
 use super::state_machine::StateMachine;
 use super::thread::Thread;
-use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, encode};
+use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode};
 use super::{membership, settings};
 use crate::Config;
 use crate::actions::trail::Trail;
@@ -229,7 +230,7 @@ impl Node {
         match self.propose_here(commands.clone(), author()).await? {
             Ok(written) => Ok(written),
             Err(leader) => {
-                let body = encode(&commands).map_err(leader_error)?;
+                let body = encode_commands(&commands).map_err(leader_error)?;
                 let mut request = Request::new(Payload { body });
                 request.set_timeout(DEADLINE);
                 if let Some(author) = author() {

@@ -7,12 +7,13 @@ use openraft::{
     BasicNode, CommittedLeaderId, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership,
 };
 use roadstead_client::Endpoint;
+use roadstead_core::msgpack::{decode_state, encode_state};
 use roadstead_core::{ClusterState, Timestamp};
 
 use super::log_store::LogStore;
 use super::node::log_error;
 use super::snapshot::{self, StoredSnapshot};
-use super::{MemberId, RaftError, decode, encode};
+use super::{MemberId, RaftError};
 
 /// The files that [`replace`] changes.
 pub(crate) const FILES: [&str; 2] = ["log.redb", "snapshot"];
@@ -37,7 +38,8 @@ pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
     if let Some(snapshot) =
         snapshot::load(directory).map_err(|error| log_error(directory, error))?
     {
-        stored.state = decode(&snapshot.state).map_err(|error| log_error(directory, error))?;
+        stored.state =
+            decode_state(&snapshot.state).map_err(|error| log_error(directory, error))?;
         stored.state.rebuild_indices();
         membership = snapshot.meta.last_membership.membership().clone();
         last = snapshot.meta.last_log_id;
@@ -92,7 +94,7 @@ pub(crate) fn replace(
             ),
             snapshot_id: format!("restored-{term}-{}", stored.index),
         },
-        state: encode(&stored.state).map_err(|error| log_error(directory, error))?,
+        state: encode_state(&stored.state).map_err(|error| log_error(directory, error))?,
     };
     snapshot::store(directory, &snapshot).map_err(|error| log_error(directory, error))
 }

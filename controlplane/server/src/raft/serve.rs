@@ -1,6 +1,7 @@
 //! Handles the raft messages that other members send to this one.
 
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use roadstead_core::msgpack::{DecodeError, decode_commands};
 use roadstead_proto::raft::Payload;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -59,7 +60,9 @@ impl Node {
             .get_bin(AUTHOR)
             .and_then(|value| value.to_bytes().ok());
         let author = author.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        match self.propose_here(question(request)?, author).await? {
+        let commands =
+            decode_commands(&request.into_inner().body).map_err(|error| undecodable(&error))?;
+        match self.propose_here(commands, author).await? {
             Ok(written) => answer(&written),
             Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
         }
@@ -67,9 +70,11 @@ impl Node {
 }
 
 fn question<T: DeserializeOwned>(request: Request<Payload>) -> Result<T, Status> {
-    let body = request.into_inner().body;
-    decode(&body)
-        .map_err(|error| Status::invalid_argument(format!("message of another version: {error}")))
+    decode(&request.into_inner().body).map_err(|error| undecodable(&error))
+}
+
+fn undecodable(error: &DecodeError) -> Status {
+    Status::invalid_argument(format!("message of another version: {error}"))
 }
 
 fn answer<T: Serialize>(value: &T) -> Result<Response<Payload>, Status> {

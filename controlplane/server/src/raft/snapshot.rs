@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use openraft::{BasicNode, SnapshotMeta};
 use roadstead_client::durable;
+use roadstead_core::msgpack;
 use serde::{Deserialize, Serialize};
 
 use super::{MemberId, decode, encode};
@@ -25,9 +26,9 @@ pub(crate) enum SnapshotError {
     #[error("snapshot {} is damaged; restore this server's data directory from another member or a backup", .0.display())]
     Damaged(PathBuf),
     #[error("a snapshot cannot be decoded: it is of a newer version")]
-    Decode(#[from] rmp_serde::decode::Error),
+    Decode(#[from] msgpack::DecodeError),
     #[error("a snapshot cannot be encoded")]
-    Encode(#[from] rmp_serde::encode::Error),
+    Encode(#[from] msgpack::EncodeError),
 }
 
 /// A snapshot in memory: where it stands in the log, and the encoded state.
@@ -108,7 +109,8 @@ mod tests {
             meta: SnapshotMeta<MemberId, BasicNode>,
             state: Vec<u8>,
         }
-        let older: Older = decode(&encode(&sample()).unwrap()).unwrap();
+        // Released versions read with rmp-serde.
+        let older: Older = rmp_serde::from_slice(&encode(&sample()).unwrap()).unwrap();
         let newer: StoredSnapshot = decode(&encode(&older).unwrap()).unwrap();
         assert_eq!(newer.state, sample().state);
     }

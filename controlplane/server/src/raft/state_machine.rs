@@ -11,13 +11,14 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use roadstead_core::action::{self, Action};
+use roadstead_core::msgpack;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Event};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
-use super::{MemberId, Outcome, Proposal, TypeConfig, decode, encode};
+use super::{MemberId, Outcome, Proposal, TypeConfig};
 use crate::actions::ActionLog;
 use crate::blocking::blocking;
 
@@ -137,7 +138,7 @@ fn apply_proposal(
 }
 
 fn decode_state(stored: &StoredSnapshot) -> Result<ClusterState, SnapshotError> {
-    let mut state: ClusterState = decode(&stored.state)?;
+    let mut state = msgpack::decode_state(&stored.state)?;
     state.rebuild_indices();
     Ok(state)
 }
@@ -259,7 +260,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let built = blocking(move || {
             let stored = StoredSnapshot {
                 meta,
-                state: encode(&state)?,
+                state: msgpack::encode_state(&state)?,
             };
             store_newest(&directory, &newest, &stored)?;
             Ok::<_, SnapshotError>(stored)

@@ -317,8 +317,8 @@ mod tests {
     }
 
     fn read_back(value: &impl Serialize) -> Action {
-        let bytes = rmp_serde::to_vec_named(value).unwrap();
-        let holder: Holder = rmp_serde::from_slice(&bytes).unwrap();
+        let bytes = crate::msgpack::encode(value).unwrap();
+        let holder: Holder = crate::msgpack::decode(&bytes).unwrap();
         holder.action
     }
 

@@ -414,9 +414,9 @@ mod tests {
             paths: vec!["/a".into()],
             forward: rule(1).action.forwards().to_vec(),
         };
-        let read: Rule = rmp_serde::from_slice(&rmp_serde::to_vec_named(&before).unwrap()).unwrap();
+        let read: Rule = crate::msgpack::decode(&crate::msgpack::encode(&before).unwrap()).unwrap();
         assert_eq!(read, rule(1));
-        let again: Rule = rmp_serde::from_slice(&rmp_serde::to_vec_named(&read).unwrap()).unwrap();
+        let again: Rule = crate::msgpack::decode(&crate::msgpack::encode(&read).unwrap()).unwrap();
         assert_eq!(again, rule(1));
     }
 }

@@ -12,7 +12,7 @@ use super::Sealed;
 use crate::document::sns::TopicMessage;
 use crate::state::certificate::Certificate;
 use crate::state::document::DocumentKind;
-use crate::{ClusterState, Rejection};
+use crate::{ClusterState, Rejection, msgpack};
 
 /// Returns the replacement of a value, or `None` to leave it unchanged.
 type Replace<'a> = dyn FnMut(&Sealed) -> Option<Sealed> + 'a;
@@ -38,11 +38,7 @@ impl Encoding {
     /// Returns the value at the start of `input`, and its length.
     fn decode(self, input: &[u8]) -> Option<(Sealed, usize)> {
         match self {
-            Self::MessagePack => {
-                let mut rest = input;
-                let value: Sealed = rmp_serde::from_read(&mut rest).ok()?;
-                Some((value, input.len() - rest.len()))
-            }
+            Self::MessagePack => msgpack::decode_prefix(input).ok(),
             Self::Json => {
                 let mut values = serde_json::Deserializer::from_slice(input).into_iter::<Sealed>();
                 let value = values.next()?.ok()?;
@@ -53,7 +49,7 @@ impl Encoding {
 
     fn encode(self, value: &Sealed) -> Vec<u8> {
         let encoded = match self {
-            Self::MessagePack => rmp_serde::to_vec_named(value).ok(),
+            Self::MessagePack => msgpack::encode(value).ok(),
             Self::Json => serde_json::to_vec(value).ok(),
         };
         encoded.expect("a sealed value is bytes and strings")
@@ -89,10 +85,10 @@ impl ClusterState {
         &self,
         replace: &mut Replace<'_>,
     ) -> Result<Self, Rejection> {
-        let encoded = rmp_serde::to_vec_named(self).map_err(|error| unreadable(&error))?;
+        let encoded = msgpack::encode_state(self).map_err(|error| unreadable(&error))?;
         let mut state = self.clone();
         if let Some(changed) = Encoding::MessagePack.replace_all(&encoded, replace) {
-            state = rmp_serde::from_slice(&changed).map_err(|error| unreadable(&error))?;
+            state = msgpack::decode_state(&changed).map_err(|error| unreadable(&error))?;
             state.rebuild_indices();
         }
         for (id, text) in &self.documents {
@@ -178,10 +174,10 @@ mod tests {
         };
         let (before, after) = (example(sealed("old", 30)), example(sealed("new", 300)));
         let mut replace = |value: &Sealed| (value.with == "old").then(|| sealed("new", 300));
-        let packed = rmp_serde::to_vec_named(&before).unwrap();
+        let packed = msgpack::encode(&before).unwrap();
         assert_eq!(
             Encoding::MessagePack.replace_all(&packed, &mut replace),
-            rmp_serde::to_vec_named(&after).ok()
+            msgpack::encode(&after).ok()
         );
         let json = serde_json::to_vec(&before).unwrap();
         let replaced = Encoding::Json.replace_all(&json, &mut replace).unwrap();

@@ -333,8 +333,8 @@ fn a_definition_that_an_older_version_has_logged_still_reads() {
         requires_compatibilities: Vec::new(),
     };
     // The encoding of the log and of snapshots.
-    let logged = rmp_serde::to_vec_named(&older).unwrap();
-    let read: NewTaskDefinition = rmp_serde::from_slice(&logged).unwrap();
+    let logged = crate::msgpack::encode(&older).unwrap();
+    let read: NewTaskDefinition = crate::msgpack::decode(&logged).unwrap();
     let expected = NewTaskDefinition {
         network_mode: NetworkMode::Bridge,
         requires_compatibilities: Vec::new(),

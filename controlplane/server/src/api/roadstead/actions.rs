@@ -10,6 +10,7 @@ use roadstead_core::action::why::{self, Name, Query, Subject};
 use roadstead_core::action::{Action, name_of};
 use roadstead_core::host_scaling::report;
 use roadstead_core::id::ClusterName;
+use roadstead_core::msgpack::{decode, encode};
 use roadstead_core::{Rejection, Timestamp, arn};
 use roadstead_proto::console::actions_client::ActionsClient;
 use roadstead_proto::console::{
@@ -23,7 +24,7 @@ use tracing::debug;
 use crate::actions::Found;
 use crate::api::{Api, operations};
 use crate::network;
-use crate::raft::{Node, decode, encode};
+use crate::raft::Node;
 use crate::{clock, convert, error};
 
 operations! {

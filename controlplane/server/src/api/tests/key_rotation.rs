@@ -15,7 +15,7 @@ use tokio::time::{interval, timeout};
 use super::permission_limits::role;
 use super::server::Server;
 use crate::api::aws::sts;
-use crate::{clock, raft, sealing};
+use crate::{clock, sealing};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
@@ -44,7 +44,8 @@ async fn rotate(server: &Server) -> SealingKeyRotation {
 fn mentions(state: &ClusterState, fingerprint: &str) -> bool {
     let mut state = state.clone();
     state.key_rotation = None;
-    String::from_utf8_lossy(&raft::encode(&state).unwrap()).contains(fingerprint)
+    String::from_utf8_lossy(&roadstead_core::msgpack::encode_state(&state).unwrap())
+        .contains(fingerprint)
 }
 
 async fn secret(server: &Server, name: &str) -> String {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::msgpack;
 use roadstead_core::principal::Principal;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
@@ -231,7 +232,7 @@ async fn a_key_rotation_reaches_every_copy_of_a_url() {
     let mut state = ClusterState::clone(&server.api.newest());
     let old = format!("sealed:{}:", state.sealing_key.as_ref().unwrap());
     let count = |state: &ClusterState, text: &str| {
-        let encoded = rmp_serde::to_vec_named(state).unwrap();
+        let encoded = msgpack::encode(state).unwrap();
         String::from_utf8_lossy(&encoded).matches(text).count()
     };
     let copies = count(&state, &old);

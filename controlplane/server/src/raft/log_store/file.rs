@@ -10,9 +10,8 @@ use std::path::Path;
 use redb::{
     Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition,
 };
+use roadstead_core::msgpack::{self, decode};
 use serde::de::DeserializeOwned;
-
-use crate::raft::decode;
 
 const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries");
 const CELLS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("cells");
@@ -28,7 +27,7 @@ pub(crate) enum LogError {
     #[error("the log file fails")]
     File(#[from] redb::Error),
     #[error("a log entry cannot be read: the file is damaged or of a newer version")]
-    Decode(#[from] rmp_serde::decode::Error),
+    Decode(#[from] msgpack::DecodeError),
     #[error(
         "log entries {first} to {last} are in neither the snapshot nor the log; {}",
         NEXT_STEP
@@ -43,7 +42,7 @@ pub(crate) enum LogError {
     #[error("the log is closed")]
     Closed,
     #[error("a log entry cannot be written")]
-    Encode(#[from] rmp_serde::encode::Error),
+    Encode(#[from] msgpack::EncodeError),
 }
 
 macro_rules! from_redb {

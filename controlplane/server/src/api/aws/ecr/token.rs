@@ -5,6 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roadstead_core::id::AccessKeyId;
+use roadstead_core::msgpack;
 use roadstead_core::principal::Principal;
 use roadstead_core::{ClusterState, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -39,7 +40,7 @@ pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
         principal,
         until: clock::now().after(VALID),
     };
-    let content = rmp_serde::to_vec_named(&token).expect("a token can be written");
+    let content = msgpack::encode(&token).expect("a token can be written");
     Ok(URL_SAFE_NO_PAD.encode(
         api.services
             .sealing
@@ -67,7 +68,7 @@ pub(crate) async fn open(
         )
         .await
         .ok()?;
-    let token: Token = rmp_serde::from_slice(&content).ok()?;
+    let token: Token = msgpack::decode(&content).ok()?;
     let is_active = |id| token.principal.has_key(state, id);
     (clock::now() < token.until && token.access_keys.iter().all(is_active))
         .then_some(token.principal)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roadstead_core::document::user;
+use roadstead_core::msgpack;
 use roadstead_core::principal::Principal;
 use roadstead_core::{ClusterState, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -113,7 +114,7 @@ async fn execute(
         },
         until: clock::now().after(VALID),
     };
-    let content = rmp_serde::to_vec_named(&allowed).expect("a token can be written");
+    let content = msgpack::encode(&allowed).expect("a token can be written");
     let sealed = api.services.sealing.seal(NAME, &content).await?;
     let arns = state.arns();
     Ok(ExecuteCommandResponse {
@@ -154,7 +155,7 @@ pub(crate) async fn allowed(api: &Api, token: &str) -> Option<Allowed> {
         .open_with(NAME, &bytes, with)
         .await
         .ok()?;
-    let allowed: Allowed = rmp_serde::from_slice(&content).ok()?;
+    let allowed: Allowed = msgpack::decode(&content).ok()?;
     (clock::now() < allowed.until && !allowed.is_withdrawn(&api.newest())).then_some(allowed)
 }
 

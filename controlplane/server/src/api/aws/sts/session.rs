@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roadstead_core::Timestamp;
 use roadstead_core::id::AccessKeyId;
+use roadstead_core::msgpack;
 use roadstead_core::principal::Session;
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +52,7 @@ pub(crate) async fn make(
         secret: secret.clone(),
         until,
     };
-    let content = rmp_serde::to_vec_named(&content).expect("a session can be written");
+    let content = msgpack::encode(&content).expect("a session can be written");
     let sealed = api
         .services
         .sealing
@@ -80,7 +81,7 @@ pub(crate) async fn open(api: &Api, key: &AccessKeyId, token: &str) -> Option<Op
         .open_with(&name, &bytes, with)
         .await
         .ok()?;
-    let sealed: Sealed = rmp_serde::from_slice(&content).ok()?;
+    let sealed: Sealed = msgpack::decode(&content).ok()?;
     Some(Opened {
         is_over: sealed.until <= clock::now(),
         session: sealed.session,
