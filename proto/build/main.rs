@@ -143,7 +143,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     config
         .btree_map(["."])
         .skip_debug(SECRET)
-        .service_generator(Box::new(services::Services::new()));
+        .service_generator(Box::new(services::Services));
     for file in &files.file {
         let Some(case) = case_of(file.package()) else {
             continue;

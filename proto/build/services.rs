@@ -1,11 +1,11 @@
-//! Generates the clients and method descriptors of each gRPC service.
+//! Generates the clients, servers and method descriptors of each gRPC service.
 //!
 //! tonic's own generator instantiates the whole gRPC stack once for each method. The code here only encodes and decodes, and leaves
 //! the rest to `rpc`, which is compiled once.
 
 use prost_build::{Method, Service, ServiceGenerator};
 
-/// Services between the roles, which implement tonic's server traits. The operation table serves all others.
+/// Services between the roles, which get a trait to implement and a server for it. The operation table serves all others.
 const INTERNAL: [&str; 11] = [
     "AgentSession",
     "AuditCopies",
@@ -20,31 +20,16 @@ const INTERNAL: [&str; 11] = [
     "VolumePeer",
 ];
 
-pub(crate) struct Services {
-    servers: Box<dyn ServiceGenerator>,
-}
-
-impl Services {
-    pub(crate) fn new() -> Self {
-        let servers = tonic_prost_build::configure().build_client(false);
-        Self {
-            servers: servers.service_generator(),
-        }
-    }
-}
+pub(crate) struct Services;
 
 impl ServiceGenerator for Services {
     fn generate(&mut self, service: Service, code: &mut String) {
         code.push_str(&client(&service));
         if INTERNAL.contains(&service.name.as_str()) {
-            self.servers.generate(service, code);
+            code.push_str(&server(&service));
         } else {
             code.push_str(&descriptors(&service));
         }
-    }
-
-    fn finalize(&mut self, code: &mut String) {
-        self.servers.finalize(code);
     }
 }
 
@@ -111,6 +96,100 @@ fn client_method(service: &Service, method: &Method) -> String {
             let path = tonic::codegen::http::uri::PathAndQuery::from_static({path:?});
             self.0.ready().await?.{call}({converted}, path, tonic_prost::ProstCodec::default()).await
         }}"
+    )
+}
+
+fn server(service: &Service) -> String {
+    let (module, name) = (snake_case(&service.name), &service.name);
+    let full_name = format!("{}.{}", service.package, service.proto_name);
+    let (mut declarations, mut arms) = (String::new(), String::new());
+    for method in &service.methods {
+        declarations += &declaration(method);
+        arms += &server_arm(service, method);
+    }
+    format!(
+        "pub mod {module}_server {{
+            use std::sync::Arc;
+            use std::task::{{Context, Poll}};
+            use tonic::codegen::http;
+            use crate::rpc::server::{{Call, HttpResponse, Limits, unimplemented}};
+
+            pub trait {name}: Send + Sync + 'static {{ {declarations} }}
+
+            #[derive(Debug)]
+            pub struct {name}Server<T>(Arc<T>, Limits);
+            impl<T> {name}Server<T> {{
+                pub fn new(service: T) -> Self {{ Self::from_arc(Arc::new(service)) }}
+                pub fn from_arc(service: Arc<T>) -> Self {{ Self(service, Limits::default()) }}
+                #[must_use]
+                pub fn max_decoding_message_size(mut self, limit: usize) -> Self {{ self.1.decoding = Some(limit); self }}
+                #[must_use]
+                pub fn max_encoding_message_size(mut self, limit: usize) -> Self {{ self.1.encoding = Some(limit); self }}
+            }}
+            impl<T> Clone for {name}Server<T> {{
+                fn clone(&self) -> Self {{ Self(Arc::clone(&self.0), self.1) }}
+            }}
+            impl<T> tonic::server::NamedService for {name}Server<T> {{
+                const NAME: &'static str = {full_name:?};
+            }}
+            impl<T: {name}> tonic::codegen::Service<http::Request<tonic::body::Body>> for {name}Server<T> {{
+                type Response = http::Response<tonic::body::Body>;
+                type Error = std::convert::Infallible;
+                type Future = HttpResponse;
+                fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {{ Poll::Ready(Ok(())) }}
+                fn call(&mut self, request: http::Request<tonic::body::Body>) -> HttpResponse {{
+                    let call = Call {{ service: Arc::clone(&self.0), request, limits: self.1 }};
+                    match call.request.uri().path() {{ {arms} _ => unimplemented() }}
+                }}
+            }}
+        }}"
+    )
+}
+
+/// Declares a method in the trait of its service.
+///
+/// It does not use `async_trait`, whose lifetime bounds make the compiler prove `Send` again for all that the service contains.
+fn declaration(method: &Method) -> String {
+    let (mut request, mut response) = (
+        format!("super::{}", method.input_type),
+        format!("super::{}", method.output_type),
+    );
+    let mut code = String::new();
+    if method.client_streaming {
+        request = format!("tonic::Streaming<{request}>");
+    }
+    if method.server_streaming {
+        let name = format!("{}Stream", method.proto_name);
+        code += &format!(
+            "type {name}: tonic::codegen::tokio_stream::Stream<Item = Result<{response}, tonic::Status>> + Send + 'static;\n"
+        );
+        response = format!("Self::{name}");
+    }
+    method.comments.append_with_indent(0, &mut code);
+    format!(
+        "{code}fn {}(&self, request: tonic::Request<{request}>)
+            -> impl Future<Output = Result<tonic::Response<{response}>, tonic::Status>> + Send;\n",
+        method.name
+    )
+}
+
+fn server_arm(service: &Service, method: &Method) -> String {
+    let kind = match (method.client_streaming, method.server_streaming) {
+        (false, false) => "unary",
+        (true, false) => "client_streaming",
+        (false, true) => "server_streaming",
+        (true, true) => "streaming",
+    };
+    let mut response = format!("service.{}(request).await", method.name);
+    if method.server_streaming {
+        response = format!(
+            "Ok({response}?.map(|stream| Box::pin(stream) as crate::rpc::Messages<super::{}>))",
+            method.output_type
+        );
+    }
+    format!(
+        "{:?} => call.{kind}(|service, request| Box::pin(async move {{ {response} }})),\n",
+        path(service, method)
     )
 }
 

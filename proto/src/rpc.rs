@@ -8,6 +8,8 @@
     reason = "the three kinds of method share the signatures of `decode` and `encode`"
 )]
 
+pub(crate) mod server;
+
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

@@ -34,7 +34,6 @@ impl Neighbours {
     }
 }
 
-#[tonic::async_trait]
 impl Blobs for Neighbours {
     type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
 

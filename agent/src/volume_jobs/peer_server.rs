@@ -197,7 +197,6 @@ impl Grant {
     }
 }
 
-#[tonic::async_trait]
 impl VolumePeer for PeerServer {
     async fn transfer(
         &self,

@@ -151,7 +151,6 @@ impl Log {
 
 struct Service(Arc<ControlPlane>);
 
-#[tonic::async_trait]
 impl AgentSession for Service {
     type SessionStream = ReceiverStream<Result<AgentInstruction, Status>>;
     type JoinStreamStream = ReceiverStream<Result<ToAgent, Status>>;

@@ -162,7 +162,6 @@ impl Metrics {
     }
 }
 
-#[tonic::async_trait]
 impl MetricCopies for Metrics {
     async fn copy_metrics(
         &self,

@@ -148,7 +148,6 @@ fn host(instance: &ContainerInstance) -> Host {
     }
 }
 
-#[tonic::async_trait]
 impl ImageSources for ForAgents {
     type LocateBlobStream = BoxStream<'static, Result<BlobSource, Status>>;
 
@@ -268,7 +267,6 @@ impl ImageSources for ForAgents {
     }
 }
 
-#[tonic::async_trait]
 impl Blobs for ForAgents {
     type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
 

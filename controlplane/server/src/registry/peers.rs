@@ -240,7 +240,6 @@ async fn within<T>(
 #[derive(Debug)]
 pub(crate) struct ForServers(pub(crate) Arc<Registry>);
 
-#[tonic::async_trait]
 impl BlobCopies for ForServers {
     type ReadCopyStream = BoxStream<'static, Result<CopyChunk, Status>>;
 

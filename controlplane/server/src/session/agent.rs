@@ -271,7 +271,6 @@ impl<L: Log> Agents<L> {
     }
 }
 
-#[tonic::async_trait]
 impl AgentSession for Agents {
     type SessionStream = Pin<Box<dyn Stream<Item = Result<AgentInstruction, Status>> + Send>>;
     type JoinStreamStream = Half<ToAgent>;

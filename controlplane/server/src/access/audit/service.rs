@@ -55,7 +55,6 @@ impl Audit {
     }
 }
 
-#[tonic::async_trait]
 impl audit_copies_server::AuditCopies for Audit {
     async fn copy_audit(
         &self,
