@@ -2,22 +2,20 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::{Deserialize, Deserializer, Serializer};
+use serde::Serializer;
+use serde::de::{Error as _, MapAccess};
 
-/// Writes bytes; an absent field is not written at all.
-pub(crate) fn serialize<S: Serializer>(
-    bytes: &Option<Vec<u8>>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    let bytes = bytes.as_deref().unwrap_or_default();
-    serializer.serialize_str(&STANDARD.encode(bytes))
+use crate::json::Object;
+
+pub(crate) fn write<S: Serializer>(object: &mut Object<S>, key: &str, field: &Option<Vec<u8>>) {
+    object.optional(key, &field.as_ref().map(|bytes| STANDARD.encode(bytes)));
 }
 
-/// Reads bytes.
-pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<Option<Vec<u8>>, D::Error> {
-    let text = String::deserialize(deserializer)?;
-    let bytes = STANDARD.decode(text).map_err(serde::de::Error::custom)?;
-    Ok(Some(bytes))
+pub(crate) fn read<'de, A: MapAccess<'de>>(
+    map: &mut A,
+    field: &mut Option<Vec<u8>>,
+) -> Result<(), A::Error> {
+    let text: String = map.next_value()?;
+    *field = Some(STANDARD.decode(text).map_err(A::Error::custom)?);
+    Ok(())
 }

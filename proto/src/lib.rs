@@ -16,9 +16,13 @@
 mod blob;
 pub mod container_log;
 mod document;
+mod json;
 mod role_report;
 pub mod rpc;
 mod secret;
+
+/// The `.proto` files as an encoded `FileDescriptorSet`, for tests that visit every method.
+pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
 /// Returns the request of a public method in the JSON that AWS has for it, by the path of its call and its encoded message.
 pub fn request_as_json(path: &str, message: &[u8]) -> Option<String> {

@@ -31,3 +31,16 @@ where
         message
     );
 }
+
+#[test]
+fn an_unknown_repeated_or_mistyped_field_is_an_error() {
+    let error = |json| {
+        let read = serde_json::from_str::<roadstead_proto::ecs::Tag>(json);
+        read.unwrap_err().to_string()
+    };
+    let unknown = error(r#"{"name": "a"}"#);
+    assert!(unknown.starts_with("unknown field `name`, expected `key` or `value`"));
+    assert!(error(r#"{"key": "a", "key": "b"}"#).starts_with("duplicate field `key`"));
+    assert!(error(r#"{"key": 1}"#).starts_with("invalid type: integer `1`, expected a string"));
+    assert!(error("1").starts_with("invalid type: integer `1`, expected struct Tag"));
+}

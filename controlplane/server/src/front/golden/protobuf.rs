@@ -1,8 +1,6 @@
 //! Builds gRPC requests from the `.proto` files, so that the test finds every method without a list of its own.
 
-use std::fs;
-use std::path::Path;
-
+use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint};
 use prost_types::field_descriptor_proto::Type;
 use prost_types::{DescriptorProto, FileDescriptorSet};
@@ -35,10 +33,7 @@ pub(super) struct Method {
 
 impl Schema {
     pub(super) fn read() -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
-        let files = fs::read_dir(root.join("v1")).unwrap();
-        let files = files.map(|file| Path::new("v1").join(file.unwrap().file_name()));
-        Self(protox::compile(files, [root]).unwrap())
+        Self(FileDescriptorSet::decode(roadstead_proto::DESCRIPTORS).unwrap())
     }
 
     pub(super) fn public_methods(&self) -> Vec<Method> {
