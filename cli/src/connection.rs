@@ -11,21 +11,10 @@ mod scaling;
 use std::time::Duration;
 
 use roadstead_client::ControlPlane;
-use roadstead_client::proto::acm::acm_client::AcmClient;
-use roadstead_client::proto::console::actions_client::ActionsClient;
 use roadstead_client::proto::console::console_client::ConsoleClient;
-use roadstead_client::proto::console::environment_files_client::EnvironmentFilesClient;
-use roadstead_client::proto::console::logs_client::LogsClient;
-use roadstead_client::proto::console::membership_client::MembershipClient;
-use roadstead_client::proto::console::metrics_client::MetricsClient;
-use roadstead_client::proto::console::projects_client::ProjectsClient;
-use roadstead_client::proto::ecs::ecs_client::EcsClient;
-use roadstead_client::proto::ecs::service_deployments_client::ServiceDeploymentsClient;
-use roadstead_client::proto::elb::elb_client::ElbClient;
-use roadstead_client::proto::iam::iam_client::IamClient;
-use roadstead_client::proto::secretsmanager::secrets_manager_client::SecretsManagerClient;
-use roadstead_client::proto::ssm::ssm_client::SsmClient;
+use roadstead_client::proto::rpc::{Message, Transport, Unary};
 use serde::Serialize;
+use tonic::codegen::Bytes;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -81,150 +70,37 @@ impl Connection {
         }
     }
 
-    /// Calls one operation of ECS.
-    pub(crate) async fn ecs<T>(
+    /// Calls a unary method, such as `ecs_rpc::ListTasks`.
+    pub(crate) async fn call<Req: Message + Default, Resp: Message + Default>(
         &self,
-        operation: impl AsyncFn(EcsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let ecs = EcsClient::new(channel);
-            operation(ecs.max_decoding_message_size(MOST_BYTES)).await
+        method: Unary<Req, Resp>,
+        request: &Req,
+    ) -> Result<Resp, Error> {
+        let response = self.call_encoded(method.0.path, method.encode_request(request));
+        Ok(method.decode_response(&response.await?)?)
+    }
+
+    async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
+        self.with_channel(async |channel| {
+            let transport = Transport::new(channel).max_decoding_message_size(MOST_BYTES);
+            transport.call(path, request.clone()).await
         })
         .await
     }
 
-    /// Calls one operation of ECS on the deployments of services.
-    pub(crate) async fn deployments<T>(
-        &self,
-        operation: impl AsyncFn(ServiceDeploymentsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(ServiceDeploymentsClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation of Certificate Manager.
-    pub(crate) async fn acm<T>(
-        &self,
-        operation: impl AsyncFn(AcmClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let acm = AcmClient::new(channel);
-            operation(acm.max_decoding_message_size(MOST_BYTES)).await
-        })
-        .await
-    }
-
-    /// Calls one operation of Elastic Load Balancing.
-    pub(crate) async fn elb<T>(
-        &self,
-        operation: impl AsyncFn(ElbClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let elb = ElbClient::new(channel);
-            operation(elb.max_decoding_message_size(MOST_BYTES)).await
-        })
-        .await
-    }
-
-    /// Calls one operation of the console.
+    /// Opens one of the console service's streams.
     pub(crate) async fn console<T>(
         &self,
-        operation: impl AsyncFn(ConsoleClient) -> Result<Response<T>, Status>,
+        open: impl AsyncFn(ConsoleClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let console = ConsoleClient::new(channel);
-            operation(console.max_decoding_message_size(MOST_BYTES)).await
+        self.with_channel(async |channel| {
+            open(ConsoleClient::new(channel).max_decoding_message_size(MOST_BYTES)).await
         })
         .await
     }
 
-    /// Calls one operation on who may join and is a member.
-    pub(crate) async fn membership<T>(
-        &self,
-        operation: impl AsyncFn(MembershipClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(MembershipClient::new(channel)).await)
-            .await
-    }
-
-    pub(crate) async fn projects<T>(
-        &self,
-        operation: impl AsyncFn(ProjectsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(ProjectsClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation on metrics and cost.
-    pub(crate) async fn metrics<T>(
-        &self,
-        operation: impl AsyncFn(MetricsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let metrics = MetricsClient::new(channel);
-            operation(metrics.max_decoding_message_size(MOST_BYTES)).await
-        })
-        .await
-    }
-
-    /// Calls one operation on stored and forwarded logs.
-    pub(crate) async fn logs<T>(
-        &self,
-        operation: impl AsyncFn(LogsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            operation(LogsClient::new(channel).max_decoding_message_size(MOST_BYTES)).await
-        })
-        .await
-    }
-
-    /// Calls one operation on the action log.
-    pub(crate) async fn actions<T>(
-        &self,
-        operation: impl AsyncFn(ActionsClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(ActionsClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation of Secrets Manager.
-    pub(crate) async fn secrets_manager<T>(
-        &self,
-        operation: impl AsyncFn(SecretsManagerClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(SecretsManagerClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation of Systems Manager on parameters.
-    pub(crate) async fn ssm<T>(
-        &self,
-        operation: impl AsyncFn(SsmClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(SsmClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation of Identity and Access Management.
-    pub(crate) async fn iam<T>(
-        &self,
-        operation: impl AsyncFn(IamClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(IamClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation on environment files.
-    pub(crate) async fn environment_files<T>(
-        &self,
-        operation: impl AsyncFn(EnvironmentFilesClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| operation(EnvironmentFilesClient::new(channel)).await)
-            .await
-    }
-
-    /// Calls one operation of any service.
-    pub(crate) async fn call<T>(
+    /// Runs `operation` until a server accepts it. This is compiled again for each caller, so use it only for streams.
+    pub(crate) async fn with_channel<T>(
         &self,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {

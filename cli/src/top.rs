@@ -8,7 +8,9 @@ mod rates;
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
-use roadstead_client::proto::console::{DescribeTrafficRequest, DescribeTrafficResponse};
+use roadstead_client::proto::console::{
+    DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
+};
 use tokio::time::sleep_until;
 
 use crate::args::Globals;
@@ -75,7 +77,7 @@ async fn look(connection: &Connection) -> Result<Look, Error> {
     let DescribeTrafficResponse {
         load_balancer_nodes,
     } = connection
-        .console(async |mut console| console.describe_traffic(DescribeTrafficRequest {}).await)
+        .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
         .await?;
     Ok(Look {
         at: Instant::now(),

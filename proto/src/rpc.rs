@@ -1,6 +1,6 @@
 //! gRPC on encoded messages, so that the transport is compiled once and not once for each method.
 //!
-//! The generated clients call [`Transport`]. A server receives an [`Incoming`] call, and the method's descriptor ([`Unary`],
+//! The generated clients call [`Transport`], and so does `ctl` with the descriptor of a method. A server receives an [`Incoming`] call, and the method's descriptor ([`Unary`],
 //! [`ServerStream`] or [`Bidirectional`]) converts between its bytes and the handler's types.
 
 #![expect(
@@ -15,7 +15,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use prost::Message;
+pub use prost::Message;
 use prost::bytes::{Buf as _, BufMut as _, Bytes};
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -130,6 +130,11 @@ impl Transport {
         Reply(self.clone().send(path, request), PhantomData)
     }
 
+    /// Calls a unary method with an encoded request, and returns the encoded response.
+    pub async fn call(self, path: &'static str, request: Bytes) -> Result<Response<Bytes>, Status> {
+        self.send(path, Request::new(request)).await
+    }
+
     fn send(mut self, path: &'static str, mut request: Request<Bytes>) -> RawReply {
         if let Some(timeout) = self.timeout {
             request.set_timeout(timeout);
@@ -197,9 +202,17 @@ impl<Req, Resp> Method<Req, Resp> {
 /// A method with one request and one response.
 pub struct Unary<Req, Resp>(pub Method<Req, Resp>);
 
-impl<Req: Message + Default, Resp: Message> Unary<Req, Resp> {
+impl<Req: Message + Default, Resp: Message + Default> Unary<Req, Resp> {
     pub const fn client_streams(&self) -> bool {
         false
+    }
+
+    pub fn encode_request(&self, request: &Req) -> Bytes {
+        encode(request)
+    }
+
+    pub fn decode_response(&self, response: &[u8]) -> Result<Resp, Status> {
+        decode(response)
     }
 
     pub fn decode(&self, call: Incoming) -> Result<Req, Status> {

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::iam::{
     AccessKey, AccessKeyMetadata, CreateAccessKeyRequest, CreateAccessKeyResponse,
-    DeleteAccessKeyRequest, ListAccessKeysRequest, ListAccessKeysResponse,
+    DeleteAccessKeyRequest, ListAccessKeysRequest, ListAccessKeysResponse, iam_rpc,
 };
 
 use crate::connection::{Connection, every_page};
@@ -57,9 +57,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 user_name: None,
                 access_key_id: Some(id.clone()),
             };
-            let response = connection
-                .iam(async |mut iam| iam.delete_access_key(request.clone()).await)
-                .await?;
+            let response = connection.call(iam_rpc::DeleteAccessKey, &request).await?;
             connection.show(&response, |_| format!("access key {id} is deleted"))
         }
     }
@@ -72,9 +70,7 @@ pub(super) async fn create(
     let request = CreateAccessKeyRequest {
         user_name: Some(user),
     };
-    connection
-        .iam(async |mut iam| iam.create_access_key(request.clone()).await)
-        .await
+    connection.call(iam_rpc::CreateAccessKey, &request).await
 }
 
 pub(super) async fn all(connection: &Connection) -> Result<Vec<AccessKeyMetadata>, Error> {
@@ -83,9 +79,7 @@ pub(super) async fn all(connection: &Connection) -> Result<Vec<AccessKeyMetadata
             marker,
             ..ListAccessKeysRequest::default()
         };
-        let page = connection
-            .iam(async |mut iam| iam.list_access_keys(request.clone()).await)
-            .await?;
+        let page = connection.call(iam_rpc::ListAccessKeys, &request).await?;
         Ok((page.access_key_metadata, page.marker))
     })
     .await

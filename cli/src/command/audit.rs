@@ -2,10 +2,9 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use roadstead_client::proto::console::ReadAuditRequest;
-use roadstead_client::proto::console::audit_client::AuditClient;
+use roadstead_client::proto::console::{ReadAuditRequest, audit_rpc};
 
-use crate::connection::{Connection, MOST_BYTES};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
 
@@ -51,14 +50,7 @@ pub(super) async fn run(connection: &Connection, audit: Audit) -> Result<(), Err
         action: audit.action,
         resource: audit.resource,
     };
-    let read = connection
-        .call(async |to| {
-            AuditClient::new(to)
-                .max_decoding_message_size(MOST_BYTES)
-                .read_audit(request.clone())
-                .await
-        })
-        .await?;
+    let read = connection.call(audit_rpc::ReadAudit, &request).await?;
     for server in &read.unreachable_servers {
         eprintln!(
             "warning: {server} is not responding; entries stored only on that server are missing"

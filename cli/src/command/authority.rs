@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::authority_client::AuthorityClient;
 use roadstead_client::proto::console::{
     DescribeAuthorityRequest, InspectHostsRequest, ReadmitRequest, RetireAuthorityRequest,
-    RevokeRequest, RotateAuthorityRequest, RotateSealingKeyRequest,
+    RevokeRequest, RotateAuthorityRequest, RotateSealingKeyRequest, authority_rpc,
 };
 
 use super::hosts;
@@ -70,20 +69,15 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let described = match command {
         Command::Describe => {
             connection
-                .call(async |to| {
-                    AuthorityClient::new(to)
-                        .describe_authority(DescribeAuthorityRequest {})
-                        .await
-                })
+                .call(
+                    authority_rpc::DescribeAuthority,
+                    &DescribeAuthorityRequest {},
+                )
                 .await
         }
         Command::Rotate => {
             connection
-                .call(async |to| {
-                    AuthorityClient::new(to)
-                        .rotate_authority(RotateAuthorityRequest {})
-                        .await
-                })
+                .call(authority_rpc::RotateAuthority, &RotateAuthorityRequest {})
                 .await
         }
         Command::RotateSealingKey => return rotate_sealing_key(connection).await,
@@ -92,29 +86,21 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 check_all_have_moved(connection).await?;
             }
             connection
-                .call(async |to| {
-                    AuthorityClient::new(to)
-                        .retire_authority(RetireAuthorityRequest {})
-                        .await
-                })
+                .call(authority_rpc::RetireAuthority, &RetireAuthorityRequest {})
                 .await
         }
         Command::Readmit { time } => {
             let request = ReadmitRequest {
                 seconds: Some(config::duration("for", &time)?.as_secs()),
             };
-            connection
-                .call(async |to| AuthorityClient::new(to).readmit(request).await)
-                .await
+            connection.call(authority_rpc::Readmit, &request).await
         }
         Command::Revoke { role, id } => {
             let request = RevokeRequest {
                 role: Some(role),
                 id: Some(id),
             };
-            let revoked = connection
-                .call(async |to| AuthorityClient::new(to).revoke(request.clone()).await)
-                .await?;
+            let revoked = connection.call(authority_rpc::Revoke, &request).await?;
             return connection.show(&revoked, |revoked| format!("revoked {}", revoked.holder()));
         }
     };
@@ -123,11 +109,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
 
 async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
     let mut authority = connection
-        .call(async |to| {
-            AuthorityClient::new(to)
-                .rotate_sealing_key(RotateSealingKeyRequest {})
-                .await
-        })
+        .call(authority_rpc::RotateSealingKey, &RotateSealingKeyRequest {})
         .await?;
     let mut shown = String::new();
     loop {
@@ -149,11 +131,10 @@ async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
         }
         tokio::time::sleep(POLL_INTERVAL).await;
         authority = connection
-            .call(async |to| {
-                AuthorityClient::new(to)
-                    .describe_authority(DescribeAuthorityRequest {})
-                    .await
-            })
+            .call(
+                authority_rpc::DescribeAuthority,
+                &DescribeAuthorityRequest {},
+            )
             .await?;
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use roadstead_client::durable;
-use roadstead_client::proto::console::{AwsEndpoint, DescribeControlPlaneRequest};
+use roadstead_client::proto::console::{AwsEndpoint, DescribeControlPlaneRequest, console_rpc};
 use serde::{Deserialize, Serialize};
 
 use super::access_key;
@@ -84,11 +84,10 @@ fn keep_authority(control_plane: &str, authority: &str) -> Result<String, Error>
 /// Returns where this host finds the server's port for AWS's tools and browsers, with what the server says of it.
 pub(super) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndpoint), Error> {
     let described = connection
-        .console(async |mut console| {
-            console
-                .describe_control_plane(DescribeControlPlaneRequest {})
-                .await
-        })
+        .call(
+            console_rpc::DescribeControlPlane,
+            &DescribeControlPlaneRequest {},
+        )
         .await?;
     let endpoint = described.aws.unwrap_or_default();
     let url = match (&connection.host, endpoint.port) {

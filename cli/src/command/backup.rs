@@ -267,7 +267,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         );
     }
     let mut parts = connection
-        .call(async |to| BackupFilesClient::new(to).create_backup(request).await)
+        .with_channel(async |to| BackupFilesClient::new(to).create_backup(request).await)
         .await?;
     let mut progress = Progress::new("written");
     let mut warnings = Vec::new();

@@ -6,7 +6,7 @@ use clap::Subcommand;
 use roadstead_client::proto::acm::{
     CertificateSummary, DeleteCertificateRequest, DescribeCertificateRequest,
     DescribeCertificateResponse, ImportCertificateRequest, ListCertificatesRequest,
-    ListCertificatesResponse,
+    ListCertificatesResponse, acm_rpc,
 };
 
 use super::name;
@@ -83,7 +83,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ..ImportCertificateRequest::default()
             };
             let response = connection
-                .acm(async |mut acm| acm.import_certificate(request.clone()).await)
+                .call(acm_rpc::ImportCertificate, &request)
                 .await?;
             connection.show(&response, |response| {
                 response.certificate_arn.clone().unwrap_or_default()
@@ -111,7 +111,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 certificate_arn: Some(name::certificate(connection, &certificate).await?),
             };
             let response = connection
-                .acm(async |mut acm| acm.delete_certificate(request.clone()).await)
+                .call(acm_rpc::DeleteCertificate, &request)
                 .await?;
             connection.show(&response, |_| {
                 format!("certificate {certificate} is deleted")
@@ -128,7 +128,7 @@ async fn describe(
         certificate_arn: Some(arn.to_owned()),
     };
     connection
-        .acm(async |mut acm| acm.describe_certificate(request.clone()).await)
+        .call(acm_rpc::DescribeCertificate, &request)
         .await
 }
 
@@ -139,9 +139,7 @@ pub(super) async fn list(connection: &Connection) -> Result<Vec<CertificateSumma
             next_token,
             ..ListCertificatesRequest::default()
         };
-        let page = connection
-            .acm(async |mut acm| acm.list_certificates(request.clone()).await)
-            .await?;
+        let page = connection.call(acm_rpc::ListCertificates, &request).await?;
         Ok((page.certificate_summary_list, page.next_token))
     })
     .await

@@ -1,11 +1,10 @@
 //! `ctl cluster`
 
 use clap::Subcommand;
-use roadstead_client::proto::ecs::placement_client::PlacementClient;
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateClusterRequest, DeleteClusterRequest,
     DescribeClustersRequest, DescribeClustersResponse, ListClustersRequest, ListClustersResponse,
-    SetBorrowsHostsRequest, SetDefaultStrategyRequest,
+    SetBorrowsHostsRequest, SetDefaultStrategyRequest, ecs_rpc, placement_rpc,
 };
 
 use super::{host, placement, show_found};
@@ -86,9 +85,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 cluster_name: Some(name),
                 ..Default::default()
             };
-            let response = connection
-                .ecs(async |mut ecs| ecs.create_cluster(request.clone()).await)
-                .await?;
+            let response = connection.call(ecs_rpc::CreateCluster, &request).await?;
             connection.show(&response, |response| {
                 output::cluster::described(response.cluster.as_slice())
             })
@@ -104,11 +101,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 strategy,
             };
             let response = connection
-                .call(async |channel| {
-                    PlacementClient::new(channel)
-                        .set_default_strategy(request.clone())
-                        .await
-                })
+                .call(placement_rpc::SetDefaultStrategy, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::cluster::described(response.cluster.as_slice())
@@ -131,9 +124,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteClusterRequest {
                 cluster: Some(name),
             };
-            let response = connection
-                .ecs(async |mut ecs| ecs.delete_cluster(request.clone()).await)
-                .await?;
+            let response = connection.call(ecs_rpc::DeleteCluster, &request).await?;
             connection.show(&response, |response| {
                 output::cluster::clusters(response.cluster.as_slice())
             })
@@ -151,11 +142,7 @@ async fn set_borrows_hosts(
         borrows_hosts: Some(borrows),
     };
     let response = connection
-        .call(async |to| {
-            PlacementClient::new(to)
-                .set_borrows_hosts(request.clone())
-                .await
-        })
+        .call(placement_rpc::SetBorrowsHosts, &request)
         .await?;
     connection.show(&response, |response| {
         output::cluster::described(response.cluster.as_slice())
@@ -168,9 +155,7 @@ pub(super) async fn all_arns(connection: &Connection) -> Result<Vec<String>, Err
             next_token,
             max_results: None,
         };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_clusters(request.clone()).await)
-            .await?;
+        let page = connection.call(ecs_rpc::ListClusters, &request).await?;
         Ok((page.cluster_arns, page.next_token))
     })
     .await
@@ -201,7 +186,5 @@ pub(super) async fn describe(
         clusters,
         ..Default::default()
     };
-    connection
-        .ecs(async |mut ecs| ecs.describe_clusters(request.clone()).await)
-        .await
+    connection.call(ecs_rpc::DescribeClusters, &request).await
 }

@@ -1,8 +1,9 @@
 //! `ctl console`: a link that logs a browser in.
 
 use clap::Subcommand;
-use roadstead_client::proto::console::console_sessions_client::ConsoleSessionsClient;
-use roadstead_client::proto::console::{CreateConsoleLinkRequest, EndConsoleSessionsRequest};
+use roadstead_client::proto::console::{
+    CreateConsoleLinkRequest, EndConsoleSessionsRequest, console_sessions_rpc,
+};
 use serde_json::json;
 
 use super::aws;
@@ -35,11 +36,7 @@ pub(super) async fn run(connection: &Connection, console: Console) -> Result<(),
         Some(Command::Logout) => {
             let request = EndConsoleSessionsRequest { user: console.user };
             let response = connection
-                .call(async |to| {
-                    ConsoleSessionsClient::new(to)
-                        .end_console_sessions(request.clone())
-                        .await
-                })
+                .call(console_sessions_rpc::EndConsoleSessions, &request)
                 .await?;
             connection.show(&response, |response| {
                 format!("sessions and login links revoked: {}", response.ended())
@@ -51,11 +48,7 @@ pub(super) async fn run(connection: &Connection, console: Console) -> Result<(),
 async fn link(connection: &Connection, request: CreateConsoleLinkRequest) -> Result<(), Error> {
     let (url, endpoint) = aws::endpoint(connection).await?;
     let link = connection
-        .call(async |to| {
-            ConsoleSessionsClient::new(to)
-                .create_console_link(request.clone())
-                .await
-        })
+        .call(console_sessions_rpc::CreateConsoleLink, &request)
         .await?;
     // A browser sends no fragment, so the code is in no proxy's log.
     let path = format!("/console/#/login/{}", link.code());

@@ -4,7 +4,7 @@ mod page;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    DescribeCostRequest, DescribeCostResponse, PutPriceRequest, SizeProposal,
+    DescribeCostRequest, DescribeCostResponse, PutPriceRequest, SizeProposal, metrics_rpc,
 };
 use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, UpdateServiceRequest};
 
@@ -61,9 +61,7 @@ pub(super) async fn run(connection: &Connection, cost: Cost) -> Result<(), Error
                 hosts,
                 price: Some(price),
             };
-            let response = connection
-                .metrics(async |mut metrics| metrics.put_price(request.clone()).await)
-                .await?;
+            let response = connection.call(metrics_rpc::PutPrice, &request).await?;
             connection.show(&response, |response| {
                 let lines = response
                     .host_names
@@ -83,9 +81,7 @@ async fn describe(connection: &Connection, since: &str) -> Result<DescribeCostRe
         cluster: connection.cluster.clone(),
         since_seconds: Some(config::duration("since", since)?.as_secs()),
     };
-    connection
-        .metrics(async |mut metrics| metrics.describe_cost(request.clone()).await)
-        .await
+    connection.call(metrics_rpc::DescribeCost, &request).await
 }
 
 async fn apply(

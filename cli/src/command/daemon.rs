@@ -1,12 +1,11 @@
 //! `ctl daemon`: managed daemons. Each is a service too, whose rollouts are followed and described as any other's.
 
 use clap::Subcommand;
-use roadstead_client::proto::ecs::daemons_client::DaemonsClient;
 use roadstead_client::proto::ecs::{
     CreateDaemonRequest, DaemonAlarmConfiguration, DaemonDeploymentConfiguration, DaemonDetail,
     DaemonRevision, DaemonSummary, DeleteDaemonRequest, DescribeDaemonRequest,
     DescribeDaemonResponse, DescribeDaemonRevisionsRequest, ListDaemonsRequest,
-    ListDaemonsResponse, UpdateDaemonRequest,
+    ListDaemonsResponse, UpdateDaemonRequest, daemons_rpc,
 };
 
 use super::service;
@@ -119,13 +118,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 critical: settings.critical,
                 ..Default::default()
             };
-            let created = connection
-                .call(async |channel| {
-                    DaemonsClient::new(channel)
-                        .create_daemon(request.clone())
-                        .await
-                })
-                .await?;
+            let created = connection.call(daemons_rpc::CreateDaemon, &request).await?;
             show(connection, &created).await
         }
         Command::Update {
@@ -178,13 +171,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteDaemonRequest {
                 daemon_arn: Some(arn(connection, &daemon).await?),
             };
-            let deleted = connection
-                .call(async |channel| {
-                    DaemonsClient::new(channel)
-                        .delete_daemon(request.clone())
-                        .await
-                })
-                .await?;
+            let deleted = connection.call(daemons_rpc::DeleteDaemon, &request).await?;
             connection.show(&deleted, |_| {
                 format!("Daemon {} is being deleted.", last_part(&daemon))
             })
@@ -202,13 +189,7 @@ async fn update(
         .filter(|_| request.daemon_task_definition_arn.is_some());
     let name = last_part(request.daemon_arn());
     let before = service::find(connection, name).await?;
-    let updated = connection
-        .call(async |channel| {
-            DaemonsClient::new(channel)
-                .update_daemon(request.clone())
-                .await
-        })
-        .await?;
+    let updated = connection.call(daemons_rpc::UpdateDaemon, &request).await?;
     let Some(watch) = watch else {
         return show(connection, &updated).await;
     };
@@ -228,13 +209,7 @@ async fn all(connection: &Connection) -> Result<Vec<DaemonSummary>, Error> {
             next_token,
             ..Default::default()
         };
-        let page = connection
-            .call(async |channel| {
-                DaemonsClient::new(channel)
-                    .list_daemons(request.clone())
-                    .await
-            })
-            .await?;
+        let page = connection.call(daemons_rpc::ListDaemons, &request).await?;
         Ok((page.daemon_summaries_list, page.next_token))
     })
     .await
@@ -258,11 +233,7 @@ async fn describe(
         daemon_arn: Some(arn.to_owned()),
     };
     let described = connection
-        .call(async |channel| {
-            DaemonsClient::new(channel)
-                .describe_daemon(request.clone())
-                .await
-        })
+        .call(daemons_rpc::DescribeDaemon, &request)
         .await?;
     let daemon = described.daemon.unwrap_or_default();
     let newest = daemon
@@ -273,11 +244,7 @@ async fn describe(
         daemon_revision_arns: Vec::from_iter(newest),
     };
     let mut found = connection
-        .call(async |channel| {
-            DaemonsClient::new(channel)
-                .describe_daemon_revisions(request.clone())
-                .await
-        })
+        .call(daemons_rpc::DescribeDaemonRevisions, &request)
         .await?;
     Ok((
         daemon,

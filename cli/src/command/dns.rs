@@ -1,10 +1,9 @@
 //! `ctl dns`
 
 use clap::Subcommand;
-use roadstead_client::proto::console::dns_client::DnsClient;
 use roadstead_client::proto::console::{
     DeleteRecordRequest, DeleteZoneRequest, DnsRecord, ListZonesRequest, PutRecordRequest,
-    PutZoneRequest,
+    PutZoneRequest, dns_rpc,
 };
 
 use crate::connection::Connection;
@@ -91,8 +90,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(zone.clone()),
                 name_servers,
             };
-            let call = async |to| DnsClient::new(to).put_zone(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| {
+            connection.show(&connection.call(dns_rpc::PutZone, &request).await?, |_| {
                 format!("zone {zone} is served by the load balancers that run with --dns")
             })
         }
@@ -100,10 +98,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteZoneRequest {
                 name: Some(zone.clone()),
             };
-            let call = async |to| DnsClient::new(to).delete_zone(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| {
-                format!("zone {zone} is deleted")
-            })
+            connection.show(
+                &connection.call(dns_rpc::DeleteZone, &request).await?,
+                |_| format!("zone {zone} is deleted"),
+            )
         }
         Command::Set(record) => {
             let done = format!("{} has {}", record.name, record.value);
@@ -119,8 +117,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 health_check: record.health_check,
             });
             let request = PutRecordRequest { record };
-            let call = async |to| DnsClient::new(to).put_record(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| done)
+            connection.show(
+                &connection.call(dns_rpc::PutRecord, &request).await?,
+                |_| done,
+            )
         }
         Command::Delete { name, value } => {
             let done = format!("removed {value} from {name}");
@@ -128,12 +128,16 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(name),
                 value: Some(value),
             };
-            let call = async |to| DnsClient::new(to).delete_record(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| done)
+            connection.show(
+                &connection.call(dns_rpc::DeleteRecord, &request).await?,
+                |_| done,
+            )
         }
-        Command::List => {
-            let call = async |to| DnsClient::new(to).list_zones(ListZonesRequest {}).await;
-            connection.show(&connection.call(call).await?, output::dns::zones)
-        }
+        Command::List => connection.show(
+            &connection
+                .call(dns_rpc::ListZones, &ListZonesRequest {})
+                .await?,
+            output::dns::zones,
+        ),
     }
 }

@@ -1,20 +1,18 @@
 //! `ctl doctor`: shows the server's findings.
 
-use roadstead_client::proto::console::hosts_client::HostsClient;
-use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse};
+use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse, hosts_rpc};
 use serde_json::json;
 
-use crate::connection::{Connection, MOST_BYTES};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::grid::grid;
 use crate::output::terminal::plain;
 
 pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
-    let call = async |to| {
-        let mut hosts = HostsClient::new(to).max_decoding_message_size(MOST_BYTES);
-        hosts.diagnose(DiagnoseRequest {}).await
-    };
-    let report = match connection.call(call).await {
+    let report = match connection
+        .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
+        .await
+    {
         Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => {
             return Err(Error::Unfit(
                 "the server is older than 0.3.0 and cannot run the checks; run `ctl upgrade`, or use the `ctl` of the server's version".to_owned(),

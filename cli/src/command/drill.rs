@@ -8,12 +8,12 @@ mod restore;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_client::proto::console::drills_client::DrillsClient;
 use roadstead_client::proto::console::{
     DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
+    console_rpc, drills_rpc,
 };
 use roadstead_client::proto::ecs::{
-    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service,
+    DescribeServicesRequest, ListServicesRequest, ListTasksRequest, Service, ecs_rpc,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -150,13 +150,7 @@ async fn record(connection: &Connection, receipt: DrillReceipt) -> DrillReceipt 
     let request = RecordDrillRequest {
         receipt: Some(receipt.clone()),
     };
-    let saved = connection
-        .call(async |channel| {
-            DrillsClient::new(channel)
-                .record_drill(request.clone())
-                .await
-        })
-        .await;
+    let saved = connection.call(drills_rpc::RecordDrill, &request).await;
     saved
         .inspect_err(|error| eprintln!("warning: cannot save the drill result: {error}"))
         .unwrap_or(receipt)
@@ -192,7 +186,7 @@ async fn look(
         ..Default::default()
     };
     let tasks = connection
-        .ecs(async |mut ecs| ecs.list_tasks(request.clone()).await)
+        .call(ecs_rpc::ListTasks, &request)
         .await?
         .task_arns;
     let victim = tasks.first().map(|arn| Victim {
@@ -218,9 +212,7 @@ async fn services(connection: &Connection, cluster: Option<String>) -> Result<Ve
             next_token,
             ..Default::default()
         };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_services(request.clone()).await)
-            .await?;
+        let page = connection.call(ecs_rpc::ListServices, &request).await?;
         Ok((page.service_arns, page.next_token))
     });
     let mut services = Vec::new();
@@ -232,7 +224,7 @@ async fn services(connection: &Connection, cluster: Option<String>) -> Result<Ve
         };
         services.extend(
             connection
-                .ecs(async |mut ecs| ecs.describe_services(request.clone()).await)
+                .call(ecs_rpc::DescribeServices, &request)
                 .await?
                 .services,
         );
@@ -296,7 +288,7 @@ async fn carry_out(
 /// Returns the requests of each load balancer's process so far, and those of them that no target has answered.
 async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>, Error> {
     let traffic = connection
-        .console(async |mut console| console.describe_traffic(DescribeTrafficRequest {}).await)
+        .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
         .await?;
     let nodes = traffic.load_balancer_nodes.into_iter().map(|node| {
         let requests = node

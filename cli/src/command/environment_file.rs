@@ -3,6 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     DeleteEnvironmentFileRequest, ListEnvironmentFilesRequest, PutEnvironmentFileRequest,
+    environment_files_rpc,
 };
 
 use crate::connection::Connection;
@@ -46,9 +47,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 content: Some(input::read_text(&file)?),
             };
             let response = connection
-                .environment_files(async |mut files| {
-                    files.put_environment_file(request.clone()).await
-                })
+                .call(environment_files_rpc::PutEnvironmentFile, &request)
                 .await?;
             connection.show(&response, |response| {
                 let file = response.environment_file.as_ref();
@@ -58,10 +57,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::List => {
             let response = connection
-                .environment_files(async |mut files| {
-                    let request = ListEnvironmentFilesRequest {};
-                    files.list_environment_files(request).await
-                })
+                .call(
+                    environment_files_rpc::ListEnvironmentFiles,
+                    &ListEnvironmentFilesRequest {},
+                )
                 .await?;
             connection.show(&response, |response| {
                 output::secret::environment_files(&response.environment_files)
@@ -72,9 +71,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 arn: Some(arn_of(&arn)),
             };
             let response = connection
-                .environment_files(async |mut files| {
-                    files.delete_environment_file(request.clone()).await
-                })
+                .call(environment_files_rpc::DeleteEnvironmentFile, &request)
                 .await?;
             connection.show(&response, |_| format!("environment file {arn} is deleted"))
         }

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use roadstead_client::proto::console::hosts_client::HostsClient;
-use roadstead_client::proto::console::{InspectHostsRequest, RoleReport};
-use roadstead_client::proto::maintenance::Order;
+use roadstead_client::proto::console::{InspectHostsRequest, RoleReport, hosts_rpc};
 use roadstead_client::proto::maintenance::order::Kind;
-use roadstead_client::proto::maintenance::orders_client::OrdersClient;
+use roadstead_client::proto::maintenance::{Order, orders_rpc};
 use tokio::time::{Instant, sleep};
 
-use crate::connection::{Connection, MOST_BYTES};
+use crate::connection::Connection;
 use crate::error::Error;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
@@ -18,13 +16,7 @@ pub(super) async fn inspect(
     connection: &Connection,
     request: InspectHostsRequest,
 ) -> Result<Vec<RoleReport>, Error> {
-    let call = async |to| {
-        HostsClient::new(to)
-            .max_decoding_message_size(MOST_BYTES)
-            .inspect_hosts(request.clone())
-            .await
-    };
-    match connection.call(call).await {
+    match connection.call(hosts_rpc::InspectHosts, &request).await {
         Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => Err(Error::Unfit(
             "a server runs an older version that cannot inspect hosts; upgrade the servers with their packages first".to_owned(),
         )),
@@ -44,7 +36,7 @@ pub(super) async fn order(
         ..Order::default()
     };
     connection
-        .call(async |to| OrdersClient::new(to).give_order(order.clone()).await)
+        .call(orders_rpc::GiveOrder, &order)
         .await
         .map(drop)
 }

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::DescribeNetworkRequest;
-use roadstead_client::proto::console::network_client::NetworkClient;
-use roadstead_client::proto::ecs::placement_client::PlacementClient;
+use roadstead_client::proto::console::{DescribeNetworkRequest, network_rpc};
 use roadstead_client::proto::ecs::{
     Attribute, ChangeAttributesRequest, ContainerInstance, DeregisterContainerInstanceRequest,
     DescribeContainerInstancesRequest, DescribeContainerInstancesResponse,
     ListContainerInstancesRequest, ListContainerInstancesResponse, MoveContainerInstanceRequest,
-    UpdateContainerInstancesStateRequest,
+    UpdateContainerInstancesStateRequest, ecs_rpc, placement_rpc,
 };
 
 use super::{cluster, short_id, show_found};
@@ -143,7 +141,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 force: Some(force),
             };
             let response = connection
-                .ecs(async |mut ecs| ecs.deregister_container_instance(request.clone()).await)
+                .call(ecs_rpc::DeregisterContainerInstance, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::instance::instances(
@@ -164,11 +162,7 @@ async fn move_to(connection: &Connection, instance: String, to: String) -> Resul
         to_cluster: Some(to.clone()),
     };
     let response = connection
-        .call(async |channel| {
-            PlacementClient::new(channel)
-                .move_container_instance(request.clone())
-                .await
-        })
+        .call(placement_rpc::MoveContainerInstance, &request)
         .await?;
     connection.show(&response, |_| {
         format!("container instance {instance} is now in cluster {to}")
@@ -206,7 +200,7 @@ pub(super) async fn chosen(
             max_results: None,
         };
         let page = connection
-            .ecs(async |mut ecs| ecs.list_container_instances(request.clone()).await)
+            .call(ecs_rpc::ListContainerInstances, &request)
             .await?;
         Ok((page.container_instance_arns, page.next_token))
     })
@@ -262,11 +256,7 @@ pub(super) async fn describe_all(
 /// Returns the hosts' addresses by instance ID. ECS's description has none, and a policy may deny reading the network.
 async fn addresses(connection: &Connection) -> BTreeMap<String, String> {
     let network = connection
-        .call(async |channel| {
-            NetworkClient::new(channel)
-                .describe_network(DescribeNetworkRequest {})
-                .await
-        })
+        .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
         .await;
     let hosts = network.into_iter().flat_map(|network| network.hosts);
     hosts
@@ -284,7 +274,7 @@ async fn describe(
         ..Default::default()
     };
     connection
-        .ecs(async |mut ecs| ecs.describe_container_instances(request.clone()).await)
+        .call(ecs_rpc::DescribeContainerInstances, &request)
         .await
 }
 
@@ -308,11 +298,7 @@ async fn change_attributes(
         removed,
     };
     let response = connection
-        .call(async |channel| {
-            PlacementClient::new(channel)
-                .change_attributes(request.clone())
-                .await
-        })
+        .call(placement_rpc::ChangeAttributes, &request)
         .await?;
     connection.show(&response, |response| {
         response
@@ -335,7 +321,7 @@ async fn set_status(
         status: Some(status.to_owned()),
     };
     let response = connection
-        .ecs(async |mut ecs| ecs.update_container_instances_state(request.clone()).await)
+        .call(ecs_rpc::UpdateContainerInstancesState, &request)
         .await?;
     let found = (
         response.container_instances.len(),

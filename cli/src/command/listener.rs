@@ -4,7 +4,7 @@ use clap::Subcommand;
 use roadstead_client::proto::elb::{
     AddListenerCertificatesRequest, CreateListenerRequest, DeleteListenerRequest,
     DescribeListenerCertificatesRequest, DescribeListenersResponse, ModifyListenerRequest,
-    RemoveListenerCertificatesRequest,
+    RemoveListenerCertificatesRequest, elb_rpc,
 };
 
 use super::{action, limits, load_balancer, name, protocol};
@@ -126,9 +126,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 attributes: limits.attributes(),
                 ..CreateListenerRequest::default()
             };
-            let response = connection
-                .elb(async |mut elb| elb.create_listener(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::CreateListener, &request).await?;
             connection.show(&response, |response| {
                 output::elb::listeners(&response.listeners)
             })
@@ -156,9 +154,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                         .to_owned(),
                 ));
             }
-            let response = connection
-                .elb(async |mut elb| elb.modify_listener(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::ModifyListener, &request).await?;
             connection.show(&response, |response| {
                 output::elb::listeners(&response.listeners)
             })
@@ -172,7 +168,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 certificates: vec![protocol::certificate(connection, &certificate).await?],
             };
             let response = connection
-                .elb(async |mut elb| elb.add_listener_certificates(request.clone()).await)
+                .call(elb_rpc::AddListenerCertificates, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::elb::certificates(&response.certificates)
@@ -187,7 +183,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 certificates: vec![protocol::certificate(connection, &certificate).await?],
             };
             let response = connection
-                .elb(async |mut elb| elb.remove_listener_certificates(request.clone()).await)
+                .call(elb_rpc::RemoveListenerCertificates, &request)
                 .await?;
             connection.show(&response, |_| {
                 format!("removed certificate {certificate} from listener {listener}")
@@ -199,7 +195,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ..DescribeListenerCertificatesRequest::default()
             };
             let response = connection
-                .elb(async |mut elb| elb.describe_listener_certificates(request.clone()).await)
+                .call(elb_rpc::DescribeListenerCertificates, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::elb::certificates(&response.certificates)
@@ -223,9 +219,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteListenerRequest {
                 listener_arn: Some(listener_arn),
             };
-            let response = connection
-                .elb(async |mut elb| elb.delete_listener(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::DeleteListener, &request).await?;
             connection.show(&response, |_| format!("listener {listener} is deleted"))
         }
     }

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use clap::Subcommand;
-use roadstead_client::proto::elb::load_balancer_addresses_client::LoadBalancerAddressesClient;
 use roadstead_client::proto::elb::{
     CreateLoadBalancerRequest, DeleteLoadBalancerRequest, DescribeLoadBalancersRequest,
     DescribeLoadBalancersResponse, SetLoadBalancerAddressesRequest, SetSecurityGroupsRequest,
+    elb_rpc, load_balancer_addresses_rpc,
 };
 
 use super::name;
@@ -92,7 +92,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ..CreateLoadBalancerRequest::default()
             };
             let response = connection
-                .elb(async |mut elb| elb.create_load_balancer(request.clone()).await)
+                .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::elb::load_balancers(&response.load_balancers)
@@ -127,7 +127,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 load_balancer_arn: Some(load_balancer_arn),
             };
             let response = connection
-                .elb(async |mut elb| elb.delete_load_balancer(request.clone()).await)
+                .call(elb_rpc::DeleteLoadBalancer, &request)
                 .await?;
             connection.show(&response, |_| {
                 format!("load balancer {load_balancer} is deleted")
@@ -146,11 +146,10 @@ async fn set_addresses(
         addresses: addresses.iter().map(ToString::to_string).collect(),
     };
     let response = connection
-        .call(async |to| {
-            LoadBalancerAddressesClient::new(to)
-                .set_load_balancer_addresses(request.clone())
-                .await
-        })
+        .call(
+            load_balancer_addresses_rpc::SetLoadBalancerAddresses,
+            &request,
+        )
         .await?;
     connection.show(&response, |_| match request.addresses.as_slice() {
         [] => format!("load balancer {load_balancer} is served at every address"),
@@ -174,7 +173,7 @@ async fn set_security_groups(
         security_groups: groups.unwrap_or(found.security_groups),
     };
     let response = connection
-        .elb(async |mut elb| elb.set_security_groups(request.clone()).await)
+        .call(elb_rpc::SetSecurityGroups, &request)
         .await?;
     connection.show(&response, |response| match response.security_group_ids.as_slice() {
         [] => format!("load balancer {load_balancer} has no security groups, so none restricts its clients"),
@@ -194,6 +193,6 @@ pub(super) async fn list(
         ..DescribeLoadBalancersRequest::default()
     };
     connection
-        .elb(async |mut elb| elb.describe_load_balancers(request.clone()).await)
+        .call(elb_rpc::DescribeLoadBalancers, &request)
         .await
 }

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     DeleteLogDestinationRequest, ListLogDestinationsRequest, LogDestination,
-    PutLogDestinationRequest,
+    PutLogDestinationRequest, logs_rpc,
 };
 
 use crate::connection::Connection;
@@ -61,7 +61,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 groups: group,
             };
             let destination = connection
-                .logs(async |mut logs| logs.put_log_destination(request.clone()).await)
+                .call(logs_rpc::PutLogDestination, &request)
                 .await?;
             connection.show(&destination, |destination| {
                 format!(
@@ -72,10 +72,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::List => {
             let response = connection
-                .logs(async |mut logs| {
-                    logs.list_log_destinations(ListLogDestinationsRequest {})
-                        .await
-                })
+                .call(
+                    logs_rpc::ListLogDestinations,
+                    &ListLogDestinationsRequest {},
+                )
                 .await?;
             connection.show(&response, |response| {
                 grid(
@@ -87,7 +87,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Delete { name } => {
             let request = DeleteLogDestinationRequest { name: Some(name) };
             let destination = connection
-                .logs(async |mut logs| logs.delete_log_destination(request.clone()).await)
+                .call(logs_rpc::DeleteLogDestination, &request)
                 .await?;
             connection.show(&destination, |destination| {
                 format!("deleted log destination {}", destination.name())

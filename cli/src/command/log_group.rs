@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    ListLogGroupsRequest, LogArchive, PutRetentionPolicyRequest,
+    ListLogGroupsRequest, LogArchive, PutRetentionPolicyRequest, console_rpc, logs_rpc,
 };
 
 use crate::connection::Connection;
@@ -69,7 +69,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     match command {
         Command::List => {
             let response = connection
-                .console(async |mut console| console.list_log_groups(ListLogGroupsRequest {}).await)
+                .call(console_rpc::ListLogGroups, &ListLogGroupsRequest {})
                 .await?;
             connection.show(&response, |response| {
                 let archive = response
@@ -93,9 +93,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 bucket_secret,
                 after_seconds: Some(after.as_secs()),
             };
-            let archive = connection
-                .logs(async |mut logs| logs.put_log_archive(request.clone()).await)
-                .await?;
+            let archive = connection.call(logs_rpc::PutLogArchive, &request).await?;
             connection.show(&archive, output::log_group::archive)
         }
         Command::SetRetention { group, retention } => {
@@ -104,7 +102,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 retention_in_days: retention.days,
             };
             let response = connection
-                .console(async |mut console| console.put_retention_policy(request.clone()).await)
+                .call(console_rpc::PutRetentionPolicy, &request)
                 .await?;
             connection.show(&response, |_| {
                 let kept = output::log_group::retention(retention.days);

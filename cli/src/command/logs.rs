@@ -15,6 +15,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use roadstead_client::proto::console::{
     ListLogStreamsRequest, ListLogStreamsResponse, LogChunk, LogStream, TaskLogsRequest,
+    console_rpc,
 };
 use roadstead_logs::Matcher;
 use serde::Serialize;
@@ -178,9 +179,7 @@ async fn find(connection: &Connection, logs: &Logs) -> Result<ListLogStreamsResp
         more_names: logs.names.iter().skip(1).cloned().collect(),
         project: logs.project.clone(),
     };
-    connection
-        .console(async |mut console| console.list_log_streams(request.clone()).await)
-        .await
+    connection.call(console_rpc::ListLogStreams, &request).await
 }
 
 /// The logs that are read, and where each of them is.

@@ -4,7 +4,7 @@ mod page;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    ListMetricNamesRequest, ListMetricNamesResponse, MetricName, QueryMetricsRequest,
+    ListMetricNamesRequest, ListMetricNamesResponse, MetricName, QueryMetricsRequest, metrics_rpc,
 };
 
 use super::service;
@@ -203,9 +203,7 @@ async fn show(
             since_seconds: Some(since),
             step_seconds: Some(step),
         };
-        let answer = connection
-            .metrics(async |mut metrics| metrics.query_metrics(request.clone()).await)
-            .await?;
+        let answer = connection.call(metrics_rpc::QueryMetrics, &request).await?;
         metrics.push(Curves {
             title,
             query,
@@ -226,7 +224,7 @@ async fn show(
 
 async fn list(connection: &Connection) -> Result<ListMetricNamesResponse, Error> {
     connection
-        .metrics(async |mut metrics| metrics.list_metric_names(ListMetricNamesRequest {}).await)
+        .call(metrics_rpc::ListMetricNames, &ListMetricNamesRequest {})
         .await
 }
 

@@ -3,7 +3,7 @@
 use roadstead_client::proto::acm::CertificateSummary;
 use roadstead_client::proto::elb::{
     DescribeListenersRequest, DescribeListenersResponse, DescribeLoadBalancersRequest,
-    DescribeRulesRequest, DescribeRulesResponse, DescribeTargetGroupsRequest,
+    DescribeRulesRequest, DescribeRulesResponse, DescribeTargetGroupsRequest, elb_rpc,
 };
 
 use super::certificate;
@@ -25,7 +25,7 @@ pub(super) async fn target_group(connection: &Connection, name: &str) -> Result<
         ..Default::default()
     };
     let found = connection
-        .elb(async |mut elb| elb.describe_target_groups(request.clone()).await)
+        .call(elb_rpc::DescribeTargetGroups, &request)
         .await?;
     let arn = found
         .target_groups
@@ -48,7 +48,7 @@ pub(super) async fn load_balancer(connection: &Connection, name: &str) -> Result
         ..Default::default()
     };
     let found = connection
-        .elb(async |mut elb| elb.describe_load_balancers(request.clone()).await)
+        .call(elb_rpc::DescribeLoadBalancers, &request)
         .await?;
     let arn = found
         .load_balancers
@@ -119,9 +119,7 @@ pub(super) async fn listeners(
         load_balancer_arn: Some(load_balancer_arn),
         ..Default::default()
     };
-    connection
-        .elb(async |mut elb| elb.describe_listeners(request.clone()).await)
-        .await
+    connection.call(elb_rpc::DescribeListeners, &request).await
 }
 
 /// Returns the ARN of a rule, which people write as `LOAD_BALANCER:PORT:PRIORITY`.
@@ -164,9 +162,7 @@ pub(super) async fn rules(
         listener_arn: Some(listener_arn),
         ..DescribeRulesRequest::default()
     };
-    connection
-        .elb(async |mut elb| elb.describe_rules(request.clone()).await)
-        .await
+    connection.call(elb_rpc::DescribeRules, &request).await
 }
 
 #[cfg(test)]

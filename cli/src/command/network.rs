@@ -1,8 +1,7 @@
 //! `ctl network`
 
 use clap::Subcommand;
-use roadstead_client::proto::console::network_client::NetworkClient;
-use roadstead_client::proto::console::{DescribeNetworkRequest, NetworkSettings};
+use roadstead_client::proto::console::{DescribeNetworkRequest, NetworkSettings, network_rpc};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -51,21 +50,24 @@ pub(crate) struct Set {
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
-    let response = connection.call(async |channel| {
-        let mut network = NetworkClient::new(channel);
-        match &command {
-            Command::Describe => network.describe_network(DescribeNetworkRequest {}).await,
-            Command::Update(set) => {
-                let settings = NetworkSettings {
-                    mode: set.mode.clone(),
-                    range: set.range.clone(),
-                    vxlan_port: set.vxlan_port.map(u32::from),
-                    wireguard_port: set.wireguard_port.map(u32::from),
-                    checksum_offload: set.checksum_offload,
-                };
-                network.configure_network(settings).await
-            }
+    let response = match command {
+        Command::Describe => {
+            connection
+                .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
+                .await?
         }
-    });
-    connection.show(&response.await?, output::network::describe)
+        Command::Update(set) => {
+            let settings = NetworkSettings {
+                mode: set.mode,
+                range: set.range,
+                vxlan_port: set.vxlan_port.map(u32::from),
+                wireguard_port: set.wireguard_port.map(u32::from),
+                checksum_offload: set.checksum_offload,
+            };
+            connection
+                .call(network_rpc::ConfigureNetwork, &settings)
+                .await?
+        }
+    };
+    connection.show(&response, output::network::describe)
 }

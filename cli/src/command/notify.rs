@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::notifications_client::NotificationsClient;
 use roadstead_client::proto::console::{
     ChannelRequest, DescribeNotificationsRequest, PutChannelRequest, PutSilenceRequest,
+    notifications_rpc,
 };
 use roadstead_core::document::notification::ChannelKind;
 
@@ -121,31 +121,29 @@ impl Add {
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
-    let client = NotificationsClient::new;
     match command {
         Command::Add(add) => {
             let request = add.request()?;
             connection.show(
                 &connection
-                    .call(async |to| client(to).put_channel(request.clone()).await)
+                    .call(notifications_rpc::PutChannel, &request)
                     .await?,
                 output::added,
             )
         }
         Command::List => connection.show(
             &connection
-                .call(async |to| {
-                    client(to)
-                        .describe_notifications(DescribeNotificationsRequest {})
-                        .await
-                })
+                .call(
+                    notifications_rpc::DescribeNotifications,
+                    &DescribeNotificationsRequest {},
+                )
                 .await?,
             output::overview,
         ),
         Command::Test { name } => {
             let request = ChannelRequest { name };
             let response = connection
-                .call(async |to| client(to).test_channels(request.clone()).await)
+                .call(notifications_rpc::TestChannels, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::channels(&response.channels, "sent")
@@ -164,7 +162,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Delete { name } => {
             let request = ChannelRequest { name: Some(name) };
             let channel = connection
-                .call(async |to| client(to).delete_channel(request.clone()).await)
+                .call(notifications_rpc::DeleteChannel, &request)
                 .await?;
             connection.show(&channel, |channel| {
                 format!("deleted channel {}", channel.name())
@@ -191,11 +189,7 @@ async fn silence(
         reason,
     };
     let silence = connection
-        .call(async |to| {
-            NotificationsClient::new(to)
-                .put_silence(request.clone())
-                .await
-        })
+        .call(notifications_rpc::PutSilence, &request)
         .await?;
     if seconds.is_some() && silence.unmatched() {
         eprintln!(

@@ -1,10 +1,9 @@
 //! `ctl operator`
 
 use clap::Subcommand;
-use roadstead_client::proto::console::operators_client::OperatorsClient;
 use roadstead_client::proto::console::{
     DeleteOperatorRequest, DescribeLoginProviderRequest, ListOperatorsRequest,
-    PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest,
+    PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest, operators_rpc,
 };
 
 use crate::connection::Connection;
@@ -159,11 +158,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::List => {
             let listed = connection
-                .call(async |to| {
-                    OperatorsClient::new(to)
-                        .list_operators(ListOperatorsRequest {})
-                        .await
-                })
+                .call(operators_rpc::ListOperators, &ListOperatorsRequest {})
                 .await?;
             connection.show(&listed, |listed| {
                 output::people::operators(&listed.operators)
@@ -174,11 +169,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(name.clone()),
             };
             let removed = connection
-                .call(async |to| {
-                    OperatorsClient::new(to)
-                        .delete_operator(request.clone())
-                        .await
-                })
+                .call(operators_rpc::DeleteOperator, &request)
                 .await?;
             connection.show(&removed, |removed| {
                 let who = if removed.had_user() {
@@ -218,9 +209,7 @@ async fn take_over(connection: &Connection, args: TakeOver) -> Result<(), Error>
         only: args.only,
         dry_run: Some(args.dry_run),
     };
-    let response = connection
-        .call(async |to| OperatorsClient::new(to).take_over(request.clone()).await)
-        .await?;
+    let response = connection.call(operators_rpc::TakeOver, &request).await?;
     connection.show(&response, |response| {
         output::people::automations(&response.automations)
     })
@@ -237,7 +226,7 @@ fn grant_request(connection: &Connection, grant: Grant) -> PutOperatorRequest {
 
 async fn put(connection: &Connection, request: PutOperatorRequest) -> Result<(), Error> {
     let put = connection
-        .call(async |to| OperatorsClient::new(to).put_operator(request.clone()).await)
+        .call(operators_rpc::PutOperator, &request)
         .await?;
     connection.show(&put, |put| {
         put.token
@@ -249,11 +238,10 @@ async fn put(connection: &Connection, request: PutOperatorRequest) -> Result<(),
 async fn name_provider(connection: &Connection, provider: Provider) -> Result<(), Error> {
     let described = if provider.issuer.is_none() && !provider.off {
         connection
-            .call(async |to| {
-                OperatorsClient::new(to)
-                    .describe_login_provider(DescribeLoginProviderRequest {})
-                    .await
-            })
+            .call(
+                operators_rpc::DescribeLoginProvider,
+                &DescribeLoginProviderRequest {},
+            )
             .await
     } else {
         let secret = provider
@@ -270,11 +258,7 @@ async fn name_provider(connection: &Connection, provider: Provider) -> Result<()
             scopes: provider.scope,
         };
         connection
-            .call(async |to| {
-                OperatorsClient::new(to)
-                    .put_login_provider(request.clone())
-                    .await
-            })
+            .call(operators_rpc::PutLoginProvider, &request)
             .await
     };
     connection.show(&described?, output::people::provider)

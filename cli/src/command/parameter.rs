@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::ssm::{
     DeleteParameterRequest, DescribeParametersRequest, DescribeParametersResponse,
-    GetParameterRequest, PutParameterRequest,
+    GetParameterRequest, PutParameterRequest, ssm_rpc,
 };
 
 use crate::connection::{Connection, every_page};
@@ -75,9 +75,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 overwrite: Some(true),
                 ..PutParameterRequest::default()
             };
-            let response = connection
-                .ssm(async |mut ssm| ssm.put_parameter(request.clone()).await)
-                .await?;
+            let response = connection.call(ssm_rpc::PutParameter, &request).await?;
             connection.show(&response, |response| {
                 let version = response.version.unwrap_or_default();
                 format!("parameter {name} has a new value, version {version}")
@@ -88,9 +86,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(parameter),
                 with_decryption: Some(true),
             };
-            let response = connection
-                .ssm(async |mut ssm| ssm.get_parameter(request.clone()).await)
-                .await?;
+            let response = connection.call(ssm_rpc::GetParameter, &request).await?;
             connection.show_exact(&response, |response| {
                 let parameter = response.parameter.as_ref();
                 let value = parameter.and_then(|parameter| parameter.value.clone());
@@ -105,7 +101,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     ..DescribeParametersRequest::default()
                 };
                 let page = connection
-                    .ssm(async |mut ssm| ssm.describe_parameters(request.clone()).await)
+                    .call(ssm_rpc::DescribeParameters, &request)
                     .await?;
                 Ok((page.parameters, page.next_token))
             })
@@ -120,9 +116,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteParameterRequest {
                 name: Some(parameter.clone()),
             };
-            let response = connection
-                .ssm(async |mut ssm| ssm.delete_parameter(request.clone()).await)
-                .await?;
+            let response = connection.call(ssm_rpc::DeleteParameter, &request).await?;
             connection.show(&response, |_| format!("parameter {parameter} is deleted"))
         }
     }

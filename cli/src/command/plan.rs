@@ -1,12 +1,11 @@
 //! `ctl plan`: asks what a change would do. The exit code says whether every service would get to its steady state.
 
 use clap::Subcommand;
-use roadstead_client::proto::ecs::PlanRequest;
-use roadstead_client::proto::ecs::placement_client::PlacementClient;
+use roadstead_client::proto::ecs::{PlanRequest, placement_rpc};
 
 use super::service::update::{self, Change};
 use super::short_id;
-use crate::connection::{Connection, MOST_BYTES};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
 
@@ -54,10 +53,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
     }
     request.cluster.clone_from(&connection.cluster);
-    let client = |channel| PlacementClient::new(channel).max_decoding_message_size(MOST_BYTES);
-    let plan = connection
-        .call(async |channel| client(channel).plan(PlanRequest::clone(&request)).await)
-        .await?;
+    let plan = connection.call(placement_rpc::Plan, &request).await?;
     connection.show(&plan, output::placement::plan)?;
     output::placement::unfinished(&plan).map_or(Ok(()), |why| Err(Error::Unfit(why)))
 }

@@ -7,13 +7,12 @@ pub(super) mod oci;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::image_registry_client::ImageRegistryClient;
 use roadstead_client::proto::console::{
     ConfigureRegistryRequest, DescribeRegistryRequest, RegistryBucket, RegistryCache,
+    image_registry_rpc,
 };
-use tonic::transport::Channel;
 
-use crate::connection::{Connection, MOST_BYTES};
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::{config, output};
 
@@ -120,22 +119,21 @@ fn seconds(text: &str) -> Result<u64, String> {
     u64::try_from(config::seconds(text)?).map_err(|_| "expected a duration, such as 30m".to_owned())
 }
 
-pub(super) fn client(channel: Channel) -> ImageRegistryClient {
-    ImageRegistryClient::new(channel).max_decoding_message_size(MOST_BYTES)
-}
-
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let unchanged = ConfigureRegistryRequest::default();
     let request = match command {
         Command::Login(login) => return login::run(&login, connection).await,
         Command::ImportAdvisories { files } => return advisories::import(&files, connection).await,
         Command::Describe => {
-            let call = async |to| {
-                client(to)
-                    .describe_registry(DescribeRegistryRequest {})
-                    .await
-            };
-            return connection.show(&connection.call(call).await?, output::registry::registry);
+            return connection.show(
+                &connection
+                    .call(
+                        image_registry_rpc::DescribeRegistry,
+                        &DescribeRegistryRequest {},
+                    )
+                    .await?,
+                output::registry::registry,
+            );
         }
         Command::Update(set) => ConfigureRegistryRequest {
             address: set.address,
@@ -168,6 +166,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             ..unchanged
         },
     };
-    let call = async |to| client(to).configure_registry(request.clone()).await;
-    connection.show(&connection.call(call).await?, output::registry::registry)
+    connection.show(
+        &connection
+            .call(image_registry_rpc::ConfigureRegistry, &request)
+            .await?,
+        output::registry::registry,
+    )
 }

@@ -3,10 +3,9 @@
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     DeleteImageRequest, DeleteRepositoryRequest, ListImagesRequest, ListRepositoriesRequest,
-    PutRepositoryRequest,
+    PutRepositoryRequest, image_registry_rpc,
 };
 
-use super::registry::client;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::{input, output};
@@ -91,39 +90,46 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     match command {
         Command::Create(settings) => put(settings, true, connection).await,
         Command::Update(settings) => put(settings, false, connection).await,
-        Command::List => {
-            let call = async |to| {
-                client(to)
-                    .list_repositories(ListRepositoriesRequest {})
-                    .await
-            };
-            connection.show(&connection.call(call).await?, |listed| {
-                output::registry::repositories(&listed.repositories)
-            })
-        }
+        Command::List => connection.show(
+            &connection
+                .call(
+                    image_registry_rpc::ListRepositories,
+                    &ListRepositoriesRequest {},
+                )
+                .await?,
+            |listed| output::registry::repositories(&listed.repositories),
+        ),
         Command::Images { repository } => {
             let request = ListImagesRequest {
                 repository: Some(repository),
             };
-            let call = async |to| client(to).list_images(request.clone()).await;
-            connection.show(&connection.call(call).await?, output::registry::images)
+            connection.show(
+                &connection
+                    .call(image_registry_rpc::ListImages, &request)
+                    .await?,
+                output::registry::images,
+            )
         }
         Command::DeleteImage { image } => {
             let request = DeleteImageRequest { image: Some(image) };
-            let call = async |to| client(to).delete_image(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| {
-                format!("{} is deleted", request.image())
-            })
+            connection.show(
+                &connection
+                    .call(image_registry_rpc::DeleteImage, &request)
+                    .await?,
+                |_| format!("{} is deleted", request.image()),
+            )
         }
         Command::Delete { name, force } => {
             let request = DeleteRepositoryRequest {
                 name: Some(name),
                 force: Some(force),
             };
-            let call = async |to| client(to).delete_repository(request.clone()).await;
-            connection.show(&connection.call(call).await?, |_| {
-                format!("repository {} is deleted", request.name())
-            })
+            connection.show(
+                &connection
+                    .call(image_registry_rpc::DeleteRepository, &request)
+                    .await?,
+                |_| format!("repository {} is deleted", request.name()),
+            )
         }
     }
 }
@@ -141,10 +147,12 @@ async fn put(settings: Settings, create: bool, connection: &Connection) -> Resul
         )?,
         signing_keys: text(&settings.signing_key, settings.no_signing_key)?,
     };
-    let call = async |to| client(to).put_repository(request.clone()).await;
-    connection.show(&connection.call(call).await?, |one| {
-        output::registry::repositories(std::slice::from_ref(one))
-    })
+    connection.show(
+        &connection
+            .call(image_registry_rpc::PutRepository, &request)
+            .await?,
+        |one| output::registry::repositories(std::slice::from_ref(one)),
+    )
 }
 
 /// Returns the texts of files as one. An empty text clears a setting, which an empty file must not do.

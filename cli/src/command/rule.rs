@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::elb::{
     CreateRuleRequest, DeleteRuleRequest, ModifyRuleRequest, RulePriorityPair,
-    SetRulePrioritiesRequest,
+    SetRulePrioritiesRequest, elb_rpc,
 };
 
 use super::{action, condition, name};
@@ -88,9 +88,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 actions: vec![action.build_one(connection).await?],
                 ..CreateRuleRequest::default()
             };
-            let response = connection
-                .elb(async |mut elb| elb.create_rule(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::CreateRule, &request).await?;
             connection.show(&response, |response| output::elb::rules(&response.rules))
         }
         Command::Update {
@@ -110,9 +108,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     "nothing to update: specify a condition or an action".to_owned(),
                 ));
             }
-            let response = connection
-                .elb(async |mut elb| elb.modify_rule(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::ModifyRule, &request).await?;
             connection.show(&response, |response| output::elb::rules(&response.rules))
         }
         Command::SetPriorities { priorities } => {
@@ -125,7 +121,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 });
             }
             let response = connection
-                .elb(async |mut elb| elb.set_rule_priorities(request.clone()).await)
+                .call(elb_rpc::SetRulePriorities, &request)
                 .await?;
             connection.show(&response, |response| output::elb::rules(&response.rules))
         }
@@ -138,9 +134,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let request = DeleteRuleRequest {
                 rule_arn: Some(name::rule(connection, &rule).await?),
             };
-            let response = connection
-                .elb(async |mut elb| elb.delete_rule(request.clone()).await)
-                .await?;
+            let response = connection.call(elb_rpc::DeleteRule, &request).await?;
             connection.show(&response, |_| format!("rule {rule} is deleted"))
         }
     }

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use roadstead_client::proto::console::ScanImageRequest;
+use roadstead_client::proto::console::{ScanImageRequest, image_registry_rpc};
 use tokio::time::{Instant, sleep};
 
-use super::registry::client;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
@@ -38,7 +37,7 @@ pub(super) async fn run(
     );
     let response = loop {
         let response = connection
-            .call(async |to| client(to).scan_image(request.clone()).await)
+            .call(image_registry_rpc::ScanImage, &request)
             .await?;
         if response
             .scans

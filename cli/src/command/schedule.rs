@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     DeleteScheduleRequest, GetScheduleRequest, ListSchedulesRequest, PauseScheduleRequest,
-    PutScheduleRequest, RunScheduleRequest,
+    PutScheduleRequest, RunScheduleRequest, schedules_rpc,
 };
 use roadstead_client::proto::ecs::{ContainerOverride, RunTaskRequest};
 
@@ -120,7 +120,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::List => {
             let request = ListSchedulesRequest { cluster };
             let response = connection
-                .schedules(async |mut client| client.list_schedules(request.clone()).await)
+                .call(schedules_rpc::ListSchedules, &request)
                 .await?;
             connection.show(&response, |response| view::schedules(&response.schedules))
         }
@@ -130,7 +130,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(name),
             };
             let schedule = connection
-                .schedules(async |mut client| client.get_schedule(request.clone()).await)
+                .call(schedules_rpc::GetSchedule, &request)
                 .await?;
             connection.show(&schedule, view::schedule)
         }
@@ -142,7 +142,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 name: Some(name),
             };
             let schedule = connection
-                .schedules(async |mut client| client.delete_schedule(request.clone()).await)
+                .call(schedules_rpc::DeleteSchedule, &request)
                 .await?;
             connection.show(&schedule, |schedule| {
                 format!("schedule {} is deleted", schedule.name())
@@ -168,7 +168,7 @@ async fn run_now(
         name: Some(name),
     };
     let schedule = connection
-        .schedules(async |mut client| client.run_schedule(request.clone()).await)
+        .call(schedules_rpc::RunSchedule, &request)
         .await?;
     let Some(container) = awaited else {
         return connection.show(&schedule, view::schedule);
@@ -194,7 +194,7 @@ async fn awaited_container(
         name: Some(schedule.to_owned()),
     };
     let schedule = connection
-        .schedules(async |mut client| client.get_schedule(request.clone()).await)
+        .call(schedules_rpc::GetSchedule, &request)
         .await?;
     let run_task = schedule.run_task.unwrap_or_default();
     let described = task_definition::describe(connection, run_task.task_definition()).await?;
@@ -212,7 +212,7 @@ async fn pause(connection: &Connection, name: String, paused: bool) -> Result<()
         paused: Some(paused),
     };
     let schedule = connection
-        .schedules(async |mut client| client.pause_schedule(request.clone()).await)
+        .call(schedules_rpc::PauseSchedule, &request)
         .await?;
     connection.show(&schedule, view::schedule)
 }
@@ -258,7 +258,7 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
         skip_if_running: Some(set.skip_if_running),
     };
     let schedule = connection
-        .schedules(async |mut client| client.put_schedule(request.clone()).await)
+        .call(schedules_rpc::PutSchedule, &request)
         .await?;
     connection.show(&schedule, view::schedule)
 }

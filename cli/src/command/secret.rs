@@ -6,7 +6,7 @@ use clap::Subcommand;
 use roadstead_client::proto::secretsmanager::{
     CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
     ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
-    RestoreSecretRequest, UpdateSecretVersionStageRequest,
+    RestoreSecretRequest, UpdateSecretVersionStageRequest, secrets_manager_rpc,
 };
 
 use crate::connection::{Connection, every_page};
@@ -113,9 +113,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 version_stage: Some(stage),
             };
             let response = connection
-                .secrets_manager(async |mut secrets| {
-                    secrets.get_secret_value(request.clone()).await
-                })
+                .call(secrets_manager_rpc::GetSecretValue, &request)
                 .await?;
             if response.secret_binary.is_some() && connection.format == output::Format::Table {
                 return Err(Error::Unfit(format!(
@@ -133,9 +131,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     ..ListSecretsRequest::default()
                 };
                 let page = connection
-                    .secrets_manager(async |mut secrets| {
-                        secrets.list_secrets(request.clone()).await
-                    })
+                    .call(secrets_manager_rpc::ListSecrets, &request)
                     .await?;
                 Ok((page.secret_list, page.next_token))
             })
@@ -151,7 +147,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 secret_id: Some(secret),
             };
             let response = connection
-                .secrets_manager(async |mut secrets| secrets.describe_secret(request.clone()).await)
+                .call(secrets_manager_rpc::DescribeSecret, &request)
                 .await?;
             connection.show(&response, output::secret::secret)
         }
@@ -163,7 +159,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 recovery_window_in_days: None,
             };
             let response = connection
-                .secrets_manager(async |mut secrets| secrets.delete_secret(request.clone()).await)
+                .call(secrets_manager_rpc::DeleteSecret, &request)
                 .await?;
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
@@ -175,7 +171,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 secret_id: Some(secret),
             };
             let response = connection
-                .secrets_manager(async |mut secrets| secrets.restore_secret(request.clone()).await)
+                .call(secrets_manager_rpc::RestoreSecret, &request)
                 .await?;
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
@@ -191,7 +187,7 @@ pub(super) async fn exists(connection: &Connection, name: &str) -> Result<bool, 
         secret_id: Some(name.to_owned()),
     };
     let described = connection
-        .secrets_manager(async |mut secrets| secrets.describe_secret(request.clone()).await)
+        .call(secrets_manager_rpc::DescribeSecret, &request)
         .await;
     match described {
         Ok(_) => Ok(true),
@@ -216,7 +212,7 @@ async fn set(
         ..PutSecretValueRequest::default()
     };
     let known = connection
-        .secrets_manager(async |mut secrets| secrets.put_secret_value(put.clone()).await)
+        .call(secrets_manager_rpc::PutSecretValue, &put)
         .await;
     match known {
         Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
@@ -250,7 +246,7 @@ pub(super) async fn create(
         tags: Vec::new(),
     };
     let created = connection
-        .secrets_manager(async |mut secrets| secrets.create_secret(create.clone()).await)
+        .call(secrets_manager_rpc::CreateSecret, &create)
         .await?;
     Ok(PutSecretValueResponse {
         arn: created.arn,
@@ -265,7 +261,7 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         secret_id: Some(secret.clone()),
     };
     let described = connection
-        .secrets_manager(async |mut secrets| secrets.describe_secret(describe.clone()).await)
+        .call(secrets_manager_rpc::DescribeSecret, &describe)
         .await?;
     let at = |stage: &str| {
         let mut versions = described.version_ids_to_stages.iter();
@@ -284,9 +280,7 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         move_to_version_id: Some(previous.clone()),
     };
     let response = connection
-        .secrets_manager(async |mut secrets| {
-            secrets.update_secret_version_stage(request.clone()).await
-        })
+        .call(secrets_manager_rpc::UpdateSecretVersionStage, &request)
         .await?;
     connection.show(&response, |response| {
         let name = response.name.as_deref().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! `ctl server`
 
 use clap::Subcommand;
-use roadstead_client::proto::console::RemoveMemberRequest;
+use roadstead_client::proto::console::{RemoveMemberRequest, membership_rpc};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -30,7 +30,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     };
     let request = RemoveMemberRequest { id: Some(id) };
     let response = connection
-        .membership(async |mut membership| membership.remove_member(request).await)
+        .call(membership_rpc::RemoveMember, &request)
         .await?;
     connection.show(&response, |_| format!("server {id} is no longer a member"))
 }

@@ -9,10 +9,10 @@ pub(super) mod safety;
 pub(super) mod update;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{PauseServiceRequest, ResumeServiceRequest};
+use roadstead_client::proto::console::{PauseServiceRequest, ResumeServiceRequest, console_rpc};
 use roadstead_client::proto::ecs::{
     DeleteServiceRequest, DescribeServicesRequest, DescribeServicesResponse, ListServicesRequest,
-    ListServicesResponse, Service,
+    ListServicesResponse, Service, ecs_rpc,
 };
 
 use super::show_found;
@@ -150,7 +150,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 force: Some(force),
             };
             let response = connection
-                .ecs(async |mut ecs| ecs.delete_service(request.clone()).await)
+                .call(ecs_rpc::DeleteService, &request)
                 .await
                 .map_err(|error| error.about(&service))?;
             connection.show(&response, |response| {
@@ -163,9 +163,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 service: Some(service.clone()),
                 seconds: Some(config::whole_seconds("for", &pause)?),
             };
-            let response = connection
-                .console(async |mut console| console.pause_service(request.clone()).await)
-                .await?;
+            let response = connection.call(console_rpc::PauseService, &request).await?;
             connection.show(&response, |_| {
                 format!("requests to {service} wait for {pause}, or until `ctl service resume {service}`")
             })
@@ -176,7 +174,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 service: Some(service.clone()),
             };
             let response = connection
-                .console(async |mut console| console.resume_service(request.clone()).await)
+                .call(console_rpc::ResumeService, &request)
                 .await?;
             connection.show(&response, |_| format!("requests to {service} go on"))
         }
@@ -201,9 +199,7 @@ pub(super) async fn arns(connection: &Connection) -> Result<Vec<String>, Error> 
             next_token,
             ..ListServicesRequest::default()
         };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_services(request.clone()).await)
-            .await?;
+        let page = connection.call(ecs_rpc::ListServices, &request).await?;
         Ok((page.service_arns, page.next_token))
     })
     .await
@@ -241,9 +237,7 @@ async fn describe(
             services: some.to_vec(),
             ..Default::default()
         };
-        let response = connection
-            .ecs(async |mut ecs| ecs.describe_services(request.clone()).await)
-            .await?;
+        let response = connection.call(ecs_rpc::DescribeServices, &request).await?;
         all.services.extend(response.services);
         all.failures.extend(response.failures);
     }

@@ -1,8 +1,9 @@
 //! `ctl setting`
 
 use clap::Subcommand;
-use roadstead_client::proto::console::settings_client::SettingsClient;
-use roadstead_client::proto::console::{ListSettingsRequest, PutSettingRequest, Setting};
+use roadstead_client::proto::console::{
+    ListSettingsRequest, PutSettingRequest, Setting, settings_rpc,
+};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -37,11 +38,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     match command {
         Command::List => {
             let response = connection
-                .call(async |to| {
-                    SettingsClient::new(to)
-                        .list_settings(ListSettingsRequest {})
-                        .await
-                })
+                .call(settings_rpc::ListSettings, &ListSettingsRequest {})
                 .await?;
             connection.show(&response, |response| table(&response.settings))
         }
@@ -55,9 +52,7 @@ async fn put(connection: &Connection, name: String, value: Option<String>) -> Re
         name: Some(name),
         value,
     };
-    let setting = connection
-        .call(async |to| SettingsClient::new(to).put_setting(request.clone()).await)
-        .await?;
+    let setting = connection.call(settings_rpc::PutSetting, &request).await?;
     connection.show(&setting, |setting| table(std::slice::from_ref(setting)))
 }
 

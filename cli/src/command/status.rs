@@ -2,6 +2,7 @@
 
 use roadstead_client::proto::console::{
     DescribeControlPlaneRequest, DescribeControlPlaneResponse, ListProblemsRequest, Problem,
+    console_rpc,
 };
 use serde::Serialize;
 
@@ -20,11 +21,10 @@ struct Status {
 
 pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
     let control_plane = connection
-        .console(async |mut console| {
-            console
-                .describe_control_plane(DescribeControlPlaneRequest {})
-                .await
-        })
+        .call(
+            console_rpc::DescribeControlPlane,
+            &DescribeControlPlaneRequest {},
+        )
         .await?;
     let problems = problems(connection).await;
     let page = output::control_plane::status(&control_plane)
@@ -43,9 +43,7 @@ pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
 async fn problems(connection: &Connection) -> Result<Vec<Problem>, Error> {
     let list = async |cluster: Option<String>| {
         let request = ListProblemsRequest { cluster };
-        connection
-            .console(async |mut console| console.list_problems(request.clone()).await)
-            .await
+        connection.call(console_rpc::ListProblems, &request).await
     };
     let response = match list(None).await {
         Err(Error::Refused { .. }) => {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_client::proto::ecs::ListClustersRequest;
+use roadstead_client::proto::ecs::{ListClustersRequest, ecs_rpc};
 
 use super::{load_balancer, service, target_group, task_definition};
 use crate::connection::Connection;
@@ -57,7 +57,7 @@ pub(super) async fn clusters_with_service(
     let mut found = Vec::new();
     let search = async {
         let listed = connection
-            .ecs(async |mut ecs| ecs.list_clusters(ListClustersRequest::default()).await)
+            .call(ecs_rpc::ListClusters, &ListClustersRequest::default())
             .await;
         for arn in listed.into_iter().flat_map(|page| page.cluster_arns) {
             let cluster = last_part(&arn).to_owned();

@@ -1,6 +1,6 @@
 //! Finds a task by its ID, its ARN, its service's name or its replica name.
 
-use roadstead_client::proto::ecs::{ListTasksRequest, Task};
+use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
 
 use super::short_id;
 use super::task::{AT_ONCE, describe};
@@ -58,9 +58,7 @@ async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec
             next_token,
             ..ListTasksRequest::default()
         };
-        let page = connection
-            .ecs(async |mut ecs| ecs.list_tasks(request.clone()).await)
-            .await?;
+        let page = connection.call(ecs_rpc::ListTasks, &request).await?;
         Ok((page.task_arns, page.next_token))
     });
     let arns = match listed.await {

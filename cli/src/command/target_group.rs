@@ -6,10 +6,12 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{DescribeTrafficRequest, DescribeTrafficResponse};
+use roadstead_client::proto::console::{
+    DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
+};
 use roadstead_client::proto::elb::{
     DeleteTargetGroupRequest, DescribeTargetGroupsRequest, DescribeTargetHealthRequest,
-    TargetGroup, TargetHealthDescription,
+    TargetGroup, TargetHealthDescription, elb_rpc,
 };
 
 use super::name;
@@ -100,7 +102,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let request = create_request(name, protocol, protocol_version, settings)?;
             let response = connection
-                .elb(async |mut elb| elb.create_target_group(request.clone()).await)
+                .call(elb_rpc::CreateTargetGroup, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::elb::target_groups(&response.target_groups)
@@ -113,7 +115,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let mut request = modify_request(settings)?;
             request.target_group_arn = Some(name::target_group(connection, &target_group).await?);
             let response = connection
-                .elb(async |mut elb| elb.modify_target_group(request.clone()).await)
+                .call(elb_rpc::ModifyTargetGroup, &request)
                 .await?;
             connection.show(&response, |response| {
                 output::elb::target_groups(&response.target_groups)
@@ -127,12 +129,10 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 targets: Vec::new(),
             };
             let mut response = connection
-                .elb(async |mut elb| elb.describe_target_health(request.clone()).await)
+                .call(elb_rpc::DescribeTargetHealth, &request)
                 .await?;
             let traffic = connection
-                .console(async |mut console| {
-                    console.describe_traffic(DescribeTrafficRequest {}).await
-                })
+                .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
                 .await?;
             add_last_probes(&mut response.target_health_descriptions, &arn, traffic);
             connection.show(&response, |response| {
@@ -145,7 +145,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 target_group_arn: Some(arn),
             };
             let response = connection
-                .elb(async |mut elb| elb.delete_target_group(request.clone()).await)
+                .call(elb_rpc::DeleteTargetGroup, &request)
                 .await?;
             connection.show(&response, |_| {
                 format!("target group {target_group} is deleted")
@@ -190,7 +190,7 @@ fn target_id(described: &TargetHealthDescription) -> Option<String> {
 pub(super) async fn all(connection: &Connection) -> Result<Vec<TargetGroup>, Error> {
     let request = DescribeTargetGroupsRequest::default();
     let response = connection
-        .elb(async |mut elb| elb.describe_target_groups(request.clone()).await)
+        .call(elb_rpc::DescribeTargetGroups, &request)
         .await?;
     Ok(response.target_groups)
 }
@@ -203,7 +203,7 @@ async fn list(connection: &Connection, named: Vec<String>) -> Result<(), Error> 
         ..DescribeTargetGroupsRequest::default()
     };
     let response = connection
-        .elb(async |mut elb| elb.describe_target_groups(request.clone()).await)
+        .call(elb_rpc::DescribeTargetGroups, &request)
         .await?;
     connection.show(&response, |response| {
         output::elb::target_groups(&response.target_groups)

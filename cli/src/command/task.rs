@@ -7,7 +7,7 @@ pub(super) mod wait;
 use clap::Subcommand;
 use roadstead_client::proto::ecs::{
     DescribeTasksRequest, DescribeTasksResponse, ListTasksRequest, ListTasksResponse,
-    StopTaskRequest,
+    StopTaskRequest, ecs_rpc,
 };
 
 use super::{short_id, show_found};
@@ -95,9 +95,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 task: Some(task),
                 reason,
             };
-            let response = connection
-                .ecs(async |mut ecs| ecs.stop_task(request.clone()).await)
-                .await?;
+            let response = connection.call(ecs_rpc::StopTask, &request).await?;
             connection.show(&response, |response| {
                 output::task::tasks(response.task.as_slice())
             })
@@ -142,7 +140,7 @@ async fn arns(connection: &Connection, filters: &List) -> Result<Vec<String>, Er
             ..ListTasksRequest::default()
         };
         let page = connection
-            .ecs(async |mut ecs| ecs.list_tasks(request.clone()).await)
+            .call(ecs_rpc::ListTasks, &request)
             .await
             .map_err(|error| match &filters.service {
                 Some(service) => error.about(service),
@@ -188,7 +186,5 @@ pub(super) async fn describe(
         tasks,
         ..Default::default()
     };
-    connection
-        .ecs(async |mut ecs| ecs.describe_tasks(request.clone()).await)
-        .await
+    connection.call(ecs_rpc::DescribeTasks, &request).await
 }

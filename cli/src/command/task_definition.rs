@@ -8,7 +8,7 @@ use roadstead_client::proto::ecs::{
     DeregisterTaskDefinitionRequest, DescribeTaskDefinitionRequest, DescribeTaskDefinitionResponse,
     ListTaskDefinitionFamiliesRequest, ListTaskDefinitionFamiliesResponse,
     ListTaskDefinitionsRequest, ListTaskDefinitionsResponse, RegisterTaskDefinitionRequest,
-    RegisterTaskDefinitionResponse, Tag, TaskDefinition,
+    RegisterTaskDefinitionResponse, Tag, TaskDefinition, ecs_rpc,
 };
 
 use crate::connection::{Connection, every_page};
@@ -117,7 +117,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 task_definition: Some(task_definition),
             };
             let response = connection
-                .ecs(async |mut ecs| ecs.deregister_task_definition(request.clone()).await)
+                .call(ecs_rpc::DeregisterTaskDefinition, &request)
                 .await?;
             connection.show(&response, |response| {
                 view(response.task_definition.as_ref(), &[])
@@ -132,7 +132,7 @@ pub(super) async fn register(
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Error> {
     connection
-        .ecs(async |mut ecs| ecs.register_task_definition(request.clone()).await)
+        .call(ecs_rpc::RegisterTaskDefinition, &request)
         .await
 }
 
@@ -146,7 +146,7 @@ pub(super) async fn describe(
         include: vec!["TAGS".to_owned()],
     };
     connection
-        .ecs(async |mut ecs| ecs.describe_task_definition(request.clone()).await)
+        .call(ecs_rpc::DescribeTaskDefinition, &request)
         .await
 }
 
@@ -164,7 +164,7 @@ pub(super) async fn list(
             ..ListTaskDefinitionsRequest::default()
         };
         let page = connection
-            .ecs(async |mut ecs| ecs.list_task_definitions(request.clone()).await)
+            .call(ecs_rpc::ListTaskDefinitions, &request)
             .await?;
         Ok((page.task_definition_arns, page.next_token))
     })
@@ -184,7 +184,7 @@ async fn families(
             max_results: None,
         };
         let page = connection
-            .ecs(async |mut ecs| ecs.list_task_definition_families(request.clone()).await)
+            .call(ecs_rpc::ListTaskDefinitionFamilies, &request)
             .await?;
         Ok((page.families, page.next_token))
     })

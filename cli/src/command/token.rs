@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     CreateJoinTokenRequest, DeleteJoinTokenRequest, JoinToken, ListJoinTokensRequest,
+    membership_rpc,
 };
 
 use crate::config::{self, ConfigError};
@@ -59,9 +60,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 valid_seconds: Some(seconds(&valid)?),
             };
             let response = connection
-                .membership(async |mut membership| {
-                    membership.create_join_token(request.clone()).await
-                })
+                .call(membership_rpc::CreateJoinToken, &request)
                 .await?;
             let is_unbound = |token: &JoinToken| token.role() == "agent" && token.cluster.is_none();
             if request.cluster.is_some() && response.join_token.as_ref().is_some_and(is_unbound) {
@@ -75,9 +74,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::List => {
             let response = connection
-                .membership(async |mut membership| {
-                    membership.list_join_tokens(ListJoinTokensRequest {}).await
-                })
+                .call(membership_rpc::ListJoinTokens, &ListJoinTokensRequest {})
                 .await?;
             connection.show(&response, |response| {
                 output::token::tokens(&response.join_tokens)
@@ -88,9 +85,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 id: Some(id.clone()),
             };
             let response = connection
-                .membership(async |mut membership| {
-                    membership.delete_join_token(request.clone()).await
-                })
+                .call(membership_rpc::DeleteJoinToken, &request)
                 .await?;
             connection.show(&response, |_| format!("token {id} is deleted"))
         }

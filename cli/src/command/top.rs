@@ -9,7 +9,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{DescribeUsageRequest, InstanceUsage};
+use roadstead_client::proto::console::{DescribeUsageRequest, InstanceUsage, console_rpc};
 use tokio::time::{Instant, sleep_until};
 
 use crate::config;
@@ -104,7 +104,7 @@ async fn look(connection: &Connection) -> Result<Vec<InstanceUsage>, Error> {
         cluster: connection.cluster.clone(),
     };
     let answer = connection
-        .console(async |mut console| console.describe_usage(request.clone()).await)
+        .call(console_rpc::DescribeUsage, &request)
         .await?;
     Ok(answer.container_instances)
 }

@@ -1,6 +1,6 @@
 //! `ctl doctor --delete-unreadable`
 
-use roadstead_client::proto::console::DeleteUnreadableRecordRequest;
+use roadstead_client::proto::console::{DeleteUnreadableRecordRequest, console_rpc};
 
 use super::confirm;
 use crate::connection::Connection;
@@ -23,7 +23,7 @@ pub(super) async fn delete(connection: &Connection, name: String, yes: bool) -> 
         name: Some(name.clone()),
     };
     let response = connection
-        .console(async |mut console| console.delete_unreadable_record(request.clone()).await)
+        .call(console_rpc::DeleteUnreadableRecord, &request)
         .await?;
     connection.show(&response, |_| format!("deleted {name}"))
 }

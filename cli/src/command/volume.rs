@@ -14,6 +14,7 @@ mod snapshot;
 use clap::Subcommand;
 use roadstead_client::proto::console::{
     ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, VolumeProtection, VolumeRequest,
+    console_rpc,
 };
 
 use crate::connection::Connection;
@@ -100,9 +101,7 @@ pub(super) async fn list(connection: &Connection) -> Result<ListVolumesResponse,
     let request = ListVolumesRequest {
         cluster: connection.cluster.clone(),
     };
-    connection
-        .console(async |mut console| console.list_volumes(request.clone()).await)
-        .await
+    connection.call(console_rpc::ListVolumes, &request).await
 }
 
 /// Prints a volume's problem, or why it has no snapshots. JSON output already includes that.
@@ -158,9 +157,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 cluster: connection.cluster.clone(),
                 name: Some(name.clone()),
             };
-            let response = connection
-                .console(async |mut console| console.remove_volume(request.clone()).await)
-                .await?;
+            let response = connection.call(console_rpc::RemoveVolume, &request).await?;
             connection.show(&response, |_| {
                 format!("volume {name} is deleted; the cluster's hosts will delete its files and snapshots")
             })

@@ -2,7 +2,9 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use roadstead_client::proto::console::{ExplainRequest, ListActionsRequest, ListActionsResponse};
+use roadstead_client::proto::console::{
+    ExplainRequest, ListActionsRequest, ListActionsResponse, actions_rpc,
+};
 use tracing::warn;
 
 use crate::connection::Connection;
@@ -53,9 +55,7 @@ pub(super) async fn why(connection: &Connection, why: Why) -> Result<(), Error> 
         name: Some(why.name),
         max_results: Some(why.tail),
     };
-    let response = connection
-        .actions(async |mut actions| actions.explain(request.clone()).await)
-        .await?;
+    let response = connection.call(actions_rpc::Explain, &request).await?;
     warn_of(&response.unreachable_servers);
     connection.show(&response, output::action::explanation)
 }
@@ -126,9 +126,7 @@ async fn list(
     connection: &Connection,
     request: &ListActionsRequest,
 ) -> Result<ListActionsResponse, Error> {
-    connection
-        .actions(async |mut actions| actions.list_actions(request.clone()).await)
-        .await
+    connection.call(actions_rpc::ListActions, request).await
 }
 
 fn is_full(page: &ListActionsResponse) -> bool {

@@ -1,20 +1,11 @@
-//! The calls of `ctl scaling`, `ctl alarm` and `ctl schedule`.
+//! The calls of `ctl scaling`, `ctl alarm` and `ctl task protect`.
 
-use roadstead_client::proto::console::JsonRequest;
-use roadstead_client::proto::console::scaling_client::ScalingClient;
-use roadstead_client::proto::console::schedules_client::SchedulesClient;
+use roadstead_client::proto::console::{JsonRequest, JsonResponse, scaling_rpc};
+use roadstead_client::proto::rpc::Unary;
 use serde_json::Value;
-use tonic::{Response, Status};
 
-use super::{Connection, MOST_BYTES};
+use super::Connection;
 use crate::error::Error;
-
-#[derive(Clone, Copy)]
-enum Api {
-    AutoScaling,
-    Alarms,
-    TaskProtection,
-}
 
 impl Connection {
     /// Calls one operation of Application Auto Scaling, about the desired counts of services.
@@ -25,12 +16,13 @@ impl Connection {
     ) -> Result<Value, Error> {
         input["ServiceNamespace"] = "ecs".into();
         input["ScalableDimension"] = "ecs:service:DesiredCount".into();
-        self.json(Api::AutoScaling, operation, input).await
+        self.json(scaling_rpc::ApplicationAutoScaling, operation, input)
+            .await
     }
 
     /// Calls one operation of CloudWatch on alarms.
     pub(crate) async fn alarms(&self, operation: &str, input: Value) -> Result<Value, Error> {
-        self.json(Api::Alarms, operation, input).await
+        self.json(scaling_rpc::Alarms, operation, input).await
     }
 
     /// Calls one operation of ECS on the protection of tasks.
@@ -39,34 +31,21 @@ impl Connection {
         operation: &str,
         input: Value,
     ) -> Result<Value, Error> {
-        self.json(Api::TaskProtection, operation, input).await
+        self.json(scaling_rpc::TaskProtection, operation, input)
+            .await
     }
 
-    /// Calls one operation on schedules.
-    pub(crate) async fn schedules<T>(
+    async fn json(
         &self,
-        operation: impl AsyncFn(SchedulesClient) -> Result<Response<T>, Status>,
-    ) -> Result<T, Error> {
-        self.call(async |channel| {
-            let schedules = SchedulesClient::new(channel);
-            operation(schedules.max_decoding_message_size(MOST_BYTES)).await
-        })
-        .await
-    }
-
-    async fn json(&self, api: Api, operation: &str, input: Value) -> Result<Value, Error> {
+        method: Unary<JsonRequest, JsonResponse>,
+        operation: &str,
+        input: Value,
+    ) -> Result<Value, Error> {
         let request = JsonRequest {
             operation: Some(operation.to_owned()),
             input: Some(input.to_string()),
         };
-        let response = self.call(async |channel| {
-            let mut client = ScalingClient::new(channel).max_decoding_message_size(MOST_BYTES);
-            match api {
-                Api::AutoScaling => client.application_auto_scaling(request.clone()).await,
-                Api::Alarms => client.alarms(request.clone()).await,
-                Api::TaskProtection => client.task_protection(request.clone()).await,
-            }
-        });
+        let response = self.call(method, &request);
         Ok(serde_json::from_str(response.await?.output())?)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_client::proto::console::QueryMetricsRequest;
+use roadstead_client::proto::console::{QueryMetricsRequest, metrics_rpc};
 use roadstead_client::proto::ecs::Service;
 use roadstead_core::alarm::builtin::{self, ECS, ELB, SCOPES};
 
@@ -245,9 +245,7 @@ pub(crate) async fn warn_if_unpublished(connection: &Connection, typed: &str) {
         query: Some(CUSTOM_METRICS.to_owned()),
         ..Default::default()
     };
-    let response = connection
-        .metrics(async |mut metrics| metrics.query_metrics(request.clone()).await)
-        .await;
+    let response = connection.call(metrics_rpc::QueryMetrics, &request).await;
     // The alarm is set, and the caller may lack permission to read metrics.
     let Ok(response) = response else { return };
     let mut published = Vec::new();

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use roadstead_client::proto::ecs::{DescribeServicesRequest, Service};
+use roadstead_client::proto::ecs::{DescribeServicesRequest, Service, ecs_rpc};
 use serde_json::{Value, json};
 
 use super::metric;
@@ -188,9 +188,7 @@ pub(crate) async fn service(connection: &Connection, name: &str) -> Result<Servi
         services: vec![name.to_owned()],
         ..Default::default()
     };
-    let mut response = connection
-        .ecs(async |mut ecs| ecs.describe_services(request.clone()).await)
-        .await?;
+    let mut response = connection.call(ecs_rpc::DescribeServices, &request).await?;
     response
         .services
         .pop()

@@ -10,13 +10,13 @@ use std::collections::BTreeSet;
 
 use roadstead_client::proto::console::{
     GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
+    image_registry_rpc,
 };
 
 pub(super) use self::builder::Builder;
 use super::colocation;
 use super::compose::image_volumes::{self, DeclaredVolumes};
 use super::project::Project;
-use crate::command::registry::client;
 use crate::connection::Connection;
 use crate::error::Error;
 
@@ -39,7 +39,7 @@ pub(super) async fn all(
         host: connection.host.clone(),
     };
     let login = connection
-        .call(async |to| client(to).get_registry_login(request.clone()).await)
+        .call(image_registry_rpc::GetRegistryLogin, &request)
         .await?;
     let platform = foreign_platform(connection).await?;
     let ids = Result::<Vec<_>, _>::from_iter(
@@ -54,11 +54,10 @@ pub(super) async fn all(
         keep_volumes(project, builder, &ids)?;
     }
     let repositories = connection
-        .call(async |to| {
-            client(to)
-                .list_repositories(ListRepositoriesRequest {})
-                .await
-        })
+        .call(
+            image_registry_rpc::ListRepositories,
+            &ListRepositoriesRequest {},
+        )
         .await?
         .repositories;
     for (build, id) in project.builds.iter().zip(ids) {
@@ -82,7 +81,7 @@ pub(super) async fn all(
                 ..Default::default()
             };
             connection
-                .call(async |to| client(to).put_repository(request.clone()).await)
+                .call(image_registry_rpc::PutRepository, &request)
                 .await?;
         }
         if digest.is_none() && !is_dry_run {
@@ -137,7 +136,7 @@ async fn find_digest(
         repository: Some(repository.to_owned()),
     };
     let images = connection
-        .call(async |to| client(to).list_images(request.clone()).await)
+        .call(image_registry_rpc::ListImages, &request)
         .await?
         .images;
     Ok(images

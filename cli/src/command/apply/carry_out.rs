@@ -1,9 +1,10 @@
 //! Carries out one change after the other.
 
-use roadstead_client::proto::console::DeleteScheduleRequest;
-use roadstead_client::proto::ecs::{CreateClusterRequest, DeleteServiceRequest, Service};
+use roadstead_client::proto::acm::acm_rpc;
+use roadstead_client::proto::console::{DeleteScheduleRequest, projects_rpc, schedules_rpc};
+use roadstead_client::proto::ecs::{CreateClusterRequest, DeleteServiceRequest, Service, ecs_rpc};
 use roadstead_client::proto::elb::{
-    self, CreateLoadBalancerRequest, DeleteListenerRequest, DeleteRuleRequest,
+    self, CreateLoadBalancerRequest, DeleteListenerRequest, DeleteRuleRequest, elb_rpc,
 };
 
 use super::plan::{Action, Change};
@@ -29,24 +30,22 @@ pub(super) async fn carry_out(
         Action::Keep | Action::Impossible(_) | Action::RunJob(_) => {}
         Action::SwitchProtocol(switch, modify) => {
             connection
-                .projects(async |mut projects| projects.switch_protocol((*switch).clone()).await)
+                .call(projects_rpc::SwitchProtocol, &switch)
                 .await?;
-            connection
-                .elb(async |mut elb| elb.modify_target_group((*modify).clone()).await)
-                .await?;
+            connection.call(elb_rpc::ModifyTargetGroup, &modify).await?;
         }
         Action::CreateSecret(value) => {
             secret::create(connection, change.name, value.0, None).await?;
         }
         Action::RequestCertificate(request) => {
             connection
-                .acm(async |mut acm| acm.request_certificate((*request).clone()).await)
+                .call(acm_rpc::RequestCertificate, &request)
                 .await?;
         }
         Action::CreateSchedule(mut request) | Action::ModifySchedule(mut request) => {
             request.run_task.get_or_insert_default().cluster = cluster;
             connection
-                .schedules(async |mut client| client.put_schedule((*request).clone()).await)
+                .call(schedules_rpc::PutSchedule, &request)
                 .await?;
         }
         Action::DeleteSchedule => {
@@ -55,7 +54,7 @@ pub(super) async fn carry_out(
                 name: Some(change.name),
             };
             connection
-                .schedules(async |mut client| client.delete_schedule(request.clone()).await)
+                .call(schedules_rpc::DeleteSchedule, &request)
                 .await?;
         }
         Action::CreateCluster => {
@@ -63,9 +62,7 @@ pub(super) async fn carry_out(
                 cluster_name: Some(change.name),
                 ..Default::default()
             };
-            connection
-                .ecs(async |mut ecs| ecs.create_cluster(request.clone()).await)
-                .await?;
+            connection.call(ecs_rpc::CreateCluster, &request).await?;
         }
         Action::Register(request) => {
             let response = task_definition::register(connection, *request).await?;
@@ -79,12 +76,12 @@ pub(super) async fn carry_out(
         }
         Action::CreateTargetGroup(request) => {
             connection
-                .elb(async |mut elb| elb.create_target_group((*request).clone()).await)
+                .call(elb_rpc::CreateTargetGroup, &request)
                 .await?;
         }
         Action::ModifyTargetGroup(request) => {
             connection
-                .elb(async |mut elb| elb.modify_target_group((*request).clone()).await)
+                .call(elb_rpc::ModifyTargetGroup, &request)
                 .await?;
         }
         Action::CreateLoadBalancer(settings) => {
@@ -93,7 +90,7 @@ pub(super) async fn carry_out(
                 ..*settings
             };
             connection
-                .elb(async |mut elb| elb.create_load_balancer(request.clone()).await)
+                .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
         }
         Action::CreateListener(mut request) => {
@@ -101,46 +98,34 @@ pub(super) async fn carry_out(
             let balancer = request.load_balancer_arn.take().unwrap_or_default();
             request.load_balancer_arn = Some(name::load_balancer(connection, &balancer).await?);
             to_arns(connection, &mut request.default_actions).await?;
-            connection
-                .elb(async |mut elb| elb.create_listener((*request).clone()).await)
-                .await?;
+            connection.call(elb_rpc::CreateListener, &request).await?;
         }
         Action::ModifyListener(mut request) => {
             resolve_new_certificate(connection, &mut request.certificates).await?;
             to_arns(connection, &mut request.default_actions).await?;
-            connection
-                .elb(async |mut elb| elb.modify_listener((*request).clone()).await)
-                .await?;
+            connection.call(elb_rpc::ModifyListener, &request).await?;
         }
         Action::CreateRule(mut request) => {
             let listener = request.listener_arn.take().unwrap_or_default();
             request.listener_arn = Some(name::listener(connection, &listener).await?);
             to_arns(connection, &mut request.actions).await?;
-            connection
-                .elb(async |mut elb| elb.create_rule((*request).clone()).await)
-                .await?;
+            connection.call(elb_rpc::CreateRule, &request).await?;
         }
         Action::ModifyRule(mut request) => {
             to_arns(connection, &mut request.actions).await?;
-            connection
-                .elb(async |mut elb| elb.modify_rule((*request).clone()).await)
-                .await?;
+            connection.call(elb_rpc::ModifyRule, &request).await?;
         }
         Action::DeleteListener(arn) => {
             let request = DeleteListenerRequest {
                 listener_arn: Some(arn),
             };
-            connection
-                .elb(async |mut elb| elb.delete_listener(request.clone()).await)
-                .await?;
+            connection.call(elb_rpc::DeleteListener, &request).await?;
         }
         Action::DeleteRule(arn) => {
             let request = DeleteRuleRequest {
                 rule_arn: Some(arn),
             };
-            connection
-                .elb(async |mut elb| elb.delete_rule(request.clone()).await)
-                .await?;
+            connection.call(elb_rpc::DeleteRule, &request).await?;
         }
         Action::CreateService(mut request) => {
             request.cluster = cluster;
@@ -149,9 +134,7 @@ pub(super) async fn carry_out(
                 let group = balancer.target_group_arn.take().unwrap_or_default();
                 balancer.target_group_arn = Some(name::target_group(connection, &group).await?);
             }
-            let response = connection
-                .ecs(async |mut ecs| ecs.create_service((*request).clone()).await)
-                .await?;
+            let response = connection.call(ecs_rpc::CreateService, &request).await?;
             safety::print_warnings(response.service.as_ref());
             return Ok(response.service.map(|service| (service, None)));
         }
@@ -164,9 +147,7 @@ pub(super) async fn carry_out(
                 *group = name::target_group(connection, group).await?;
             }
             request.cluster = cluster;
-            let response = connection
-                .ecs(async |mut ecs| ecs.update_service((*request).clone()).await)
-                .await?;
+            let response = connection.call(ecs_rpc::UpdateService, &request).await?;
             safety::print_warnings(response.service.as_ref());
             return Ok(response.service.map(|service| (service, before)));
         }
@@ -179,9 +160,7 @@ pub(super) async fn carry_out(
                 service: Some(change.name),
                 force: Some(true),
             };
-            connection
-                .ecs(async |mut ecs| ecs.delete_service(request.clone()).await)
-                .await?;
+            connection.call(ecs_rpc::DeleteService, &request).await?;
         }
     }
     Ok(None)

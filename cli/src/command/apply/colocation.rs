@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use roadstead_client::proto::console::ListVolumesRequest;
+use roadstead_client::proto::console::{ListVolumesRequest, console_rpc};
 use roadstead_client::proto::ecs::{
     ContainerInstance, RegisterTaskDefinitionRequest as Definition,
 };
@@ -147,12 +147,8 @@ pub(super) async fn pin(
     let request = ListVolumesRequest {
         cluster: connection.cluster.clone(),
     };
-    let volumes = unless_unavailable(
-        connection
-            .console(async |mut console| console.list_volumes(request.clone()).await)
-            .await,
-    )?
-    .volumes;
+    let volumes =
+        unless_unavailable(connection.call(console_rpc::ListVolumes, &request).await)?.volumes;
     let missing = Vec::from_iter(
         project
             .external_volumes

@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
-use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse};
+use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse, projects_rpc};
 
 use super::inspect::Selection;
 use super::record;
@@ -42,9 +42,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
             volumes: Some(down.volumes),
             dry_run: Some(dry_run),
         };
-        connection
-            .projects(async |mut projects| projects.delete_project(request.clone()).await)
-            .await
+        connection.call(projects_rpc::DeleteProject, &request).await
     };
     let found = record::get(&connection, &name).await;
     let found = if down.selection.is_preview() {

@@ -1,6 +1,6 @@
 //! Has the control plane try a whole plan on a copy of its state, so that the real run does not stop halfway.
 
-use roadstead_client::proto::console::{CheckChangesRequest, PlannedCall};
+use roadstead_client::proto::console::{CheckChangesRequest, PlannedCall, projects_rpc};
 use serde_json::{Value, json};
 
 use super::plan::{Action, Change};
@@ -35,10 +35,7 @@ pub(super) async fn check(
     if request.calls.is_empty() {
         return Ok(());
     }
-    let Err(error) = connection
-        .projects(async |mut projects| projects.check_changes(request.clone()).await)
-        .await
-    else {
+    let Err(error) = connection.call(projects_rpc::CheckChanges, &request).await else {
         return Ok(());
     };
     let is_about_a_change = request

@@ -1,6 +1,6 @@
 //! Applies a plan: each change in its turn, after the services that it waits for.
 
-use roadstead_client::proto::ecs::{ListTasksRequest, RunTaskRequest};
+use roadstead_client::proto::ecs::{ListTasksRequest, RunTaskRequest, ecs_rpc};
 use roadstead_core::document::project::JOB_STARTED_BY;
 use roadstead_core::max_runtime;
 
@@ -132,7 +132,7 @@ async fn check_not_running(connection: &Connection, family: &str) -> Result<(), 
         ..Default::default()
     };
     let arns = connection
-        .ecs(async |mut ecs| ecs.list_tasks(request.clone()).await)
+        .call(ecs_rpc::ListTasks, &request)
         .await?
         .task_arns;
     if arns.is_empty() {
@@ -157,9 +157,7 @@ async fn run_task(
     request: &RunTaskRequest,
     container: &str,
 ) -> Result<(), Error> {
-    let response = connection
-        .ecs(async |mut ecs| ecs.run_task(request.clone()).await)
-        .await?;
+    let response = connection.call(ecs_rpc::RunTask, request).await?;
     let Some(started) = response.tasks.first() else {
         return Err(Error::Failures(response.failures));
     };

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::console::{ListSchedulesRequest, Schedule};
+use roadstead_client::proto::console::{
+    ListSchedulesRequest, Schedule, console_rpc, schedules_rpc,
+};
 use roadstead_client::proto::ecs::{
     ContainerDefinition, RegisterTaskDefinitionRequest, Service, Tag, TaskDefinition,
 };
@@ -126,7 +128,7 @@ async fn schedules(connection: &Connection) -> Result<BTreeMap<String, Schedule>
         cluster: connection.cluster.clone(),
     };
     let listed = connection
-        .schedules(async |mut client| client.list_schedules(request.clone()).await)
+        .call(schedules_rpc::ListSchedules, &request)
         .await?;
     Ok(listed
         .schedules
@@ -205,7 +207,7 @@ async fn preview(
 ) -> Result<Revision, Error> {
     let family = request.family.clone().unwrap_or_default();
     let answer = connection
-        .console(async |mut console| console.preview_task_definition(request.clone()).await)
+        .call(console_rpc::PreviewTaskDefinition, &request)
         .await;
     match answer {
         Ok(answer) => Ok(Revision {

@@ -1,6 +1,8 @@
 //! `ctl ps` and `ctl compose config`.
 
-use roadstead_client::proto::console::{GetProjectResponse, ListProjectsRequest, Project};
+use roadstead_client::proto::console::{
+    GetProjectResponse, ListProjectsRequest, Project, projects_rpc,
+};
 
 use super::prepare::preview_name;
 use super::{Files, Source, record, site};
@@ -73,7 +75,7 @@ pub(in crate::command) async fn ps(connection: &Connection, ps: Ps) -> Result<()
             cluster: connection.cluster.clone(),
         };
         let response = connection
-            .projects(async |mut projects| projects.list_projects(request.clone()).await)
+            .call(projects_rpc::ListProjects, &request)
             .await?;
         return connection.show(&response, |response| projects(&response.projects));
     };

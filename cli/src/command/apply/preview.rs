@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use roadstead_client::proto::console::network_client::NetworkClient;
 use roadstead_client::proto::console::{
-    DescribeNetworkRequest, GetProjectResponse, ListProjectsRequest,
+    DescribeNetworkRequest, GetProjectResponse, ListProjectsRequest, network_rpc, projects_rpc,
 };
 use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
 use roadstead_core::state::task_definition::may_hold_data;
@@ -81,11 +80,7 @@ async fn add_from_cluster(
 /// The task network lists the hosts of all clusters, and a viewer of any cluster can read it.
 async fn may_be_any_host(connection: &Connection) -> Result<bool, Error> {
     let network = connection
-        .call(async |channel| {
-            NetworkClient::new(channel)
-                .describe_network(DescribeNetworkRequest {})
-                .await
-        })
+        .call(network_rpc::DescribeNetwork, &DescribeNetworkRequest {})
         .await;
     let hosts = unless_unavailable(network)?.hosts;
     let names = hosts.iter().filter_map(|host| host.host_name.as_deref());
@@ -150,9 +145,7 @@ pub(super) async fn warn_about_plain_copies(
     let request = ListProjectsRequest {
         cluster: connection.cluster.clone(),
     };
-    let response = connection
-        .projects(async |mut projects| projects.list_projects(request.clone()).await)
-        .await;
+    let response = connection.call(projects_rpc::ListProjects, &request).await;
     let previews = Vec::from_iter(
         unless_unavailable(response)?
             .projects

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use roadstead_client::proto::console::{
-    self, GetProjectRequest, GetProjectResponse, ProjectResource, PutProjectRequest,
+    self, GetProjectRequest, GetProjectResponse, ProjectResource, PutProjectRequest, projects_rpc,
 };
 
 use super::plan::{Action, Change};
@@ -42,9 +42,7 @@ pub(super) async fn get(connection: &Connection, name: &str) -> Result<GetProjec
         cluster: connection.cluster.clone(),
         name: Some(name.to_owned()),
     };
-    connection
-        .projects(async |mut projects| projects.get_project(request.clone()).await)
-        .await
+    connection.call(projects_rpc::GetProject, &request).await
 }
 
 /// Returns whether an operation is missing from an older server, or from a policy that was written for one.
@@ -228,10 +226,7 @@ impl Record {
             project: Some(self.project.clone()),
             released: std::mem::take(&mut self.released),
         };
-        match connection
-            .projects(async |mut projects| projects.put_project(request.clone()).await)
-            .await
-        {
+        match connection.call(projects_rpc::PutProject, &request).await {
             Err(error @ Error::Refused { .. }) if !is_required => eprintln!(
                 "warning: the project was not recorded, so `ctl down` will find only its services: {error}"
             ),

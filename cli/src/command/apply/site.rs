@@ -1,7 +1,6 @@
 //! Serves one of a project's ports over HTTPS under a host name.
 
-use roadstead_client::proto::acm::acme_client::AcmeClient;
-use roadstead_client::proto::acm::{DescribeAccountRequest, RequestCertificateRequest};
+use roadstead_client::proto::acm::{DescribeAccountRequest, RequestCertificateRequest, acme_rpc};
 use roadstead_client::proto::console::ProjectSite;
 use roadstead_client::proto::elb::{
     Action, Certificate, CreateListenerRequest, CreateRuleRequest, FixedResponseActionConfig,
@@ -146,11 +145,7 @@ async fn certificate_request(
         ..Default::default()
     };
     match connection
-        .call(async |channel| {
-            AcmeClient::new(channel)
-                .describe_account(DescribeAccountRequest {})
-                .await
-        })
+        .call(acme_rpc::DescribeAccount, &DescribeAccountRequest {})
         .await
     {
         Err(error) if error.is_denial() => {}

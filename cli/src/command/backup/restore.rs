@@ -7,8 +7,7 @@ mod volumes;
 
 use std::path::PathBuf;
 
-use roadstead_client::proto::console::FinishRestoreRequest;
-use roadstead_client::proto::console::backups_client::BackupsClient;
+use roadstead_client::proto::console::{FinishRestoreRequest, backups_rpc};
 
 use super::{KeyArgs, Opened};
 use crate::connection::Connection;
@@ -85,11 +84,7 @@ pub(in crate::command) fn run_alone(args: &Restore) -> Option<Result<(), Error>>
 pub(in crate::command) async fn run(connection: &Connection, args: Restore) -> Result<(), Error> {
     if args.finish {
         let finished = connection
-            .call(async |to| {
-                BackupsClient::new(to)
-                    .finish_restore(FinishRestoreRequest {})
-                    .await
-            })
+            .call(backups_rpc::FinishRestore, &FinishRestoreRequest {})
             .await?;
         return connection.show(&finished, |_| "the restore is finished".to_owned());
     }

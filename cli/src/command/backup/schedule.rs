@@ -1,7 +1,6 @@
 //! `ctl backup schedule`
 
-use roadstead_client::proto::console::PutBackupScheduleRequest;
-use roadstead_client::proto::console::backups_client::BackupsClient;
+use roadstead_client::proto::console::{PutBackupScheduleRequest, backups_rpc};
 
 use super::{Content, KeyArgs};
 use crate::connection::Connection;
@@ -63,11 +62,7 @@ pub(super) async fn run(connection: &Connection, args: &Args) -> Result<(), Erro
         };
     }
     let schedule = connection
-        .call(async |to| {
-            BackupsClient::new(to)
-                .put_backup_schedule(request.clone())
-                .await
-        })
+        .call(backups_rpc::PutBackupSchedule, &request)
         .await?;
     connection.show(&schedule, |schedule| match schedule.destination {
         Some(_) => output::backup::with_gaps(

@@ -3,10 +3,9 @@
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
-use roadstead_client::proto::acm::acme_client::AcmeClient;
 use roadstead_client::proto::acm::{
     Account, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
-    RequestCertificateRequest,
+    RequestCertificateRequest, acm_rpc, acme_rpc,
 };
 
 use super::describe;
@@ -87,21 +86,17 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 agree_to_terms: Some(agree_to_terms),
                 ca_bundle: ca_bundle.as_deref().map(input::read_text).transpose()?,
             };
-            let call = async |channel| {
-                AcmeClient::new(channel)
-                    .register_account(request.clone())
-                    .await
-            };
-            connection.show(&connection.call(call).await?, view)
+            connection.show(
+                &connection.call(acme_rpc::RegisterAccount, &request).await?,
+                view,
+            )
         }
-        Command::Account => {
-            let call = async |channel| {
-                AcmeClient::new(channel)
-                    .describe_account(DescribeAccountRequest {})
-                    .await
-            };
-            connection.show(&connection.call(call).await?, view)
-        }
+        Command::Account => connection.show(
+            &connection
+                .call(acme_rpc::DescribeAccount, &DescribeAccountRequest {})
+                .await?,
+            view,
+        ),
         Command::Request { names, no_wait } => {
             let arn = request(connection, &names).await?;
             if !no_wait {
@@ -133,7 +128,7 @@ pub(in crate::command) async fn request(
         ..Default::default()
     };
     let response = connection
-        .acm(async |mut acm| acm.request_certificate(request.clone()).await)
+        .call(acm_rpc::RequestCertificate, &request)
         .await?;
     Ok(response.certificate_arn.unwrap_or_default())
 }
@@ -143,7 +138,7 @@ async fn renew(connection: &Connection, arn: &str) -> Result<(), Error> {
         certificate_arn: Some(arn.to_owned()),
     };
     connection
-        .acm(async |mut acm| acm.renew_certificate(request.clone()).await)
+        .call(acm_rpc::RenewCertificate, &request)
         .await
         .map(drop)
 }

@@ -1,7 +1,9 @@
 //! `ctl host add`
 
 use roadstead_client::Endpoint;
-use roadstead_client::proto::console::{DescribeControlPlaneRequest, InspectHostsRequest};
+use roadstead_client::proto::console::{
+    DescribeControlPlaneRequest, InspectHostsRequest, console_rpc,
+};
 
 use super::facts::Authorities;
 use super::install::Installer;
@@ -61,11 +63,10 @@ pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Erro
 
 async fn describe_target(connection: &Connection) -> Result<Target, Error> {
     let status = connection
-        .console(async |mut console| {
-            console
-                .describe_control_plane(DescribeControlPlaneRequest {})
-                .await
-        })
+        .call(
+            console_rpc::DescribeControlPlane,
+            &DescribeControlPlaneRequest {},
+        )
         .await?;
     // A server that is down must not prevent you from adding its replacement.
     let healthy = status

@@ -2,7 +2,9 @@
 
 use anyhow::Context as _;
 use roadstead_client::join::Token;
-use roadstead_client::proto::console::{CreateJoinTokenRequest, DeleteJoinTokenRequest};
+use roadstead_client::proto::console::{
+    CreateJoinTokenRequest, DeleteJoinTokenRequest, membership_rpc,
+};
 
 use super::ssh::Ssh;
 use crate::connection::Connection;
@@ -39,7 +41,7 @@ impl Issuer<'_> {
                     valid_seconds: Some(VALID_MINUTES * 60),
                 };
                 let response = connection
-                    .membership(async |mut client| client.create_join_token(request.clone()).await)
+                    .call(membership_rpc::CreateJoinToken, &request)
                     .await?;
                 response.token
             }
@@ -59,7 +61,7 @@ impl Issuer<'_> {
                     id: Some(token.id.clone()),
                 };
                 connection
-                    .membership(async |mut client| client.delete_join_token(request.clone()).await)
+                    .call(membership_rpc::DeleteJoinToken, &request)
                     .await
                     .is_ok()
             }

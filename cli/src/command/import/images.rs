@@ -6,12 +6,11 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use reqwest::Method;
 use roadstead_aws::api::ECR;
 use roadstead_aws::{Client as Aws, http, sha256};
-use roadstead_client::proto::console::PutRepositoryRequest;
+use roadstead_client::proto::console::{PutRepositoryRequest, image_registry_rpc};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
 use super::{Report, created, items, progress, text};
-use crate::command::registry::client;
 use crate::command::registry::oci::{self, BLOB_TIMEOUT, Manifest, Repository, send};
 use crate::connection::Connection;
 
@@ -122,7 +121,7 @@ async fn create_repository(connection: &Connection, name: &str) -> Result<(Strin
     };
     created(
         connection
-            .call(async |to| client(to).put_repository(request.clone()).await)
+            .call(image_registry_rpc::PutRepository, &request)
             .await,
     )?;
     let repository = Repository::in_cluster(&login, name)?;

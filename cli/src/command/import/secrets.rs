@@ -7,8 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_aws::Client as Aws;
 use roadstead_aws::api::{SECRETS, SSM};
-use roadstead_client::proto::secretsmanager::CreateSecretRequest;
-use roadstead_client::proto::ssm::PutParameterRequest;
+use roadstead_client::proto::secretsmanager::{CreateSecretRequest, secrets_manager_rpc};
+use roadstead_client::proto::ssm::{PutParameterRequest, ssm_rpc};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
@@ -98,11 +98,7 @@ async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
                     r#type: owned(&parameter["Type"]),
                     ..Default::default()
                 };
-                return created(
-                    connection
-                        .ssm(async |mut ssm| ssm.put_parameter(request.clone()).await)
-                        .await,
-                );
+                return created(connection.call(ssm_rpc::PutParameter, &request).await);
             }
             // A plain name can also refer to a secret.
             Err(error)
@@ -124,7 +120,7 @@ async fn copy(aws: &Aws, connection: &Connection, id: &str) -> Result<bool> {
     };
     created(
         connection
-            .secrets_manager(async |mut secrets| secrets.create_secret(request.clone()).await)
+            .call(secrets_manager_rpc::CreateSecret, &request)
             .await,
     )
 }

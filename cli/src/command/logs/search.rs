@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_client::proto::console::logs_client::LogsClient;
 use roadstead_client::proto::console::{LogEvent, LogHistogram, LogMatch, LogTable};
 
 use super::{Event, Logs};
-use crate::connection::Connection;
+use crate::connection::{Connection, MOST_BYTES};
 use crate::error::Error;
 use crate::output::progress::Progress;
 use crate::output::{self, Format, grid};
@@ -15,7 +16,10 @@ const BAR_WIDTH: u64 = 50;
 pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Error> {
     let request = logs.request(connection.cluster.clone());
     let mut responses = connection
-        .logs(async |mut logs| logs.search_logs(request.clone()).await)
+        .with_channel(async |channel| {
+            let mut client = LogsClient::new(channel).max_decoding_message_size(MOST_BYTES);
+            client.search_logs(request.clone()).await
+        })
         .await?;
     let mut printer = Printer {
         format: connection.format,

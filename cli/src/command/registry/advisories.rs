@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
-use roadstead_client::proto::console::PutAdvisoriesRequest;
+use roadstead_client::proto::console::{PutAdvisoriesRequest, image_registry_rpc};
 use roadstead_client::with_causes;
 use roadstead_scan::Import;
 
-use super::client;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
@@ -33,7 +32,7 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
         };
         imported.push(
             connection
-                .call(async |to| client(to).put_advisories(request.clone()).await)
+                .call(image_registry_rpc::PutAdvisories, &request)
                 .await?,
         );
     }

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use roadstead_client::proto::console::{GetRegistryLoginRequest, RegistryLogin};
+use roadstead_client::proto::console::{
+    GetRegistryLoginRequest, RegistryLogin, image_registry_rpc,
+};
 
-use super::client;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::Format;
@@ -39,7 +40,7 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
         host: connection.host.clone(),
     };
     let login = connection
-        .call(async |to| client(to).get_registry_login(request.clone()).await)
+        .call(image_registry_rpc::GetRegistryLogin, &request)
         .await?;
     if connection.format == Format::Table {
         let installed = FAMILIES

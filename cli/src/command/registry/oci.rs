@@ -9,10 +9,11 @@ use base64::engine::general_purpose::STANDARD;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
 use roadstead_aws::http;
 use roadstead_client::http::Trust;
-use roadstead_client::proto::console::{GetRegistryLoginRequest, RegistryLogin};
+use roadstead_client::proto::console::{
+    GetRegistryLoginRequest, RegistryLogin, image_registry_rpc,
+};
 use serde_json::Value as Json;
 
-use super::client;
 use crate::connection::Connection;
 use crate::error::Error;
 
@@ -27,7 +28,7 @@ pub(crate) async fn login(connection: &Connection) -> Result<RegistryLogin, Erro
         host: connection.host.clone(),
     };
     connection
-        .call(async |to| client(to).get_registry_login(request.clone()).await)
+        .call(image_registry_rpc::GetRegistryLogin, &request)
         .await
 }
 

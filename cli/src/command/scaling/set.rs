@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use roadstead_client::proto::ecs::Service;
-use roadstead_client::proto::elb::DescribeTargetGroupsRequest;
+use roadstead_client::proto::elb::{DescribeTargetGroupsRequest, elb_rpc};
 use serde_json::{Value, json};
 
 use super::{Capacity, alarm_of, describe};
@@ -146,7 +146,7 @@ async fn label(connection: &Connection, arn: &str) -> Result<String, Error> {
         ..Default::default()
     };
     let response = connection
-        .elb(async |mut elb| elb.describe_target_groups(request.clone()).await)
+        .call(elb_rpc::DescribeTargetGroups, &request)
         .await?;
     let group = threshold::resource(arn);
     let balancer = response

@@ -1,6 +1,6 @@
 //! Redeploys the services that use a secret. A task reads its secrets only when it starts.
 
-use roadstead_client::proto::ecs::{ContainerDefinition, UpdateServiceRequest};
+use roadstead_client::proto::ecs::{ContainerDefinition, UpdateServiceRequest, ecs_rpc};
 
 use crate::command::{service, task_definition};
 use crate::connection::Connection;
@@ -32,7 +32,7 @@ pub(super) async fn run(connection: &Connection, name: &str, arn: &str) -> Resul
             };
             started.extend(
                 connection
-                    .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
+                    .call(ecs_rpc::UpdateService, &request)
                     .await?
                     .service,
             );

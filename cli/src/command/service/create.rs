@@ -1,6 +1,8 @@
 //! `ctl service create`: from flags, or from a file that the flags override.
 
-use roadstead_client::proto::ecs::{CreateServiceRequest, CreateServiceResponse, LoadBalancer};
+use roadstead_client::proto::ecs::{
+    CreateServiceRequest, CreateServiceResponse, LoadBalancer, ecs_rpc,
+};
 
 use super::configuration::Rollout;
 use super::{find, safety};
@@ -83,9 +85,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
     }
     request.task_definition = definition(connection, &request, &edits, ports, size).await?;
     safety::add_defaults(&mut request);
-    let response = connection
-        .ecs(async |mut ecs| ecs.create_service(request.clone()).await)
-        .await?;
+    let response = connection.call(ecs_rpc::CreateService, &request).await?;
     safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {
         connection.show(response, |response| {

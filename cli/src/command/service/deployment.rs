@@ -1,11 +1,13 @@
 //! `ctl service deployments` and `ctl service deployment`: the history, and the deployment that is under way.
 
 use clap::Subcommand;
-use roadstead_client::proto::console::{PauseDeploymentRequest, ServiceView, WatchServiceRequest};
+use roadstead_client::proto::console::{
+    PauseDeploymentRequest, ServiceView, WatchServiceRequest, console_rpc,
+};
 use roadstead_client::proto::ecs::{
     ContinueServiceDeploymentRequest, DescribeServiceDeploymentsRequest,
     DescribeServiceDeploymentsResponse, ListServiceDeploymentsRequest, ServiceDeployment,
-    StopServiceDeploymentRequest,
+    StopServiceDeploymentRequest, service_deployments_rpc,
 };
 
 use super::find;
@@ -49,7 +51,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 service_deployment_arn: current.service_deployment_arn.clone(),
             };
             let response = connection
-                .console(async |mut console| console.pause_deployment(request.clone()).await)
+                .call(console_rpc::PauseDeployment, &request)
                 .await?;
             connection.show(&response, |_| {
                 format!("the deployment waits until `ctl service deployment continue {service}`")
@@ -78,7 +80,7 @@ async fn go_on(
         action: None,
     };
     let response = connection
-        .deployments(async |mut client| client.continue_service_deployment(request.clone()).await)
+        .call(service_deployments_rpc::ContinueServiceDeployment, &request)
         .await?;
     match watch {
         Some(watch) => rollout::follow_primary(connection, &before, watch).await,
@@ -95,7 +97,7 @@ pub(super) async fn roll_back(connection: &Connection, arn: String) -> Result<()
         stop_type: None,
     };
     connection
-        .deployments(async |mut client| client.stop_service_deployment(request.clone()).await)
+        .call(service_deployments_rpc::StopServiceDeployment, &request)
         .await?;
     Ok(())
 }
@@ -109,7 +111,7 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
             ..Default::default()
         };
         let page = connection
-            .deployments(async |mut client| client.list_service_deployments(request.clone()).await)
+            .call(service_deployments_rpc::ListServiceDeployments, &request)
             .await
             .map_err(|error| error.about(service))?;
         let listed = page.service_deployments.into_iter();
@@ -127,9 +129,10 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
             service_deployment_arns: some.to_vec(),
         };
         let response = connection
-            .deployments(async |mut client| {
-                client.describe_service_deployments(request.clone()).await
-            })
+            .call(
+                service_deployments_rpc::DescribeServiceDeployments,
+                &request,
+            )
             .await?;
         all.service_deployments.extend(response.service_deployments);
     }

@@ -2,8 +2,8 @@
 
 mod front;
 
-use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest};
-use roadstead_client::proto::elb::CreateTargetGroupRequest;
+use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest, ecs_rpc};
+use roadstead_client::proto::elb::{CreateTargetGroupRequest, elb_rpc};
 use serde_json::json;
 
 use crate::command::certificate::{self, order};
@@ -168,9 +168,7 @@ async fn create_group(
         health_check_interval_seconds: Some(10),
         ..CreateTargetGroupRequest::default()
     };
-    let created = connection
-        .elb(async |mut elb| elb.create_target_group(request.clone()).await)
-        .await;
+    let created = connection.call(elb_rpc::CreateTargetGroup, &request).await;
     let created = created.inspect_err(|_| {
         eprintln!("no target group was made; --target-group gives it another name");
     })?;
@@ -191,8 +189,6 @@ async fn attach(
         load_balancers: [service.load_balancers.clone(), vec![target]].concat(),
         ..UpdateServiceRequest::default()
     };
-    let response = connection
-        .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
-        .await?;
+    let response = connection.call(ecs_rpc::UpdateService, &request).await?;
     Ok(response.service.unwrap_or_default())
 }

@@ -1,7 +1,7 @@
 //! `ctl service update` and `ctl service rollback`: change a service, then follow the rollout.
 
 use roadstead_client::proto::ecs::{
-    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse,
+    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse, ecs_rpc,
 };
 
 use super::configuration::Rollout;
@@ -195,9 +195,7 @@ pub(crate) async fn send(
     request: UpdateServiceRequest,
     watch: Option<Watch>,
 ) -> Result<(), Error> {
-    let response: UpdateServiceResponse = connection
-        .ecs(async |mut ecs| ecs.update_service(request.clone()).await)
-        .await?;
+    let response: UpdateServiceResponse = connection.call(ecs_rpc::UpdateService, &request).await?;
     safety::print_warnings(response.service.as_ref());
     show(connection, before, &response, watch).await
 }

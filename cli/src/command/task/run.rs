@@ -3,7 +3,7 @@
 pub(crate) mod size;
 
 use roadstead_client::proto::ecs::{
-    ContainerDefinition, ContainerOverride, KeyValuePair, RunTaskRequest,
+    ContainerDefinition, ContainerOverride, KeyValuePair, RunTaskRequest, ecs_rpc,
 };
 
 use super::wait;
@@ -126,9 +126,7 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
         size.set(&mut request, &definition, name);
         set(&mut request, name, overrides);
     }
-    let response = connection
-        .ecs(async |mut ecs| ecs.run_task(request.clone()).await)
-        .await?;
+    let response = connection.call(ecs_rpc::RunTask, &request).await?;
     size.check(&response);
     // The file may name the cluster.
     let connection = &connection.to_cluster(request.cluster.clone());

@@ -1,5 +1,6 @@
 //! Task definitions from `--image`, `--env` and related flags, for commands that are not given a file.
 
+use roadstead_client::proto::console::console_rpc;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, DescribeTaskDefinitionResponse, PortMapping,
     RegisterTaskDefinitionRequest, Tag,
@@ -193,7 +194,7 @@ pub(crate) async fn register_once(
 ) -> Result<String, Error> {
     // The preview fills in the defaults that a registered revision has. If either call fails, registering reports why.
     let preview = connection
-        .console(async |mut console| console.preview_task_definition(request.clone()).await)
+        .call(console_rpc::PreviewTaskDefinition, &request)
         .await;
     if let (Ok(preview), Ok(newest)) =
         (preview, super::describe(connection, request.family()).await)

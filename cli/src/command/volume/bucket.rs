@@ -1,7 +1,6 @@
 //! `ctl volume bucket`
 
-use roadstead_client::proto::console::volumes_client::VolumesClient;
-use roadstead_client::proto::console::{GetSnapshotBucketRequest, SnapshotBucket};
+use roadstead_client::proto::console::{GetSnapshotBucketRequest, SnapshotBucket, volumes_rpc};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -42,19 +41,19 @@ pub(super) async fn run(
         region,
         secret,
     });
-    let bucket = connection.call(async |channel| match wanted.clone() {
+    let bucket = match wanted {
         Some(wanted) => {
-            VolumesClient::new(channel)
-                .put_snapshot_bucket(wanted)
-                .await
+            connection
+                .call(volumes_rpc::PutSnapshotBucket, &wanted)
+                .await?
         }
         None => {
-            VolumesClient::new(channel)
-                .get_snapshot_bucket(GetSnapshotBucketRequest {})
-                .await
+            connection
+                .call(volumes_rpc::GetSnapshotBucket, &GetSnapshotBucketRequest {})
+                .await?
         }
-    });
-    connection.show(&bucket.await?, |bucket| match &bucket.url {
+    };
+    connection.show(&bucket, |bucket| match &bucket.url {
         Some(url) => format!(
             "new snapshots are stored in {url} (region {})",
             bucket.region()

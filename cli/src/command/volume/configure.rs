@@ -1,7 +1,6 @@
 //! `ctl volume configure`
 
-use roadstead_client::proto::console::ConfigureVolumeRequest;
-use roadstead_client::proto::console::volumes_client::VolumesClient;
+use roadstead_client::proto::console::{ConfigureVolumeRequest, volumes_rpc};
 
 use super::{Name, snapshot};
 use crate::connection::Connection;
@@ -75,11 +74,7 @@ pub(super) async fn run(connection: &Connection, arguments: Configure) -> Result
         snapshot::describe(connection, &arguments.volume).await?
     } else {
         connection
-            .call(async |channel| {
-                VolumesClient::new(channel)
-                    .configure_volume(request.clone())
-                    .await
-            })
+            .call(volumes_rpc::ConfigureVolume, &request)
             .await?
     };
     connection.show(&description, |description| {

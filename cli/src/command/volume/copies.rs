@@ -1,6 +1,6 @@
 //! `ctl volume copies`, `ctl volume use` and `ctl volume delete --copy`
 
-use roadstead_client::proto::console::{ListVolumeCopiesRequest, VolumeCopyRequest};
+use roadstead_client::proto::console::{ListVolumeCopiesRequest, VolumeCopyRequest, console_rpc};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -11,7 +11,7 @@ pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
         cluster: connection.cluster.clone(),
     };
     let response = connection
-        .console(async |mut console| console.list_volume_copies(request.clone()).await)
+        .call(console_rpc::ListVolumeCopies, &request)
         .await?;
     for host in &response.unreachable_hosts {
         eprintln!("warning: cannot list the copies on host {host}");
@@ -28,7 +28,7 @@ pub(super) async fn use_copy(
 ) -> Result<(), Error> {
     let request = request(connection, name, copy);
     let copy = connection
-        .console(async |mut console| console.use_volume_copy(request.clone()).await)
+        .call(console_rpc::UseVolumeCopy, &request)
         .await?;
     connection.show(&copy, |copy| {
         format!(
@@ -47,7 +47,7 @@ pub(super) async fn delete(
 ) -> Result<(), Error> {
     let request = request(connection, name, copy);
     let copy = connection
-        .console(async |mut console| console.delete_volume_copy(request.clone()).await)
+        .call(console_rpc::DeleteVolumeCopy, &request)
         .await?;
     connection.show(&copy, |copy| {
         format!(

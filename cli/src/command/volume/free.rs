@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use roadstead_client::proto::ecs::{DescribeServicesRequest, DescribeTasksRequest, Task};
+use roadstead_client::proto::ecs::{DescribeServicesRequest, DescribeTasksRequest, Task, ecs_rpc};
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -53,9 +53,7 @@ pub(super) async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<T
         tasks,
         ..Default::default()
     };
-    let described = connection
-        .ecs(async |mut ecs| ecs.describe_tasks(request.clone()).await)
-        .await?;
+    let described = connection.call(ecs_rpc::DescribeTasks, &request).await?;
     Ok(described.tasks)
 }
 
@@ -76,9 +74,7 @@ async fn ends(connection: &Connection, task: &Task) -> Result<bool, Error> {
         services: vec![service.to_owned()],
         ..Default::default()
     };
-    let described = connection
-        .ecs(async |mut ecs| ecs.describe_services(request.clone()).await)
-        .await?;
+    let described = connection.call(ecs_rpc::DescribeServices, &request).await?;
     Ok(described
         .services
         .iter()

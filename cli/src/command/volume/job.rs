@@ -3,9 +3,8 @@
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 
-use roadstead_client::proto::console::volumes_client::VolumesClient;
 use roadstead_client::proto::console::{
-    DescribeVolumeJobRequest, StartVolumeJobRequest, VolumeJob,
+    DescribeVolumeJobRequest, StartVolumeJobRequest, VolumeJob, volumes_rpc,
 };
 use roadstead_client::proto::ecs::Task;
 use tokio::time::sleep;
@@ -38,13 +37,7 @@ async fn start(
     connection: &Connection,
     request: &StartVolumeJobRequest,
 ) -> Result<VolumeJob, Error> {
-    connection
-        .call(async |channel| {
-            VolumesClient::new(channel)
-                .start_volume_job(request.clone())
-                .await
-        })
-        .await
+    connection.call(volumes_rpc::StartVolumeJob, request).await
 }
 
 /// Returns the job that a request would start, and fixes the request to that job's snapshot and host.
@@ -92,11 +85,7 @@ pub(in crate::command) async fn run(
         job = match described.id {
             Some(_) => {
                 connection
-                    .call(async |channel| {
-                        VolumesClient::new(channel)
-                            .describe_volume_job(described.clone())
-                            .await
-                    })
+                    .call(volumes_rpc::DescribeVolumeJob, &described)
                     .await?
             }
             None => start(connection, request).await?,
@@ -148,11 +137,7 @@ async fn service_without_task<'a>(
 
 pub(super) async fn cancel(connection: &Connection, volume: &Name) -> Result<(), Error> {
     let job = connection
-        .call(async |channel| {
-            VolumesClient::new(channel)
-                .cancel_volume_job(volume.request(connection))
-                .await
-        })
+        .call(volumes_rpc::CancelVolumeJob, &volume.request(connection))
         .await?;
     connection.show(&job, |job| {
         format!(

@@ -1,8 +1,7 @@
 //! Takes, lists, restores and deletes the snapshots of a volume.
 
-use roadstead_client::proto::console::volumes_client::VolumesClient;
 use roadstead_client::proto::console::{
-    StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest,
+    StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest, volumes_rpc,
 };
 
 use super::{Name, job};
@@ -17,11 +16,7 @@ pub(super) async fn describe(
     volume: &Name,
 ) -> Result<VolumeDescription, Error> {
     connection
-        .call(async |channel| {
-            VolumesClient::new(channel)
-                .describe_volume(volume.request(connection))
-                .await
-        })
+        .call(volumes_rpc::DescribeVolume, &volume.request(connection))
         .await
 }
 
@@ -91,11 +86,7 @@ pub(super) async fn delete(
         snapshot: Some(snapshot),
     };
     let deleted = connection
-        .call(async |channel| {
-            VolumesClient::new(channel)
-                .delete_volume_snapshot(request.clone())
-                .await
-        })
+        .call(volumes_rpc::DeleteVolumeSnapshot, &request)
         .await?;
     connection.show(&deleted, |deleted| {
         format!(
@@ -108,11 +99,10 @@ pub(super) async fn delete(
 
 pub(super) async fn repositories(connection: &Connection, volume: &Name) -> Result<(), Error> {
     let response = connection
-        .call(async |channel| {
-            VolumesClient::new(channel)
-                .get_snapshot_repositories(volume.request(connection))
-                .await
-        })
+        .call(
+            volumes_rpc::GetSnapshotRepositories,
+            &volume.request(connection),
+        )
         .await?;
     connection.show(&response, |response| {
         grid(

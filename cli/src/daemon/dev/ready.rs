@@ -3,8 +3,12 @@
 use std::time::Duration;
 
 use roadstead_client::Backoff;
-use roadstead_client::proto::console::{DescribeControlPlaneRequest, DescribeControlPlaneResponse};
-use roadstead_client::proto::ecs::{CreateClusterRequest, DescribeContainerInstancesRequest};
+use roadstead_client::proto::console::{
+    DescribeControlPlaneRequest, DescribeControlPlaneResponse, console_rpc,
+};
+use roadstead_client::proto::ecs::{
+    CreateClusterRequest, DescribeContainerInstancesRequest, ecs_rpc,
+};
 
 use super::PATIENCE;
 use crate::connection::Connection;
@@ -41,9 +45,7 @@ pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), E
         cluster_name: Some(name.to_owned()),
         ..Default::default()
     };
-    connection
-        .ecs(async |mut ecs| ecs.create_cluster(request.clone()).await)
-        .await?;
+    connection.call(ecs_rpc::CreateCluster, &request).await?;
     Ok(())
 }
 
@@ -72,11 +74,10 @@ pub(super) async fn load_balancer(connection: &Connection) -> Result<(), Error> 
 
 async fn status(connection: &Connection) -> Result<DescribeControlPlaneResponse, Error> {
     connection
-        .console(async |mut console| {
-            console
-                .describe_control_plane(DescribeControlPlaneRequest {})
-                .await
-        })
+        .call(
+            console_rpc::DescribeControlPlane,
+            &DescribeControlPlaneRequest {},
+        )
         .await
 }
 
@@ -87,7 +88,7 @@ async fn connected_instance(connection: &Connection, id: &str) -> Result<Option<
         ..Default::default()
     };
     let described = connection
-        .ecs(async |mut ecs| ecs.describe_container_instances(request.clone()).await)
+        .call(ecs_rpc::DescribeContainerInstances, &request)
         .await?;
     let connected = described
         .container_instances

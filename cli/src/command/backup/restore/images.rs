@@ -5,7 +5,7 @@ use std::io::{self, Read};
 
 use anyhow::Context as _;
 use roadstead_client::proto::console::{
-    ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
+    ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
 use roadstead_core::ClusterState;
 use roadstead_core::document::repository::Repository;
@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use super::spool::Spool;
 use super::{Restore, selection};
-use crate::command::registry::{client, oci};
+use crate::command::registry::oci;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::backup::name_list;
@@ -106,11 +106,10 @@ async fn create_if_missing(
     name: &str,
 ) -> Result<(), Error> {
     let existing = connection
-        .call(async |to| {
-            client(to)
-                .list_repositories(ListRepositoriesRequest {})
-                .await
-        })
+        .call(
+            image_registry_rpc::ListRepositories,
+            &ListRepositoriesRequest {},
+        )
         .await?;
     if existing
         .repositories
@@ -141,7 +140,7 @@ async fn create_if_missing(
         signing_keys: saved.signing_keys,
     };
     connection
-        .call(async |to| client(to).put_repository(request.clone()).await)
+        .call(image_registry_rpc::PutRepository, &request)
         .await
         .map(drop)
 }
@@ -155,7 +154,7 @@ async fn current_tags(
         repository: Some(repository.to_owned()),
     };
     let listed = connection
-        .call(async |to| client(to).list_images(request.clone()).await)
+        .call(image_registry_rpc::ListImages, &request)
         .await?;
     let mut tags = BTreeMap::new();
     for image in &listed.images {

@@ -3,7 +3,7 @@
 use roadstead_client::proto::elb::{
     Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
     CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
-    RedirectActionConfig, Rule, RuleCondition,
+    RedirectActionConfig, Rule, RuleCondition, elb_rpc,
 };
 
 use crate::command::{load_balancer, name};
@@ -44,7 +44,7 @@ impl Front<'_> {
                 certificates,
             };
             self.connection
-                .elb(async |mut elb| elb.add_listener_certificates(request.clone()).await)
+                .call(elb_rpc::AddListenerCertificates, &request)
                 .await?;
         }
         Ok(known.listener_arn.unwrap_or_default())
@@ -91,7 +91,7 @@ impl Front<'_> {
                 ..Default::default()
             };
             connection
-                .elb(async |mut elb| elb.create_load_balancer(request.clone()).await)
+                .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
         }
         let not_found = FixedResponseActionConfig {
@@ -109,9 +109,7 @@ impl Front<'_> {
             }],
             ..Default::default()
         };
-        connection
-            .elb(async |mut elb| elb.create_listener(request.clone()).await)
-            .await?;
+        connection.call(elb_rpc::CreateListener, &request).await?;
         eprintln!("created listener {owner}:{port}");
         name::listener(connection, &format!("{owner}:{port}")).await
     }
@@ -184,9 +182,7 @@ impl Front<'_> {
             actions: vec![action],
             tags: Vec::new(),
         };
-        self.connection
-            .elb(async |mut elb| elb.create_rule(request.clone()).await)
-            .await?;
+        self.connection.call(elb_rpc::CreateRule, &request).await?;
         Ok(None)
     }
 }
