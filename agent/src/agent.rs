@@ -122,15 +122,15 @@ pub async fn run(
     let stop = ending.now.clone();
     // Ends with this function, also when it ends with an error.
     let _guard = stop.clone().drop_guard();
-    tokio::spawn(ending.clone().decide());
+    roadstead_client::spawn(ending.clone().decide());
     if let Some(own) = own {
         let stop = stop.clone();
-        tokio::spawn(async move { own.keep_running(&stop).await });
+        roadstead_client::spawn(async move { own.keep_running(&stop).await });
     }
     let network = Arc::new(Network::new(&config)?);
-    tokio::spawn(keep_network(Arc::clone(&network), stop.clone()));
+    roadstead_client::spawn(keep_network(Arc::clone(&network), stop.clone()));
     let task_network = TaskNetwork::new(&config, Arc::clone(&network)).await?;
-    tokio::spawn(
+    roadstead_client::spawn(
         stop.clone()
             .run_until_cancelled_owned(Box::pin(task_network.run())),
     );
@@ -151,7 +151,7 @@ pub async fn run(
     let runtime = Arc::new(runtime);
     let stats = Stats::new(Arc::clone(&runtime));
     let endpoint = TaskEndpoint::new(control_plane.clone(), container_instance, stats);
-    tokio::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
+    roadstead_client::spawn(keep_endpoint(endpoint, network.gateway(), stop.clone()));
     let images = ImageRetention {
         images: runtime.images(),
         control_plane: control_plane.clone(),
@@ -160,9 +160,9 @@ pub async fn run(
         share: config.image_share,
         data_dir: config.data_dir.clone(),
     };
-    tokio::spawn(keep_images(images, stop.clone()));
+    roadstead_client::spawn(keep_images(images, stop.clone()));
     let prefetches = prefetch::run(Arc::clone(&registry), runtime.images());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(prefetches));
+    roadstead_client::spawn(stop.clone().run_until_cancelled_owned(prefetches));
     let parts = HostParts {
         containerd: Arc::clone(&runtime),
         network,

@@ -52,7 +52,7 @@ pub(crate) async fn unpack_all(secrets: &Secrets, launch: &Launch) -> io::Result
             )));
         };
         let directory = secrets.directory_of(&launch.id);
-        let unpacked = tokio::task::spawn_blocking(move || {
+        let unpacked = roadstead_client::spawn_blocking(move || {
             let result = join_parts(&directory, index).and_then(|bytes| unpack(&bytes, &path));
             result.map_err(|error| {
                 io::Error::other(format!(

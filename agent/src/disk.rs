@@ -115,7 +115,8 @@ impl<R: Runtime> Monitor<R> {
             };
             let directory = self.volumes.of_task(&task);
             let deadline = std::time::Instant::now() + MEASURE_TIMEOUT;
-            let volumes = tokio::task::spawn_blocking(move || directory_size(&directory, deadline));
+            let volumes =
+                roadstead_client::spawn_blocking(move || directory_size(&directory, deadline));
             let mut bytes = volumes.await.map_or(0, |size| size.bytes);
             for index in 0..observed.containers.len() {
                 bytes += self

@@ -10,7 +10,7 @@ mod inventory;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use tokio::task::{JoinError, spawn_blocking};
+use tokio::task::JoinError;
 use tracing::{info, warn};
 
 use crate::runtime::{Cause, Launch};
@@ -91,7 +91,7 @@ pub(crate) async fn edits_for(
 
 async fn scan(directories: &[PathBuf]) -> Result<Inventory, JoinError> {
     let directories = directories.to_vec();
-    spawn_blocking(move || Inventory::scan(&directories)).await
+    roadstead_client::spawn_blocking(move || Inventory::scan(&directories)).await
 }
 
 #[cfg(test)]

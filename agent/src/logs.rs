@@ -183,7 +183,7 @@ fn find_tail(file: &File, mut end: u64, wanted: &mut usize) -> io::Result<Option
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await?
+    roadstead_client::spawn_blocking(work).await?
 }
 
 fn open(path: &Path) -> io::Result<Option<File>> {

@@ -74,7 +74,7 @@ impl Listener {
         let server = Server::builder()
             .http2_keepalive_interval(Some(KEEPALIVE))
             .add_routes(routes);
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(async move {
+        roadstead_client::spawn(self.stop.clone().run_until_cancelled_owned(async move {
             if let Err(error) = server
                 .serve_with_incoming(incoming.map(std::io::Result::Ok))
                 .await

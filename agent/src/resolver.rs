@@ -97,7 +97,7 @@ impl Resolver {
                 Arc::clone(&socket),
                 buffer[..length].to_vec(),
             );
-            tokio::spawn(async move {
+            roadstead_client::spawn(async move {
                 let answer = resolver.respond(&question, client, Protocol::Udp).await;
                 if let Err(error) = answer.and_then(|answer| socket.try_send_to(&answer, client)) {
                     debug!(%client, %error, "a question is not answered");
@@ -114,7 +114,7 @@ impl Resolver {
                 continue;
             };
             let resolver = Arc::clone(self);
-            tokio::spawn(async move {
+            roadstead_client::spawn(async move {
                 let Err(error) = resolver.converse(stream, client).await;
                 debug!(%client, %error, "a connection has ended");
                 drop(place);

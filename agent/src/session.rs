@@ -244,7 +244,7 @@ impl Session {
         self.volumes.set_namesakes(set.namesake_volumes);
         let (volumes, removed) = (self.volumes.clone(), set.removed_volumes);
         if !removed.is_empty() {
-            tokio::spawn(async move { volumes.remove(&removed).await });
+            roadstead_client::spawn(async move { volumes.remove(&removed).await });
         }
         if let Some(registry) = &self.registry {
             registry
@@ -286,7 +286,7 @@ impl Session {
         };
         let permit = Arc::clone(logs).try_acquire_owned();
         let over = over.clone();
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let pushed = async {
                 match permit {
                     Ok(_permit) => push.run().await,

@@ -311,7 +311,7 @@ impl<R: Runtime> Streams<R> {
         let unknown = || failed("this container instance has no such container");
         let task = TaskId::parse(&request.task_id).ok_or_else(unknown)?;
         let (records, name) = (self.records.clone(), request.container.clone());
-        let found = tokio::task::spawn_blocking(move || {
+        let found = roadstead_client::spawn_blocking(move || {
             let found = records.find(&task)?;
             let mut containers = found.iter().flat_map(|task| &task.containers);
             let index = containers.position(|container| container.name() == name);

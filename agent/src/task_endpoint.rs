@@ -91,7 +91,7 @@ impl TaskEndpoint {
                 listener.accept().await,
             ) {
                 let endpoint = Arc::clone(&endpoint);
-                tokio::spawn(async move {
+                roadstead_client::spawn(async move {
                     endpoint.converse(stream, from).await;
                     drop(place);
                 });
@@ -170,7 +170,7 @@ impl TaskEndpoint {
         };
         if measured.is_some() && answered.status == 200 {
             let (stats, metadata) = (Arc::clone(&self.stats), answered.body);
-            match tokio::task::spawn_blocking(move || stats.for_metadata(&metadata)).await {
+            match roadstead_client::spawn_blocking(move || stats.for_metadata(&metadata)).await {
                 Ok(Some(body)) => answered.body = body.to_string().into_bytes(),
                 Ok(None) | Err(_) => {
                     return refusal(

@@ -77,7 +77,7 @@ pub(crate) async fn answer<R: Runtime>(
             volume_copies: volumes.map_or_else(Vec::new, |volumes| volumes.copies()),
             ..read(&*runtime, &data_dir, &report)
         };
-        let sampled = tokio::task::spawn_blocking(sample).await;
+        let sampled = roadstead_client::spawn_blocking(sample).await;
         let report = ReportUsageRequest {
             request_id: request.request_id,
             usage: sampled.ok(),

@@ -201,7 +201,7 @@ impl Supervisor {
                 .is_none_or(tokio::task::JoinHandle::is_finished)
         }) {
             let host = Arc::clone(&self.host);
-            self.cleanup = Some(tokio::spawn(async move {
+            self.cleanup = Some(roadstead_client::spawn(async move {
                 if let Err(error) = Box::pin(hooks::after(&host, &path)).await {
                     tracing::warn!(%error, "cannot clean up after an interrupted snapshot");
                 }

@@ -154,7 +154,7 @@ impl Volumes {
         let is_draft = |path: &PathBuf| path.extension().is_some_and(|one| one == DRAFT);
         let drafts: Vec<PathBuf> = paths.filter(is_draft).collect();
         if !drafts.is_empty() {
-            tokio::spawn(async move {
+            roadstead_client::spawn(async move {
                 for draft in drafts {
                     remove(&draft).await;
                 }

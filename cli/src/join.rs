@@ -183,7 +183,8 @@ pub(crate) async fn keep_servers(data_dir: PathBuf, mut named: watch::Receiver<V
     while named.changed().await.is_ok() {
         let servers = named.borrow_and_update().clone();
         let data_dir = data_dir.clone();
-        let kept = tokio::task::spawn_blocking(move || replace_servers(&data_dir, &servers)).await;
+        let kept =
+            roadstead_client::spawn_blocking(move || replace_servers(&data_dir, &servers)).await;
         if let Ok(Err(error)) = kept {
             let error = &error as &dyn std::error::Error;
             warn!(error, "cannot save the server list for the next start");

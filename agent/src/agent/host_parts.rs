@@ -59,7 +59,7 @@ impl HostParts {
             Fencing::load(config.run_dir().join("leases.json")),
             host.channels.desired.subscribe(),
         );
-        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+        roadstead_client::spawn(stop.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 jobs.run(&self.listener),
                 fencing.enforce(&host.containerd.freezer, &self.listener, desired),

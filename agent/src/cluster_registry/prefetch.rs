@@ -32,7 +32,7 @@ pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
         for prefetch in wanted {
             begun.entry(prefetch.deployment).or_insert_with(|| {
                 let unwanted = CancellationToken::new();
-                tokio::spawn(fetch(
+                roadstead_client::spawn(fetch(
                     Arc::clone(&registry),
                     Arc::clone(&images),
                     prefetch,

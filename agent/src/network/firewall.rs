@@ -311,7 +311,7 @@ async fn forget_flows(routes: Routes) {
         return;
     }
     let ports: Vec<u16> = routes.keys().copied().collect();
-    let forgotten = tokio::task::spawn_blocking(move || flows::forget(&routes)).await;
+    let forgotten = roadstead_client::spawn_blocking(move || flows::forget(&routes)).await;
     if let Err(error) = forgotten.unwrap_or_else(|error| Err(error.into())) {
         warn!(
             ?ports,

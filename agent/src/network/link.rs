@@ -64,7 +64,7 @@ pub(super) fn has_errno(error: &Error, errno: nix::errno::Errno) -> bool {
 impl Links {
     pub(super) fn new() -> Result<Self, NetworkError> {
         let (connection, handle, _) = rtnetlink::new_connection().map_err(NetworkError::Socket)?;
-        tokio::spawn(connection);
+        roadstead_client::spawn(connection);
         Ok(Self { handle })
     }
 

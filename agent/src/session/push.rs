@@ -39,7 +39,7 @@ impl Push {
     pub(super) async fn run(self) {
         // The record, not the report: it outlives the task, and so can the log be read.
         let (records, request) = (self.records.clone(), self.request.clone());
-        let found = tokio::task::spawn_blocking(move || find(&records, &request)).await;
+        let found = roadstead_client::spawn_blocking(move || find(&records, &request)).await;
         match found {
             Ok(Ok(Some(directory))) => {
                 let (report, request) = (self.report.clone(), self.request.clone());

@@ -14,7 +14,6 @@ use roadstead_client::proto::agent::{TransferRequest, TransferResponse, VolumeJo
 use roadstead_client::with_causes;
 use roadstead_snapshots::{Backend as _, Batch, Draft, FileKind, Id, Sink as _};
 use tokio::sync::OnceCell;
-use tokio::task::spawn_blocking;
 use tonic::{Code, Request, Response, Status};
 
 use super::{Host, repository};
@@ -74,7 +73,7 @@ impl PeerServer {
         let cell = Arc::clone(self.grants.lock().entry(id).or_default());
         let grant = cell.get_or_try_init(|| async {
             let (host, spec) = (Arc::clone(&self.host), self.host.job_spec(id).await?);
-            spawn_blocking(move || Grant::new(host, spec).map(Arc::new)).await?
+            roadstead_client::spawn_blocking(move || Grant::new(host, spec).map(Arc::new)).await?
         });
         grant.await.cloned()
     }
@@ -99,7 +98,7 @@ impl PeerServer {
             return Err(io::Error::other("the job's token is wrong"));
         }
         if request.operation() != Operation::PullImages {
-            return spawn_blocking(move || grant.execute(request)).await?;
+            return roadstead_client::spawn_blocking(move || grant.execute(request)).await?;
         }
         // This is the first request of a move. A restarted sender does not know which blocks the drafts already have.
         if grant.has_started.swap(true, Ordering::Relaxed) {

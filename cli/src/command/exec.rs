@@ -163,7 +163,7 @@ async fn print(mut receiver: Receiver) -> Result<(), Error> {
 
 /// Writes aside: who reads slowly must not keep this process from answering the control plane.
 async fn write<T: Write + 'static>(to: fn() -> T, data: Vec<u8>) -> io::Result<()> {
-    let written = tokio::task::spawn_blocking(move || {
+    let written = roadstead_client::spawn_blocking(move || {
         let mut to = to();
         to.write_all(&data)?;
         to.flush()

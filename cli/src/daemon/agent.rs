@@ -190,7 +190,7 @@ async fn work(
     let stop = stop::on_signal()?;
     maintenance.begin(&stop);
     let named = control_plane.named_servers();
-    tokio::spawn(join::keep_servers(config.data_dir.clone(), named));
+    roadstead_client::spawn(join::keep_servers(config.data_dir.clone(), named));
     let worked = Box::pin(roadstead_agent::run(config, control_plane, stop)).await;
     worked.map_err(failed)
 }

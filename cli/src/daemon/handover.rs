@@ -125,7 +125,7 @@ impl Handover {
         };
         let open_log = handle.log_opener();
         // To the end of the process, whatever it is in its row.
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             loop {
                 either(&mut log_moved).await;
                 open_log();
@@ -190,7 +190,7 @@ impl Handover {
                         ],
                         limits: self.limits,
                     };
-                    tokio::spawn(departure.take());
+                    roadstead_client::spawn(departure.take());
                     return Ok(self.claim);
                 }
                 Err(error) => {
@@ -232,7 +232,7 @@ impl Handover {
         self.handle.enter(Phase::Joined);
         info!("taken over; the predecessor ends its requests");
         let (sender, mut words) = mpsc::channel(1);
-        tokio::spawn(hear(link, sender));
+        roadstead_client::spawn(hear(link, sender));
         // From its first word on systemd listens to this process.
         let mut is_main = false;
         loop {

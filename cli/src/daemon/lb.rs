@@ -157,7 +157,7 @@ async fn serve(
         .map_err(anyhow::Error::from)?;
     if let Source::ControlPlane(control_plane) = &source {
         let named = control_plane.named_servers();
-        tokio::spawn(join::keep_servers(config.data_dir.clone(), named));
+        roadstead_client::spawn(join::keep_servers(config.data_dir.clone(), named));
         let id = roadstead_lb::node_id(&config.data_dir).map_err(anyhow::Error::from)?;
         let maintenance = Maintenance::new(
             Role::LoadBalancer,
@@ -169,7 +169,7 @@ async fn serve(
         maintenance.watch_address(AddressWatch::new(&config.data_dir, config.bind));
         maintenance.begin(&stop);
     }
-    let handover = tokio::spawn(handover.keep());
+    let handover = roadstead_client::spawn(handover.keep());
     let reports = watch::Sender::default();
     Box::pin(roadstead_lb::run_supervised(
         config, source, reports, supervised, stop,

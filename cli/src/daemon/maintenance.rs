@@ -96,7 +96,7 @@ impl Maintenance {
     /// Begins on a task of its own, which ends with `stop`, and cancels that when the role is to restart.
     pub(super) fn begin(self: &Arc<Self>, stop: &CancellationToken) {
         let (this, stop) = (Arc::clone(self), stop.clone());
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = this.restart.cancelled() => {
@@ -203,7 +203,7 @@ impl Maintenance {
             .into_inner();
         pauses.reset();
         while let Some(order) = orders.message().await? {
-            tokio::spawn(Box::pin(Arc::clone(self).carry_out(order, answers.clone())));
+            roadstead_client::spawn(Box::pin(Arc::clone(self).carry_out(order, answers.clone())));
         }
         Ok(())
     }

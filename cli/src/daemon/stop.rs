@@ -15,7 +15,7 @@ pub(crate) fn on_signal() -> Result<CancellationToken, Error> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(anyhow::Error::from)?;
     let stop = CancellationToken::new();
     let cancel = stop.clone();
-    tokio::spawn(async move {
+    roadstead_client::spawn(async move {
         // By the signals and not by the token: a load balancer that has handed over is stopping already.
         let mut told = false;
         loop {

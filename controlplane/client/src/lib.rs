@@ -5,6 +5,7 @@
 //! token into credentials, `renewal` keeps them young, `accept` takes connections with them, and `durable` keeps what must outlast a crash. `with_causes` says all of an error.
 //!
 //! The roles also share clients for other systems: `http` for any URL, `oauth` for identity providers, and `registry` for pulls from OCI registries.
+//! They start tasks with `spawn` and `spawn_blocking`, which compile faster than tokio's.
 
 pub mod accept;
 pub mod announcement;
@@ -20,6 +21,7 @@ mod network_namespace;
 pub mod oauth;
 pub mod registry;
 pub mod renewal;
+mod spawn;
 
 pub use backoff::Backoff;
 pub use causes::with_causes;
@@ -30,3 +32,4 @@ pub use credentials::{Credentials, CredentialsError, SERVER_NAME};
 pub use endpoint::{DEFAULT_PORT, Endpoint, EndpointError, ReachError};
 pub use network_namespace::network_namespace;
 pub use roadstead_proto as proto;
+pub use spawn::{Blocking, spawn, spawn_blocking};

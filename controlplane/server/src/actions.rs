@@ -113,7 +113,7 @@ impl ActionLog {
     pub(crate) async fn find(&self, query: Query) -> io::Result<Found> {
         self.flush().await;
         let directory = self.directory.clone();
-        tokio::task::spawn_blocking(move || find(&directory, &query)).await?
+        roadstead_client::spawn_blocking(move || find(&directory, &query)).await?
     }
 }
 

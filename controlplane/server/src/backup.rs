@@ -37,6 +37,7 @@ use tonic::Status;
 use tracing::warn;
 
 use crate::Config;
+use crate::clock;
 use crate::container_logs::ContainerLogs;
 use crate::error::Refusal;
 use crate::leader::Reigns;
@@ -83,7 +84,7 @@ pub(crate) async fn parts(
 ) -> Result<mpsc::Receiver<Result<BackupPart, Status>>, Status> {
     let (state, sources) = (sources.store.read().await?, sources.clone());
     let (sender, parts) = mpsc::channel(QUEUE);
-    tokio::spawn(async move {
+    roadstead_client::spawn(async move {
         let to = Parts(sender);
         if let Err(status) = Box::pin(send_all(&sources, state, wanted, &left_out, &to)).await {
             // A caller that has hung up needs no answer.

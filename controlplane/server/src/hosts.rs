@@ -161,7 +161,7 @@ impl maintenance_server::Maintenance for Hosts {
             superseded.ended.cancel();
         }
         let (node, all) = (Arc::clone(&self.node), Arc::clone(&self.attending));
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             tokio::select! {
                 () = attending.ended.cancelled() => {}
                 () = node.until_led_otherwise(&leadership) => {}

@@ -197,7 +197,7 @@ impl Metrics {
             Arc::clone(threads).acquire_owned().await,
             Arc::clone(&self.store),
         );
-        let done = tokio::task::spawn_blocking(move || {
+        let done = roadstead_client::spawn_blocking(move || {
             // The turn lasts as long as the work, also when its client hangs up.
             let _turn = turn;
             work(&store)

@@ -151,7 +151,7 @@ fn unavailable(message: impl Into<String>) -> Refusal {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {
-    tokio::task::spawn_blocking(work)
+    roadstead_client::spawn_blocking(work)
         .await
         .map_err(|error| unavailable(error.to_string()))
 }

@@ -60,7 +60,7 @@ impl Probes {
             silent,
         };
         let (topology, followed) = watch::channel(None);
-        let task = tokio::spawn(prober.run(Arc::clone(network), followed));
+        let task = roadstead_client::spawn(prober.run(Arc::clone(network), followed));
         Ok(Self {
             topology,
             _task: AbortOnDropHandle::new(task),

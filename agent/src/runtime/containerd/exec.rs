@@ -112,7 +112,7 @@ impl Containerd {
             return Ok(Err("the container does not run".to_owned()));
         };
         let (name, root) = (name.to_owned(), format!("/proc/{}/root", first.pid));
-        let found = tokio::task::spawn_blocking(move || user::resolve(&name, &[root.into()]));
+        let found = roadstead_client::spawn_blocking(move || user::resolve(&name, &[root.into()]));
         Ok(match found.await {
             Ok(found) => found.map(Some).map_err(|error| with_causes(&error)),
             Err(error) => Err(with_causes(&error)),

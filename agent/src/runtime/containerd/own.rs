@@ -145,7 +145,7 @@ impl Own {
         let path = self.directory.join("lock");
         let file = fs::File::create(&path).map_err(failed("create", &path))?;
         let locked =
-            tokio::task::spawn_blocking(move || Flock::lock(file, FlockArg::LockExclusive));
+            roadstead_client::spawn_blocking(move || Flock::lock(file, FlockArg::LockExclusive));
         locked
             .await
             .map_err(|error| failed("lock", &path)(error.into()))?

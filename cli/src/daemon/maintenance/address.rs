@@ -28,7 +28,7 @@ impl Maintenance {
         let mut previous = State::Unchanged;
         loop {
             let this = Arc::clone(self);
-            let pass = tokio::task::spawn_blocking(move || {
+            let pass = roadstead_client::spawn_blocking(move || {
                 let watch = this.address_watch.get()?;
                 watch.remember();
                 // Ignore the brief states of a network that is being reconfigured.

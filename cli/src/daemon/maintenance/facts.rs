@@ -87,7 +87,7 @@ impl Maintenance {
         }
         let config = config.clone();
         let tasks =
-            tokio::task::spawn_blocking(move || roadstead_agent::host::tasks(&config)).await?;
+            roadstead_client::spawn_blocking(move || roadstead_agent::host::tasks(&config)).await?;
         Ok(Some(AgentFacts {
             tasks: tasks.map_err(|error| anyhow!(error))?,
             ..facts

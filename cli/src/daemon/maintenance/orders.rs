@@ -148,7 +148,7 @@ impl Maintenance {
         work: impl FnOnce(&Programs) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
         let programs = self.programs()?.clone();
-        tokio::task::spawn_blocking(move || work(&programs)).await?
+        roadstead_client::spawn_blocking(move || work(&programs)).await?
     }
 
     fn agent(&self) -> anyhow::Result<&roadstead_agent::Config> {

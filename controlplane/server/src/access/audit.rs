@@ -337,7 +337,7 @@ impl Segments {
             }
             Ok(())
         };
-        tokio::task::spawn_blocking(append).await?
+        roadstead_client::spawn_blocking(append).await?
     }
 }
 

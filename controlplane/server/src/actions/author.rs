@@ -21,5 +21,5 @@ pub(crate) fn author() -> Option<String> {
 pub(crate) fn spawn_for_author<F: Future<Output: Send> + Send + 'static>(
     work: F,
 ) -> tokio::task::JoinHandle<F::Output> {
-    tokio::spawn(AUTHOR.scope(author(), work))
+    roadstead_client::spawn(AUTHOR.scope(author(), work))
 }

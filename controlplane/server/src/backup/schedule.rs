@@ -13,7 +13,6 @@ use roadstead_core::{ClusterState, bucket_url};
 use roadstead_proto::console as wire;
 use roadstead_store::backup::{Key, Writer};
 use roadstead_store::blobs::Bucket;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -232,7 +231,7 @@ async fn write_file(
         }
         writer.finish().map(drop)
     };
-    let written = spawn_blocking(move || {
+    let written = roadstead_client::spawn_blocking(move || {
         durable::replace_with(&path, write).map_err(|error| failed(&path, &error))
     });
     Ok(written.await??)

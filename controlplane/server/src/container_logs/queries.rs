@@ -88,7 +88,7 @@ impl ContainerLogs {
             outcome: OnceLock::new(),
         });
         self.queries.0.lock().push_front(Arc::clone(&entry));
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let table = search.run(move |search| query.run(search)).await;
             entry.outcome.get_or_init(|| {
                 match search.check_complete().map_err(Refusal::from).and(table) {

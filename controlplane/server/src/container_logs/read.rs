@@ -263,7 +263,7 @@ impl ContainerLogs {
             return Ok(None);
         };
         let (logs, (lines, receiver)) = (Arc::clone(self), mpsc::channel(QUEUE));
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             if let Some(end) = logs
                 .send(&wanted, first, &lines)
                 .await

@@ -47,7 +47,7 @@ impl WebSockets {
         let key = request.headers().get(SEC_WEBSOCKET_KEY);
         let accept = derive_accept_key(key.map_or(&[][..], HeaderValue::as_bytes));
         let (settings, stop) = (self.settings, self.stop.clone());
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let Ok(upgraded) = hyper::upgrade::on(request).await else {
                 return;
             };

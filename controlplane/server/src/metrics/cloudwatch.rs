@@ -63,7 +63,7 @@ impl Reader {
             return work(self);
         }
         let reader = self.clone();
-        let done = tokio::task::spawn_blocking(move || work(&reader));
+        let done = roadstead_client::spawn_blocking(move || work(&reader));
         done.await
             .expect("work on the store neither panics nor is aborted")
     }

@@ -54,7 +54,7 @@ impl Metrics {
             };
             let copy = Arc::clone(self).copy_to(member, request);
             if missed {
-                tokio::spawn(copy);
+                roadstead_client::spawn(copy);
             } else {
                 awaited.push(copy);
             }

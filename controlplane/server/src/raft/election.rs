@@ -82,7 +82,7 @@ impl Elections {
             heard: Arc::new(Mutex::new(Instant::now())),
             voting: Arc::default(),
         };
-        tokio::spawn(elections.clone().run());
+        roadstead_client::spawn(elections.clone().run());
         elections
     }
 

@@ -35,7 +35,7 @@ impl Formats {
     ) -> Self {
         let (formats, metrics) = (Self::default(), raft.metrics());
         let shared = Arc::clone(&formats.0);
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             loop {
                 let (own, members) = {
                     let metrics = metrics.borrow();

@@ -102,7 +102,7 @@ impl Node {
     /// openraft commits a joint membership and then the final one. Stopping between the two would leave the joint one until the next term.
     async fn change_membership(&self, changes: Vec<ChangeMembers<MemberId, BasicNode>>) -> Changed {
         let raft = self.raft.clone();
-        let task = tokio::spawn(async move {
+        let task = roadstead_client::spawn(async move {
             for change in changes {
                 raft.change_membership(change, false).await?;
             }
@@ -232,7 +232,7 @@ pub(super) fn follow(
     mut metrics: watch::Receiver<RaftMetrics<MemberId, BasicNode>>,
 ) -> watch::Receiver<Endpoints> {
     let (sender, servers) = watch::channel(Endpoints::default());
-    tokio::spawn(async move {
+    roadstead_client::spawn(async move {
         let mut known = None;
         loop {
             let membership = Arc::clone(&metrics.borrow_and_update().membership_config);

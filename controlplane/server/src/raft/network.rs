@@ -201,7 +201,7 @@ impl Peer {
                 let (mut client, body) = (self.client()?, encode(rpc)?);
                 let mut request = Request::new(Payload { body });
                 request.set_timeout(LARGE_APPEND_DEADLINE);
-                let call = tokio::spawn(async move { client.append(request).await });
+                let call = roadstead_client::spawn(async move { client.append(request).await });
                 let call = AbortOnDropHandle::new(call);
                 self.large.insert(LargeAppend { entries, call })
             }

@@ -106,7 +106,7 @@ impl Node {
             let _there = thread.handle.enter();
             let proposer = Proposer::start(raft.clone());
             let servers = membership::follow(raft.metrics());
-            tokio::spawn(membership::finish_changes(raft.clone()));
+            roadstead_client::spawn(membership::finish_changes(raft.clone()));
             let formats = Formats::start(&raft, peers.clone(), servers.clone());
             let elections = Elections::start(
                 config.id,

@@ -40,7 +40,7 @@ impl Proposer {
     /// Starts the task.
     pub(super) fn start(raft: Raft<TypeConfig>) -> Self {
         let (sender, mut writes) = mpsc::channel(QUEUE);
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let mut together = Vec::new();
             while writes.recv_many(&mut together, TOGETHER).await > 0 {
                 for entry in entries(std::mem::take(&mut together), |write: &Write| write.size) {

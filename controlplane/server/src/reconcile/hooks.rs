@@ -102,7 +102,7 @@ impl Call {
     fn begin(client: sealed_url::Client, url: String, event: Value) -> Self {
         let outcome = Arc::new(OnceLock::new());
         let shared = Arc::clone(&outcome);
-        let task = tokio::spawn(async move {
+        let task = roadstead_client::spawn(async move {
             let ended = ask(&client, &url, event).await;
             shared.get_or_init(|| ended);
         });

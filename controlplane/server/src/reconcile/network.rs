@@ -7,7 +7,6 @@ use roadstead_core::network::links::Judge;
 use roadstead_core::network::names;
 use roadstead_core::state::network::NetworkChange;
 use roadstead_core::{ClusterState, Command};
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{TICK, targets};
@@ -50,7 +49,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
             });
             if is_due {
                 let state = Arc::clone(&state);
-                let issue = spawn_blocking(move || {
+                let issue = roadstead_client::spawn_blocking(move || {
                     let views = Views::of(&state, &silent);
                     for (host, agent) in agents
                         .iter()

@@ -111,7 +111,7 @@ impl Registry {
                 rule.clone(),
                 path.to_owned(),
             );
-            let task = tokio::spawn(async move {
+            let task = roadstead_client::spawn(async move {
                 let imported = registry
                     .stop
                     .run_until_cancelled(Box::pin(registry.import(&name, &rule, path)))

@@ -190,7 +190,7 @@ impl<L: Log> Agents<L> {
             reign.network.note_report(&id, report);
         }
         let stop = self.stop.clone();
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let end = tokio::select! {
                 biased;
                 () = stop.cancelled() => Ok(()),

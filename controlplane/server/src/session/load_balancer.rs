@@ -88,7 +88,7 @@ impl<L: Log> LoadBalancers<L> {
             certificates: Certificates::default(),
         };
         let stop = self.stop.clone();
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let end = tokio::select! {
                 biased;
                 () = stop.cancelled() => Ok(()),

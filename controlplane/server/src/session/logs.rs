@@ -94,7 +94,7 @@ impl LogRelay {
     /// Tells the caller when the agent does not answer at all.
     fn give_up_later(&self, request_id: String) {
         let relay = self.clone();
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             tokio::time::sleep(DEADLINE).await;
             let unanswered = relay.waiting.lock().remove(&request_id);
             if let Some(Waiting { lines, .. }) = unanswered {

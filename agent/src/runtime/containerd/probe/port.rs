@@ -102,7 +102,7 @@ async fn get(stream: tokio::net::TcpStream, port: u16, path: &str) -> io::Result
         .await
         .map_err(io::Error::other)?;
     // Its error is the request's.
-    tokio::spawn(async move { drop(connection.await) });
+    roadstead_client::spawn(async move { drop(connection.await) });
     let request = Request::get(path)
         .header("host", format!("localhost:{port}"))
         .header("user-agent", USER_AGENT)
@@ -137,7 +137,7 @@ async fn check(stream: tokio::net::TcpStream, port: u16, service: &str) -> io::R
         hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream));
     let (mut requests, connection) = handshake.await.map_err(io::Error::other)?;
     // Its error is the request's.
-    tokio::spawn(async move { drop(connection.await) });
+    roadstead_client::spawn(async move { drop(connection.await) });
     let response = requests.send_request(request).await;
     let response: Response<Incoming> = response.map_err(io::Error::other)?;
     let answer = Limited::new(response.into_body(), MOST_ANSWER).collect();

@@ -102,7 +102,7 @@ impl Audit {
             }
             Ok(events)
         };
-        let read = tokio::task::spawn_blocking(read)
+        let read = roadstead_client::spawn_blocking(read)
             .await
             .map_err(io::Error::from)
             .flatten();

@@ -15,7 +15,6 @@ use roadstead_store::actions as files;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpStream, UdpSocket, lookup_host};
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
@@ -57,12 +56,16 @@ impl Audit {
         let directory = self.own.directory.clone();
         let cursor = directory.with_file_name("shipped");
         let known = cursor.clone();
-        let events = spawn_blocking(move || unshipped(&directory, &known)).await??;
+        let events =
+            roadstead_client::spawn_blocking(move || unshipped(&directory, &known)).await??;
         let Some(&(last, _)) = events.back() else {
             return Ok(0);
         };
         timeout(DEADLINE, destination.send(&events)).await??;
-        spawn_blocking(move || durable::replace(&cursor, last.to_string().as_bytes())).await??;
+        roadstead_client::spawn_blocking(move || {
+            durable::replace(&cursor, last.to_string().as_bytes())
+        })
+        .await??;
         Ok(events.len())
     }
 }

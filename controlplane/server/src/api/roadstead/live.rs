@@ -74,7 +74,7 @@ async fn watch_service(
     state.service(&id).map_err(Refusal::from)?;
     let (views, stream) = mpsc::channel(QUEUE);
     let (node, stop) = (Arc::clone(&api.node), api.services.stop.clone());
-    tokio::spawn(async move {
+    roadstead_client::spawn(async move {
         let ended = reign.ended.clone();
         let moved = tokio::select! {
             () = stop.cancelled() => true,

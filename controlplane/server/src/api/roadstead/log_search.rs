@@ -164,7 +164,7 @@ pub(crate) async fn start(
         );
     }
     let (sender, receiver) = mpsc::channel(1);
-    tokio::spawn(
+    roadstead_client::spawn(
         api.services
             .stop
             .clone()

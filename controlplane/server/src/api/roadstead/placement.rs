@@ -41,7 +41,7 @@ pub(crate) async fn foresee(
     let change = read_change(&mut state, &cluster, request)?;
     let (now, began) = (clock::now(), Instant::now());
     // A large plan takes seconds, in which the server has heartbeats to answer.
-    let planned = tokio::task::spawn_blocking(move || {
+    let planned = roadstead_client::spawn_blocking(move || {
         let plan = plan::foresee(&state, &cluster, change.clone(), now, || {
             began.elapsed() < LONGEST_PLANNING
         });

@@ -220,7 +220,7 @@ fn start(tab: &Arc<Tab>, id: u64, operation: String, input: String) -> Running {
         id,
         input,
     };
-    tokio::spawn(actions::by(tab.author(), async move {
+    roadstead_client::spawn(actions::by(tab.author(), async move {
         let outcome = Box::pin(operations::carry_out(
             &asked, &operation, &mut more, &cancelled,
         ))

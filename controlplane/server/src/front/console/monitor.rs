@@ -73,7 +73,7 @@ impl Monitor {
         let (overviews, receiver) = watch::channel(None);
         *shared = overviews.clone();
         let monitor = Arc::clone(self);
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let observations = watch::Sender::default();
             tokio::select! {
                 () = overviews.closed() => {}
@@ -129,7 +129,7 @@ impl Monitor {
 
 /// Runs work that grows with the cluster on another thread, so that raft does not wait for it.
 pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    tokio::task::spawn_blocking(work)
+    roadstead_client::spawn_blocking(work)
         .await
         .expect("a view does not panic")
 }

@@ -98,7 +98,7 @@ impl Fetcher {
         };
         let mut tasks = self.tasks.lock();
         let progress = tasks.entry(task.clone()).or_insert_with(|| {
-            tokio::spawn(Arc::clone(self).run(Arc::clone(state), request));
+            roadstead_client::spawn(Arc::clone(self).run(Arc::clone(state), request));
             None
         });
         progress

@@ -94,7 +94,7 @@ pub(super) async fn open_volume(
                 )));
             }
             // Also when the client hangs up now.
-            let restored = tokio::spawn(async move {
+            let restored = roadstead_client::spawn(async move {
                 let _unsettled = unsettled;
                 restore(&node, &volume).await
             });
@@ -113,7 +113,7 @@ struct Unsettled {
 impl Drop for Unsettled {
     fn drop(&mut self) {
         let (node, volume) = (Arc::clone(&self.node), self.files.clone());
-        tokio::spawn(async move {
+        roadstead_client::spawn(async move {
             let name = volume.name.clone();
             let at = clock::now();
             let discarded = node.write(Command::DiscardVolume { volume, at }).await;
