@@ -11,6 +11,7 @@ mod store;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use ring::hmac;
 use roadstead_client::Endpoint;
 use roadstead_core::Command;
@@ -158,32 +159,36 @@ impl Sealing {
     }
 
     /// Returns the key that the state names; makes one where it names none, or one that no server has any more.
-    async fn key_to_seal(&self) -> Result<Arc<Key>, SealingError> {
-        let named = self.node.read().await?.sealing_key.clone();
-        match named {
-            None => self.make(None).await?,
-            Some(fingerprint) => match self.named(&fingerprint).await {
-                Err(SealingError::Lost(lost)) => self.make(Some(lost)).await?,
-                found => return found,
-            },
-        }
-        let state = self.node.newest();
-        let fingerprint = state.sealing_key.as_deref().unwrap_or_default();
-        self.named(fingerprint).await
+    fn key_to_seal(&self) -> BoxFuture<'_, Result<Arc<Key>, SealingError>> {
+        Box::pin(async move {
+            let named = self.node.read().await?.sealing_key.clone();
+            match named {
+                None => self.make(None).await?,
+                Some(fingerprint) => match self.named(&fingerprint).await {
+                    Err(SealingError::Lost(lost)) => self.make(Some(lost)).await?,
+                    found => return found,
+                },
+            }
+            let state = self.node.newest();
+            let fingerprint = state.sealing_key.as_deref().unwrap_or_default();
+            self.named(fingerprint).await
+        })
     }
 
     /// Returns a key from this server's disk, from the retired keys in the state, or from another server.
-    async fn named(&self, fingerprint: &str) -> Result<Arc<Key>, SealingError> {
-        if let Some(key) = self.store.load(fingerprint)? {
-            return Ok(key);
-        }
-        let retired = self.node.newest().retired_key(fingerprint).cloned();
-        let Some(retired) = retired else {
-            return self.load_or_fetch(fingerprint).await;
-        };
-        let current = self.load_or_fetch(&retired.with).await?;
-        let bytes = current.open(&rotation::retired_key_name(fingerprint), &retired.bytes)?;
-        Ok(Arc::new(Key::from_bytes(&bytes)?))
+    fn named<'a>(&'a self, fingerprint: &'a str) -> BoxFuture<'a, Result<Arc<Key>, SealingError>> {
+        Box::pin(async move {
+            if let Some(key) = self.store.load(fingerprint)? {
+                return Ok(key);
+            }
+            let retired = self.node.newest().retired_key(fingerprint).cloned();
+            let Some(retired) = retired else {
+                return self.load_or_fetch(fingerprint).await;
+            };
+            let current = self.load_or_fetch(&retired.with).await?;
+            let bytes = current.open(&rotation::retired_key_name(fingerprint), &retired.bytes)?;
+            Ok(Arc::new(Key::from_bytes(&bytes)?))
+        })
     }
 
     async fn load_or_fetch(&self, fingerprint: &str) -> Result<Arc<Key>, SealingError> {

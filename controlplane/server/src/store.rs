@@ -1,9 +1,12 @@
 //! Reads and writes of the replicated state, for handlers and background jobs.
+//!
+//! The futures that every handler awaits are boxed, so that the compiler does not examine all of raft again for each handler.
 
 pub(crate) mod document;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
@@ -57,23 +60,25 @@ impl Store {
         self.scratch.is_some()
     }
 
-    async fn propose(
+    fn propose(
         &self,
         mut commands: Vec<Command>,
-    ) -> Result<Vec<Result<(), Rejection>>, Refusal> {
-        if let Some(guard) = &self.guard {
-            let state = self.newest();
-            let admitted = commands
-                .into_iter()
-                .map(|command| guard.admit(&state, command));
-            commands = admitted.collect::<Result<_, _>>()?;
-        }
-        let Some(scratch) = &self.scratch else {
-            return Ok(self.node.propose(commands).await?);
-        };
-        self.node.check_formats(&commands)?;
-        let simulate = |command| Arc::make_mut(&mut scratch.lock()).apply(command).map(drop);
-        Ok(commands.into_iter().map(simulate).collect())
+    ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, Refusal>> {
+        Box::pin(async move {
+            if let Some(guard) = &self.guard {
+                let state = self.newest();
+                let admitted = commands
+                    .into_iter()
+                    .map(|command| guard.admit(&state, command));
+                commands = admitted.collect::<Result<_, _>>()?;
+            }
+            let Some(scratch) = &self.scratch else {
+                return Ok(self.node.propose(commands).await?);
+            };
+            self.node.check_formats(&commands)?;
+            let simulate = |command| Arc::make_mut(&mut scratch.lock()).apply(command).map(drop);
+            Ok(commands.into_iter().map(simulate).collect())
+        })
     }
 
     async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, Refusal> {
@@ -98,14 +103,16 @@ impl Store {
     }
 
     /// Returns a state that holds every acknowledged write.
-    pub(crate) async fn read(&self) -> Result<Arc<ClusterState>, Refusal> {
-        if self.is_dry_run() {
-            return Ok(self.newest());
-        }
-        if let Some(seen) = self.take_seen() {
-            return Ok(self.view(seen));
-        }
-        Ok(self.view(self.node.read().await?))
+    pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, Refusal>> {
+        Box::pin(async move {
+            if self.is_dry_run() {
+                return Ok(self.newest());
+            }
+            if let Some(seen) = self.take_seen() {
+                return Ok(self.view(seen));
+            }
+            Ok(self.view(self.node.read().await?))
+        })
     }
 
     fn take_seen(&self) -> Option<Arc<ClusterState>> {
@@ -168,19 +175,21 @@ impl Store {
     }
 
     /// The loop of [`Self::change`], which is compiled once for all callers.
-    async fn retry(
-        &self,
-        decide: &(dyn Fn(&ClusterState) -> Result<Command, Refusal> + Sync),
-    ) -> Result<Arc<ClusterState>, Refusal> {
-        for _ in 0..MOST_DECISIONS {
-            let command = decide(&*self.read().await?)?;
-            match self.propose_one(command).await? {
-                Err(rejection) if rejection.exception == Exception::Stale => {}
-                Err(rejection) => return Err(rejection.into()),
-                Ok(_) => return Ok(self.newest()),
+    fn retry<'a>(
+        &'a self,
+        decide: &'a (dyn Fn(&ClusterState) -> Result<Command, Refusal> + Sync),
+    ) -> BoxFuture<'a, Result<Arc<ClusterState>, Refusal>> {
+        Box::pin(async move {
+            for _ in 0..MOST_DECISIONS {
+                let command = decide(&*self.read().await?)?;
+                match self.propose_one(command).await? {
+                    Err(rejection) if rejection.exception == Exception::Stale => {}
+                    Err(rejection) => return Err(rejection.into()),
+                    Ok(_) => return Ok(self.newest()),
+                }
             }
-        }
-        let message = "it is changed again and again meanwhile; try again";
-        Err(Rejection::new(Exception::Stale, message).into())
+            let message = "it is changed again and again meanwhile; try again";
+            Err(Rejection::new(Exception::Stale, message).into())
+        })
     }
 }

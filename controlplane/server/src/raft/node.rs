@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::error::{ForwardToLeader, InitializeError};
 use openraft::{BasicNode, LogId, Raft, StoredMembership};
 use roadstead_client::{Backoff, Endpoint};
@@ -182,48 +183,50 @@ impl Node {
     }
 
     /// Writes several commands as one; each is accepted or rejected by itself.
-    pub(crate) async fn propose(
+    pub(crate) fn propose(
         &self,
         commands: Vec<Command>,
-    ) -> Result<Vec<Result<(), Rejection>>, RaftError> {
-        // The loops of a leader cannot wait for an upgrade; an older member leads whenever it can.
-        if author().is_some()
-            && let Err(rejection) = self.formats.check(&commands)
-        {
-            return Ok(vec![Err(rejection); commands.len()]);
-        }
-        let before = self.newest();
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-        let mut proposed = true;
-        let written = timeout(DEADLINE, async {
-            loop {
-                proposed = true;
-                match self.propose_anywhere(commands.clone()).await {
-                    // Nothing was proposed: an election is under way.
-                    Err(RaftError::NoLeader) => {
-                        proposed = false;
-                        sleep(pauses.pause()).await;
-                    }
-                    written => return written,
-                }
+    ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, RaftError>> {
+        Box::pin(async move {
+            // The loops of a leader cannot wait for an upgrade; an older member leads whenever it can.
+            if author().is_some()
+                && let Err(rejection) = self.formats.check(&commands)
+            {
+                return Ok(vec![Err(rejection); commands.len()]);
             }
-        });
-        let (index, results) = match written.await {
-            Ok(written) => written?,
-            Err(_) if proposed => return Err(RaftError::Undecided(DEADLINE)),
-            Err(_) => return Err(RaftError::NoQuorum(DEADLINE)),
-        };
-        let accepted = commands
-            .iter()
-            .zip(&results)
-            .filter(|(_, result)| result.is_ok());
-        for (command, _) in accepted {
-            self.trail.note(&before, command);
-        }
-        self.wait_applied(index)
-            .await
-            .map_err(|_| RaftError::Undecided(DEADLINE))?;
-        Ok(results)
+            let before = self.newest();
+            let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+            let mut proposed = true;
+            let written = timeout(DEADLINE, async {
+                loop {
+                    proposed = true;
+                    match self.propose_anywhere(commands.clone()).await {
+                        // Nothing was proposed: an election is under way.
+                        Err(RaftError::NoLeader) => {
+                            proposed = false;
+                            sleep(pauses.pause()).await;
+                        }
+                        written => return written,
+                    }
+                }
+            });
+            let (index, results) = match written.await {
+                Ok(written) => written?,
+                Err(_) if proposed => return Err(RaftError::Undecided(DEADLINE)),
+                Err(_) => return Err(RaftError::NoQuorum(DEADLINE)),
+            };
+            let accepted = commands
+                .iter()
+                .zip(&results)
+                .filter(|(_, result)| result.is_ok());
+            for (command, _) in accepted {
+                self.trail.note(&before, command);
+            }
+            self.wait_applied(index)
+                .await
+                .map_err(|_| RaftError::Undecided(DEADLINE))?;
+            Ok(results)
+        })
     }
 
     async fn propose_anywhere(&self, commands: Vec<Command>) -> Result<Written, RaftError> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use openraft::LogId;
 use openraft::error::{CheckIsLeaderError, RaftError as OpenraftError};
 use roadstead_client::Backoff;
@@ -15,20 +16,24 @@ use super::{MemberId, RaftError};
 
 impl Node {
     /// Returns a state that holds every write acknowledged before the call.
-    pub(crate) async fn read(&self) -> Result<Arc<ClusterState>, RaftError> {
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-        let index = timeout(DEADLINE, async {
-            loop {
-                match self.read_index().await {
-                    // A read may be repeated whatever became of it.
-                    Err(RaftError::NoLeader | RaftError::Leader(_)) => sleep(pauses.pause()).await,
-                    index => return index,
+    pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, RaftError>> {
+        Box::pin(async move {
+            let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+            let index = timeout(DEADLINE, async {
+                loop {
+                    match self.read_index().await {
+                        // A read may be repeated whatever became of it.
+                        Err(RaftError::NoLeader | RaftError::Leader(_)) => {
+                            sleep(pauses.pause()).await;
+                        }
+                        index => return index,
+                    }
                 }
-            }
-        });
-        let index = index.await.map_err(|_| RaftError::NoQuorum(DEADLINE))??;
-        self.wait_applied(index).await?;
-        Ok(self.newest())
+            });
+            let index = index.await.map_err(|_| RaftError::NoQuorum(DEADLINE))??;
+            self.wait_applied(index).await?;
+            Ok(self.newest())
+        })
     }
 
     async fn read_index(&self) -> Result<u64, RaftError> {

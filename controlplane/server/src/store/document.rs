@@ -16,6 +16,17 @@ pub(crate) async fn change<T: Document>(
     name: &str,
     decide: impl Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal> + Sync,
 ) -> Result<Arc<ClusterState>, Refusal> {
+    change_with(store, name, &decide).await
+}
+
+type Decide<'a, T> = dyn Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal> + Sync + 'a;
+
+/// The body of [`change`], which is compiled once for each type of document and not for each caller.
+async fn change_with<T: Document>(
+    store: &Store,
+    name: &str,
+    decide: &Decide<'_, T>,
+) -> Result<Arc<ClusterState>, Refusal> {
     let command = |state: &ClusterState| match decide(state, find(state, name)?)? {
         Some(after) => Ok(replacement(state, name, &after)?),
         None => Ok(removal::<T>(state, name)),
