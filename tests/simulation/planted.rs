@@ -74,7 +74,7 @@ impl Plant {
                     .flat_map(|service| state.live_tasks_of(service));
                 let more = more.filter(|one| one.desired_status == DesiredStatus::Running);
                 tasks.extend(more.map(|one| one.id.clone()));
-                debug_assert_ne!(reason, STOPPED_BY_USER);
+                assert_ne!(reason, STOPPED_BY_USER);
                 Command::StopTasks {
                     tasks,
                     code: StopCode::UserInitiated,

@@ -63,7 +63,8 @@ impl Check {
     /// Returns the check of the operation with this action. An action that is not in the table is a bug, and only admins pass.
     pub(crate) fn like(action: &str, input: Value) -> Self {
         let operation = super::find(action);
-        debug_assert!(operation.is_some(), "{action} is not in the table");
+        #[cfg(test)]
+        assert!(operation.is_some(), "{action} is not in the table");
         operation.map_or_else(
             || Requirement::unreadable().first,
             |operation| Self::of(operation, input),
