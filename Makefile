@@ -15,24 +15,28 @@ optimised := $(CURDIR)/target/$(machine)/dist
 
 # Static, so that the same file runs on every host, and so that the sample service can be an image of its own.
 static := -C target-feature=+crt-static
-cargo-optimised := RUSTFLAGS="$(static)" CARGO_BUILD_TARGET=$(machine) cargo
+# The compiler is about an eighth faster when its allocator uses huge pages.
+environment := MALLOC_CONF=thp:always,metadata_thp:always CARGO_BUILD_TARGET=$(machine)
+cargo-optimised := $(environment) RUSTFLAGS="$(static)" cargo
 # Tests start `ctl` thousands of times, and an unoptimised `ctl` has half a million relocations. Only packages are position-independent.
-cargo := RUSTFLAGS="$(static) -C relocation-model=static" CARGO_BUILD_TARGET=$(machine) cargo
-# Incremental compilation slows a first build down. Only `make test-server` uses it, in a target folder of its own.
+unoptimised := $(environment) RUSTFLAGS="$(static) -C relocation-model=static"
+cargo := $(unoptimised) cargo
+# Incremental compilation slows a first build down. Only `make test-server` and `make test-e2e` use it.
 export CARGO_INCREMENTAL ?= 0
 programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sample-service
-# What the tests need of the dependencies beside the programs: with it, `make test` goes on where `make demo` has ended.
-as_tests := --features tokio/test-util,rustix/fs,tracing-subscriber/default,roadstead-server/simulation
-
-# Two slots for each core; .config/nextest.toml says how many each test takes.
-nextest := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc)))
+build-tests := $(cargo) build --locked --profile test --workspace --bins
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-optimised demo demo-down package test test-server test-long test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
 
+# A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
-	$(cargo) build --locked $(programs) $(as_tests)
+	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked $(programs)
+
+# The same binaries as `make test` builds them. They replace those of `make build`.
+build-for-tests:
+	$(build-tests) --test e2e
 
 build-optimised:
 	$(cargo-optimised) build --locked --profile dist $(programs) $(more)
@@ -46,28 +50,31 @@ demo-down:
 	tests/demo-down.sh "$(binaries)"
 
 test:
-	tests/setup.sh build run test
-	$(cargo) build --locked --workspace --all-targets
-	PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" $(nextest) -E "$$(tests/skipped.sh)"
-	tests/systemd.sh "$(binaries)"
-	tests/package.sh "$(binaries)"
+	tests/setup.sh build
+	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh
 
 # The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
 test-server:
 	tests/setup.sh build test
 	CARGO_INCREMENTAL=1 cargo nextest run --locked --target-dir target/server -p roadstead-server --lib $(TEST)
 
+# The end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
+test-e2e:
+	tests/setup.sh build run test
+	CARGO_INCREMENTAL=1 $(build-tests) --test e2e
+	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 $(TEST)
+
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
 # `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
 # ROADSTEAD_CTL_0_2_0 and ROADSTEAD_CTL_0_3_0 name their `ctl`.
-long := $(nextest) --profile long
+long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long
 ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh d64d75d)
 ROADSTEAD_CTL_0_2_0 ?= $$(tests/released.sh 4255e49)
 ROADSTEAD_CTL_0_3_0 ?= $$(tests/released.sh 4f0f6ea)
 test-long:
 	tests/setup.sh build run test long
-	$(cargo) build --locked --workspace --bins --tests
+	$(build-tests) --tests
 	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
 	    $(long) --run-ignored only -E "$$(tests/skipped.sh)" || status=$$?; \
@@ -77,7 +84,7 @@ test-long:
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
 test-bootstrap:
 	tests/setup.sh build run test
-	$(MAKE) build
+	$(MAKE) build-for-tests
 	tests/systemd.sh "$(binaries)" --suite trixie --scenario bootstrap
 
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
@@ -90,44 +97,44 @@ endif
 	$(MAKE) build-optimised
 	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) vagrant/package.sh "$(optimised)" target/packages
 
-# The second part of `make test` alone: the provisioning script on three hosts that run systemd.
+# One test of `make test` alone: the provisioning script on three hosts that run systemd.
 test-systemd:
 	tests/setup.sh build run test
-	$(MAKE) build
+	$(MAKE) build-for-tests
 	tests/systemd.sh "$(binaries)"
 
 # The same on another Debian release, once with each firewall, and through a containerd upgrade. The root is cached in target/roots.
 SUITE ?= trixie
 test-distribution:
 	tests/setup.sh build run test
-	$(MAKE) build
+	$(MAKE) build-for-tests
 	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
 	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall ufw
 
 # The arm64 package in an emulated machine: `ctl dev`, and then a cluster together with this machine.
 test-arm64:
 	tests/setup.sh build package run test aarch64 emulator
-	$(MAKE) build
-	$(MAKE) build ARCH=aarch64
+	$(MAKE) build-for-tests
+	$(MAKE) build-for-tests ARCH=aarch64
 	tests/arm64.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
 # EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
 test-nfs:
 	tests/setup.sh build run test nfs
-	$(MAKE) build
+	$(MAKE) build-for-tests
 	tests/nfs.sh "$(binaries)"
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # `tests/vagrant.sh` says how to keep the machines and run single steps.
 test-vagrant:
 	tests/setup.sh build vagrant
-	$(MAKE) build
+	$(MAKE) build-for-tests
 	tests/vagrant.sh "$(binaries)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:
 	tests/setup.sh build run test
-	$(cargo) build --locked --workspace --bins --tests
+	$(build-tests) --tests
 	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
 
@@ -158,7 +165,7 @@ lint:
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
 	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/projects tests/e2e/volumes_survive_their_host tests/e2e/aws_clients/{authors,code_deploy,listeners,live,own_cluster,vpcs}.py
-	shellcheck .ci/run controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
+	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 
@@ -194,6 +201,6 @@ bench-network:
 bench-volumes:
 	tests/setup.sh build run test long
 	$(MAKE) build-optimised
-	$(cargo) build --locked --workspace --bins --tests
+	$(build-tests) --tests
 	VOLUME_SCALES="33 330" VOLUME_ROUNDS=3 ROADSTEAD_CTL="$(optimised)/ctl" \
 	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(the_volume_benchmark)'

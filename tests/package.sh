@@ -16,7 +16,7 @@ cd "$(dirname "$0")/.."
 if [ -z "${ROADSTEAD_PACKAGE_ROOT-}" ]; then
     work=$(mktemp -d /var/tmp/roadstead-package.XXXXXX)
     trap 'rm -rf --one-file-system "$work"' EXIT
-    DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
+    TAR_COMPRESSOR_LEVEL=1 DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
     tests/package/rpm.sh "$work"/packages/*.rpm "$work/rpm"
     package=$(echo "$work"/packages/*.deb)
     # apt itself finds what the package depends on.

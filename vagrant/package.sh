@@ -64,7 +64,8 @@ install -D --mode 0644 --target-directory "$share/doc/roadstead/console" control
 "$host_ctl" completions fish >"$share/fish/vendor_completions.d/ctl.fish"
 
 install --mode 0644 LICENSE "$share/doc/roadstead/LICENSE"
-tar --create --gzip --directory "$work" --owner 0 --group 0 --file "$output/roadstead-$version-$machine.tar.gz" "roadstead-$version"
+tar --create --use-compress-program "gzip -${TAR_COMPRESSOR_LEVEL:-6}" --directory "$work" --owner 0 --group 0 \
+    --file "$output/roadstead-$version-$machine.tar.gz" "roadstead-$version"
 
 deb=$work/deb
 mkdir -p "$deb/DEBIAN" "$deb/usr/sbin"

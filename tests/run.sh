@@ -1,0 +1,58 @@
+#!/bin/bash
+# Builds and runs the tests of `make test`, which sets the environment. The stages overlap, so that no core is idle:
+#
+#   1. Build the binaries and the end-to-end tests, and meanwhile install the tests' tools.
+#   2. Run the timing-sensitive tests one at a time, and meanwhile build the other tests at idle priority.
+#   3. Run all other tests in parallel. .config/nextest.toml gives each a weight.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# These measure time, or count requests under load while hosts fail.
+timed='binary(=e2e) & test(/^(attacks_are_held|floods_are_bounded|rollouts_judge_and_undo|five_hosts::(losses|load_balancers|rollouts)'
+timed+='|five_hosts::servers::a_follower_with_a_slow_disk|clusters_are_left_alone::upgrades)/)'
+
+work=$(mktemp -d)
+background=
+clean_up() {
+    [ -z "$background" ] || kill -- "-$background" 2>/dev/null || true
+    rm -rf "$work"
+}
+trap clean_up EXIT
+
+stage() { echo "== $((SECONDS / 60)) min $((SECONDS % 60)) s: $*"; }
+
+# Waits for the command in the background, and shows its output.
+finish_background() {
+    local process=$background
+    background=
+    tail --lines +1 --follow --pid "$process" "$work/background.log"
+    wait "$process"
+}
+
+stage "building the binaries and the end-to-end tests"
+tests/setup.sh run test >"$work/background.log" 2>&1 &
+status=0
+cargo build --locked --profile test --workspace --bins --test e2e || status=$?
+# apt must not be killed in the middle of an installation.
+background=$!
+finish_background
+[ $status = 0 ] || exit $status
+available=$(tests/skipped.sh)
+
+stage "running the timing-sensitive tests"
+# With these two files nextest does not run cargo, which would wait for the build in the background.
+cargo metadata --locked --format-version 1 --filter-platform "$CARGO_BUILD_TARGET" >"$work/cargo.json"
+cargo nextest list --locked --workspace --test e2e --list-type binaries-only --message-format json >"$work/binaries.json"
+# In a process group of its own, so that a failed test also stops the compilers.
+set -m
+chrt --idle 0 cargo build --locked --profile test --workspace --all-targets </dev/null >"$work/background.log" 2>&1 &
+background=$!
+set +m
+cargo nextest run --cargo-metadata "$work/cargo.json" --binaries-metadata "$work/binaries.json" --profile timed -E "($available) & $timed"
+
+stage "building the other tests"
+finish_background
+
+stage "running the other tests"
+cargo nextest run --locked --workspace --profile untimed --test-threads $((6 * $(nproc) + 1)) -E "($available) - ($timed)"
+stage "all tests passed"
