@@ -297,6 +297,11 @@ install_libraries() {
 for mode in "$@"; do
     for_mode "$mode"
 done
+# Two runs at once would undo each other's policy-rc.d, and share target/conda and target/javascript.
+if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}" ]; then
+    exec 9<"$0"
+    flock 9
+fi
 [ ${#packages[@]} -eq 0 ] || install_packages
 [ ${#tools[@]} -eq 0 ] || install_tools
 [ ${#modules[@]} -eq 0 ] || install_modules
