@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 
 # These measure time, or count requests under load while hosts fail.
 timed='binary(=e2e) & test(/^(attacks_are_held|floods_are_bounded|rollouts_judge_and_undo|five_hosts::(losses|load_balancers|rollouts)'
-timed+='|five_hosts::servers::a_follower_with_a_slow_disk|clusters_are_left_alone::upgrades)/)'
+timed+='|five_hosts::servers::a_follower_with_a_slow_disk|clusters_are_left_alone::upgrades|tasks_reach_each_other::names)/)'
 
 work=$(mktemp -d)
 background=
