@@ -25,6 +25,8 @@ cargo := $(unoptimised) cargo
 export CARGO_INCREMENTAL ?= 0
 programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sample-service
 build-tests := $(cargo) build --locked --profile test --workspace --bins
+# The weights in .config/nextest.toml assume six slots for each core.
+slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
@@ -56,7 +58,7 @@ test:
 # The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
 test-server:
 	tests/setup.sh build test
-	CARGO_INCREMENTAL=1 cargo nextest run --locked --target-dir target/server -p roadstead-server --lib $(TEST)
+	CARGO_INCREMENTAL=1 cargo nextest run --locked $(slots) --target-dir target/server -p roadstead-server --lib $(TEST)
 
 # The end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
 test-e2e:
@@ -142,7 +144,7 @@ screenshots:
 CASES := 200000
 fuzz:
 	tests/setup.sh build test
-	PROPTEST_CASES=$(CASES) $(cargo) nextest run --cargo-profile release -p roadstead-lb -p roadstead-http1 --locked --lib --profile fuzz \
+	PROPTEST_CASES=$(CASES) $(cargo) nextest run --cargo-profile release -p roadstead-lb -p roadstead-http1 --locked --lib --profile fuzz $(slots) \
 	    -E 'test(/::fuzz::/)' --no-fail-fast
 
 # A million simulated seconds of faults, in pieces of an hour. Tests unwind; unless the programs do too, everything is compiled twice.
