@@ -139,18 +139,15 @@ impl Firewall {
             return Ok(());
         }
         let name = &self.network_table;
-        let changed = match &state.network {
-            Some(before) => {
-                let changed = self.apply(&table.changes(name, before)).await;
-                changed
-                    .inspect_err(
-                        |error| info!(%error, "the table of the task network is made anew"),
-                    )
-                    .is_ok()
-            }
-            None => false,
+        let script = match &state.network {
+            Some(before) => table.changes(name, before),
+            None => match list(name).await? {
+                Some(listing) => table.refill(name, &listing),
+                None => table.whole(name),
+            },
         };
-        if !changed {
+        if let Err(error) = self.apply(&script).await {
+            info!(%error, "recreating the table of the task network");
             self.apply(&table.whole(name)).await?;
         }
         state.task_subnet = Some(subnet);
@@ -263,12 +260,12 @@ impl Firewall {
     /// Makes the agent's own tables again when somebody has removed them. Nothing of others is read for that.
     async fn bring_back(&self, state: &State) -> Result<(), NetworkError> {
         if let Some(table) = &state.network
-            && is_gone(&self.network_table).await?
+            && list(&self.network_table).await?.is_none()
         {
             self.apply(&table.whole(&self.network_table)).await?;
         }
         if let Some(ports) = &state.ports
-            && is_gone(&self.table).await?
+            && list(&self.table).await?.is_none()
         {
             info!(
                 ports = ports.len(),
@@ -321,10 +318,11 @@ async fn forget_flows(routes: Routes) {
     }
 }
 
-async fn is_gone(table: &str) -> Result<bool, NetworkError> {
+/// Returns a table without the elements of its sets, or `None` if it does not exist.
+async fn list(table: &str) -> Result<Option<String>, NetworkError> {
     match program::run("nft", &["--terse", "list", "table", "ip", table], "").await {
-        Err(error) if is_absence(&error) => Ok(true),
-        other => other.map(|_| false),
+        Err(error) if is_absence(&error) => Ok(None),
+        other => Ok(Some(String::from_utf8_lossy(&other?).into_owned())),
     }
 }
 

@@ -26,21 +26,28 @@ async fn a_web_application_reaches_its_database_by_name_and_nobody_else_does() -
     every_name_leads_there(&shop, &made).await?;
     strangers_stay_out(&shop).await?;
     other_names_are_passed_on(&shop)?;
-    let table = format!(
-        "nft --handle list table ip {}-network | sed -n 1p",
-        shop.hosts[DB].namespace()
-    );
-    let handle = shop.hosts[DB].shell(&table)?;
+    let handles = table_handles(&shop)?;
     rollouts_lose_no_request(&mut shop).await?;
     changed_rules_act(&shop, &made).await?;
     a_file_changes_an_alias(&shop).await?;
     assert_eq!(
-        shop.hosts[DB].shell(&table)?,
-        handle,
-        "the table was replaced, not changed"
+        table_handles(&shop)?,
+        handles,
+        "a table was replaced, not changed"
     );
     shop.check(&["web", "db", "other"]).await?;
     shop.hosts.finish().await
+}
+
+/// Replacing a table can reset connections. The agent on WEB restarts during the test.
+fn table_handles(shop: &Shop) -> anyhow::Result<Vec<String>> {
+    let handle = |host: usize| {
+        let name = shop.hosts[host].namespace();
+        shop.hosts[host].shell(&format!(
+            "nft --handle list table ip {name}-network | sed -n 1p"
+        ))
+    };
+    [WEB, DB].into_iter().map(handle).collect()
 }
 
 fn text<'a>(made: &'a Value, name: &str) -> &'a str {

@@ -1,6 +1,7 @@
 //! A table of nftables as a value, and the script that leads from one to the next.
 //!
-//! What stays the same is not touched, so a packet never finds a set half filled.
+//! A transaction is atomic for rules, but not for a packet on its way through them: the old rules can look it up in a map that has just
+//! been deleted, and then reset its connection. So a set or map that is still needed is never deleted.
 
 use std::collections::BTreeMap;
 
@@ -84,6 +85,32 @@ impl Table {
         )
     }
 
+    /// Returns the script that refills an existing table in place. `listing` is the output of `nft list table`.
+    pub(in crate::network) fn refill(&self, table: &str, listing: &str) -> String {
+        let (mut flushes, mut old_sets, mut old_chains) = (Vec::new(), Vec::new(), Vec::new());
+        for line in listing.lines() {
+            match Vec::from_iter(line.split_whitespace())[..] {
+                [kind @ ("set" | "map"), name, "{"] => {
+                    flushes.push(format!("flush {kind} ip {table} {name}\n"));
+                    if !self.sets.contains_key(name) {
+                        old_sets.push(format!("delete {kind} ip {table} {name}\n"));
+                    }
+                }
+                ["chain", name, "{"] if !self.chains.contains_key(name) => {
+                    old_chains.push(format!("delete chain ip {table} {name}\n"));
+                }
+                _ => {}
+            }
+        }
+        format!(
+            "flush table ip {table}\n{}{}{}{}",
+            flushes.concat(),
+            self.changes(table, &Self::default()),
+            old_sets.concat(),
+            old_chains.concat()
+        )
+    }
+
     /// Returns the script that turns `before` into this table. Nothing is named before it is there, or deleted while it is named.
     pub(in crate::network) fn changes(&self, table: &str, before: &Self) -> String {
         let mut lines = Vec::new();
@@ -162,6 +189,26 @@ fn differing<'a, T: PartialEq>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refill_deletes_only_the_sets_and_chains_that_are_no_longer_needed() {
+        let mut table = Table::default();
+        table.chain("same", "", "accept");
+        table.set("members", "type mark;", [1].iter());
+        let listing = "table ip t {\n\tset members {\n\t\ttype mark\n\t}\n\tmap old {\n\t}\n\tchain same {\n\t}\n\tchain old {\n\t}\n}";
+        let expected = "\
+flush table ip t
+flush set ip t members
+flush map ip t old
+add chain ip t same {  }
+add set ip t members { type mark; }
+add element ip t members { 1 }
+add rule ip t same accept
+delete map ip t old
+delete chain ip t old
+";
+        assert_eq!(table.refill("t", listing), expected);
+    }
 
     #[test]
     fn a_change_touches_only_what_differs_and_deletes_a_chain_after_its_last_use() {
