@@ -1,7 +1,9 @@
 //! Networks between hosts as they are found: each is handled or named.
 
 use std::process::Command;
+use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::eventually;
 use serde_json::json;
@@ -117,5 +119,23 @@ async fn links_follow_a_smaller_mtu_and_pass_nat_and_outlive_the_agent() -> anyh
     }
     eventually(DEADLINE, "the server", async || shop.network().map(Some)).await?;
     shop.check(&["web", "db"]).await?;
+    shop.hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "takes half a minute: `make test-long`"]
+async fn a_stalled_agent_does_not_interrupt_traffic_to_its_tasks() -> anyhow::Result<()> {
+    let (mut shop, through_web) = two_services().await?;
+    let web = shop.address("web").await?;
+    shop.links_become("routes", 1500).await?;
+    shop.expect(WEB, &through_web, web).await?;
+    for (signal, seconds) in [(Signal::SIGSTOP, 9), (Signal::SIGCONT, 6)] {
+        shop.hosts.host(DB).role(Role::Agent)?.signal(signal)?;
+        let start = Instant::now();
+        while start.elapsed() < Duration::from_secs(seconds) {
+            // While the link is down, the database sees the client's host instead.
+            assert_eq!(shop.get(WEB, &through_web)?, web.to_string(), "{signal}");
+        }
+    }
     shop.hosts.finish().await
 }

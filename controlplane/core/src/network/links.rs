@@ -1,7 +1,7 @@
 //! Decides how each two hosts reach each other, by the probes that each has received from the other.
 //!
 //! A probe goes one way, so the verdict can say which host drops what. A better link counts at once and a worse one only when it
-//! lasts. While an agent is away its links stay as they are: the kernel carries them without it.
+//! lasts. Agents send the probes, but the kernel carries the traffic, so the links of an agent that stalls or restarts stay as they are.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,9 +16,35 @@ use crate::{ClusterState, Command, Timestamp};
 const HOSTS_PER_SECOND: usize = 16;
 /// A worse verdict counts after so many rounds of probes. An agent that has just started has heard nobody yet.
 const ROUNDS: u32 = 4;
+/// An agent that has not reported for this long is stalled, and has probably sent no probes either. It reports twice a second.
+const MAX_REPORT_GAP: Duration = Duration::from_secs(2);
 
 /// The size of the largest probe that a host has lately received from each other one, by each transport.
 pub type Received = BTreeMap<(ContainerInstanceId, Transport), u32>;
+
+/// The probe results of one agent session.
+#[derive(Debug, Clone, Default)]
+pub struct Report {
+    received: Received,
+    updated_at: Timestamp,
+    /// Since when the agent has reported without a gap.
+    steady_since: Timestamp,
+}
+
+impl Report {
+    /// Records the results in a heartbeat.
+    pub fn update(&mut self, received: Received, now: Timestamp) {
+        if !self.is_fresh(now) {
+            self.steady_since = now;
+        }
+        self.received = received;
+        self.updated_at = now;
+    }
+
+    fn is_fresh(&self, now: Timestamp) -> bool {
+        now.since(self.updated_at) < MAX_REPORT_GAP
+    }
+}
 
 /// Returns the time between two rounds of probes.
 #[must_use]
@@ -37,12 +63,13 @@ impl Judge {
     pub fn decide(
         &mut self,
         state: &ClusterState,
-        reports: &BTreeMap<ContainerInstanceId, Received>,
+        reports: &BTreeMap<ContainerInstanceId, Report>,
         now: Timestamp,
     ) -> Vec<Command> {
         let connected = state.members().filter(|one| one.instance.agent_connected);
         let hosts: Vec<_> = connected
             .filter_map(|one| Some((one, reports.get(&one.instance.id)?)))
+            .filter(|(_, report)| report.is_fresh(now))
             .collect();
         let before = std::mem::take(&mut self.worse_since);
         let mut commands = Vec::new();
@@ -57,6 +84,7 @@ impl Judge {
                 }
                 let hosts = (other.0.instance.id.clone(), one.0.instance.id.clone());
                 let since = before.get(&hosts).copied().unwrap_or(now);
+                let since = since.max(one.1.steady_since).max(other.1.steady_since);
                 if worth(&link) > known.and_then(worth)
                     || now.since(since) >= probe_interval(state) * ROUNDS
                 {
@@ -77,12 +105,15 @@ impl Judge {
 
 fn probed(
     state: &ClusterState,
-    (one, at_one): &(Member, &Received),
-    (other, at_other): &(Member, &Received),
+    (one, at_one): &(Member, &Report),
+    (other, at_other): &(Member, &Report),
 ) -> Link {
     let sizes = |transport| {
-        let size =
-            |at: &Received, from: &Member| at.get(&(from.instance.id.clone(), transport)).copied();
+        let size = |at: &Report, from: &Member| {
+            at.received
+                .get(&(from.instance.id.clone(), transport))
+                .copied()
+        };
         (size(at_one, other), size(at_other, one))
     };
     let settings = state.network.settings;

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId, TaskId};
-use roadstead_core::network::links::{Judge, Received};
+use roadstead_core::network::links::{Judge, Received, Report};
 use roadstead_core::network::{names, nodes, problems};
 use roadstead_core::state::network::{HostFacts, Link, NetworkChange, NetworkSettings, Transport};
 use roadstead_core::state::node::{LoadBalancerNode, Location};
@@ -72,24 +72,63 @@ impl Fleet {
                 .map(|(by, size)| ((id(from), *by), *size))
                 .collect()
         };
-        let reports = BTreeMap::from([
-            (id("a"), received("b", at_a)),
-            (id("b"), received("a", at_b)),
-        ]);
-        let mut judge = Judge::default();
+        let (mut judge, mut reports) = (Judge::default(), BTreeMap::new());
         for _ in 0..seconds {
-            self.now = self.now.after(Duration::from_secs(1));
-            for command in judge.decide(&self.state, &reports, self.now) {
-                self.apply(command);
-            }
+            let heartbeats = [("a", received("b", at_a)), ("b", received("a", at_b))];
+            self.pass_a_second(&mut judge, &mut reports, &heartbeats);
         }
         self.state.network.link(&id("a"), &id("b")).cloned()
+    }
+
+    fn pass_a_second(
+        &mut self,
+        judge: &mut Judge,
+        reports: &mut BTreeMap<ContainerInstanceId, Report>,
+        heartbeats: &[(&str, Received)],
+    ) {
+        self.now = self.now.after(Duration::from_secs(1));
+        for (host, received) in heartbeats {
+            let report = reports.entry(id(host)).or_default();
+            report.update(received.clone(), self.now);
+        }
+        for command in judge.decide(&self.state, reports, self.now) {
+            self.apply(command);
+        }
     }
 
     fn named(&self) -> Vec<TaskId> {
         let tasks = names::named_tasks(&self.state, &self.state.services[&service("db")]);
         tasks.map(|task| task.id.clone()).collect()
     }
+}
+
+#[test]
+fn a_link_stays_up_while_an_agent_stalls_or_keeps_restarting() {
+    let mut fleet = Fleet::of_two();
+    let routes = [(Transport::Routes, 1500)];
+    let up = fleet.probe(1, &routes, &routes);
+    assert!(matches!(up, Some(Link::Up { .. })));
+    let link = |fleet: &Fleet| fleet.state.network.link(&id("a"), &id("b")).cloned();
+    let (mut judge, mut reports) = (Judge::default(), BTreeMap::new());
+    let no_probes = [("a", Received::new()), ("b", Received::new())];
+
+    // The agent of b stalls for 8 s, and its first probes take 3 s to be reported.
+    for (seconds, agents) in [(1, 2), (8, 1), (3, 2)] {
+        for _ in 0..seconds {
+            fleet.pass_a_second(&mut judge, &mut reports, &no_probes[..agents]);
+            assert_eq!(link(&fleet), up);
+        }
+    }
+    for _ in 0..20 {
+        // Each session starts with a new report.
+        reports.remove(&id("b"));
+        fleet.pass_a_second(&mut judge, &mut reports, &no_probes);
+        assert_eq!(link(&fleet), up);
+    }
+    for _ in 0..4 {
+        fleet.pass_a_second(&mut judge, &mut reports, &no_probes);
+    }
+    assert_eq!(link(&fleet), Some(Link::Down { dropped_at: None }));
 }
 
 #[test]

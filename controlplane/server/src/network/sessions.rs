@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::network::links::Received;
+use roadstead_core::network::links::Report;
 use roadstead_core::network::names::TTL;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::agent::{NetworkReport, NetworkView};
 use tokio::sync::watch;
 
 use super::report;
+use crate::clock;
 
 /// The newest view for one session.
 pub(crate) type ViewReceiver = watch::Receiver<Option<NetworkView>>;
@@ -53,7 +54,7 @@ struct Inner {
 #[derive(Debug)]
 struct Agent {
     view: ViewSender,
-    received: Received,
+    probes: Report,
     in_force: i64,
 }
 
@@ -63,7 +64,7 @@ impl Sessions {
         let (sender, receiver) = watch::channel(None);
         let agent = Agent {
             view: ViewSender(sender),
-            received: Received::new(),
+            probes: Report::default(),
             in_force: 0,
         };
         self.0.lock().agents.insert(id.clone(), agent);
@@ -72,7 +73,7 @@ impl Sessions {
 
     pub(crate) fn note_report(&self, id: &ContainerInstanceId, report: &NetworkReport) {
         if let Some(agent) = self.0.lock().agents.get_mut(id) {
-            agent.received = report::received(report);
+            agent.probes.update(report::received(report), clock::now());
             agent.in_force = report.issued_at;
         }
     }
@@ -86,11 +87,11 @@ impl Sessions {
             .collect()
     }
 
-    pub(crate) fn received(&self) -> BTreeMap<ContainerInstanceId, Received> {
+    pub(crate) fn probes(&self) -> BTreeMap<ContainerInstanceId, Report> {
         let agents = &self.0.lock().agents;
         agents
             .iter()
-            .map(|(id, agent)| (id.clone(), agent.received.clone()))
+            .map(|(id, agent)| (id.clone(), agent.probes.clone()))
             .collect()
     }
 

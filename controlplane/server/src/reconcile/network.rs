@@ -24,7 +24,7 @@ const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 
 pub(super) fn decide(state: &ClusterState, reign: &Reign, links: &mut Judge) -> Vec<Command> {
     let now = clock::now();
-    let mut commands = links.decide(state, &reign.network.received(), now);
+    let mut commands = links.decide(state, &reign.network.probes(), now);
     commands.extend(names::finish_drains(state, reign.network.in_force(), now));
     let former = state.network.former_nodes.keys();
     let gone = former.filter(|node| reign.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);
