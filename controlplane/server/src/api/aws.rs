@@ -29,6 +29,10 @@ pub(super) mod waf;
 
 use crate::api::table::Sections;
 
+/// The response of an operation that returns no fields.
+#[derive(Debug, serde::Serialize)]
+pub(in crate::api) struct Nothing {}
+
 /// In the order of the compatibility page.
 pub(super) static OPERATIONS: &[Sections] = &[
     ecs::OPERATIONS,

@@ -17,6 +17,7 @@ use roadstead_core::{ClusterState, Exception, Timestamp};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use crate::api::aws::Nothing;
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
@@ -68,9 +69,6 @@ impl Tagged for ScalableTarget {
         tags.iter().cloned().collect()
     }
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 fn invalid(text: impl Into<String>) -> Refusal {
     Fault::new("ValidationException", text).into()

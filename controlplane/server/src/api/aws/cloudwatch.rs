@@ -10,6 +10,7 @@ use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use crate::api::aws::Nothing;
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
@@ -62,9 +63,6 @@ impl Tagged for Alarm {
         told(tags)
     }
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 fn find(state: &ClusterState, name: &str) -> Result<Alarm, Refusal> {
     if let Some(alarm) = document::find(state, name)? {

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::without_nulls;
+use crate::api::aws::Nothing;
 use crate::api::page::{Wanted, page};
 use crate::api::{Api, operations};
 use crate::clock;
@@ -85,10 +86,6 @@ struct Described {
 struct OneRepository {
     repository: Described,
 }
-
-/// What has nothing to say.
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 fn told(state: &ClusterState, host: &str, repository: &Repository) -> Described {
     let name = &repository.name;

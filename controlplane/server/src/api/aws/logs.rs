@@ -17,6 +17,7 @@ use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use serde::{Deserialize, Serialize};
 
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::given;
@@ -71,9 +72,6 @@ async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), Refus
     .await
     .map(drop)
 }
-
-#[derive(Debug, Serialize)]
-pub(in crate::api) struct Nothing {}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -4,6 +4,7 @@ use roadstead_core::{ClusterState, Rejection};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
+use crate::api::aws::Nothing;
 use crate::convert::tag;
 use crate::error::Refusal;
 use crate::store::document::{self, Document};
@@ -80,9 +81,6 @@ pub(in crate::api) struct UntagResourceRequest {
     resource_arn: String,
     tag_keys: Vec<String>,
 }
-
-#[derive(Debug, Serialize)]
-pub(in crate::api) struct Nothing {}
 
 pub(in crate::api) async fn list<T: Tagged>(
     api: &Api,

@@ -6,6 +6,7 @@ use roadstead_core::{ClusterState, Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use super::capacity_provider;
+use crate::api::aws::Nothing;
 use crate::api::aws::daemon;
 use crate::api::{Api, operations};
 use crate::convert::given;
@@ -26,9 +27,6 @@ struct Tag {
     key: String,
     value: String,
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

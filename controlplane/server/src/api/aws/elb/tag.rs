@@ -5,6 +5,7 @@ use roadstead_core::{Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
+use crate::api::aws::Nothing;
 use crate::convert::name;
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::within;
@@ -53,9 +54,6 @@ pub(super) struct AddTagsRequest {
     resource_arns: Vec<String>,
     tags: Vec<Tag>,
 }
-
-#[derive(Debug, Serialize)]
-pub(super) struct Nothing {}
 
 pub(super) async fn add(api: &Api, request: AddTagsRequest) -> Result<Nothing, Refusal> {
     change(api, &request.resource_arns, &pairs(request.tags), &[]).await

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{managed_policy, role, user};
 use crate::api::Api;
+use crate::api::aws::Nothing;
 use crate::error::Refusal;
 
 #[derive(Debug, Default, Deserialize)]
@@ -27,7 +28,7 @@ pub(super) struct UserBoundaryRequest {
 pub(super) async fn put_for_role(
     api: &Api,
     request: RoleBoundaryRequest,
-) -> Result<role::Nothing, Refusal> {
+) -> Result<Nothing, Refusal> {
     let boundary = checked(api, Some(request.permissions_boundary)).await?;
     role::changed(
         api,
@@ -40,7 +41,7 @@ pub(super) async fn put_for_role(
 pub(super) async fn delete_for_role(
     api: &Api,
     request: role::GetRoleRequest,
-) -> Result<role::Nothing, Refusal> {
+) -> Result<Nothing, Refusal> {
     role::changed(
         api,
         request.role_name,
@@ -52,7 +53,7 @@ pub(super) async fn delete_for_role(
 pub(super) async fn put_for_user(
     api: &Api,
     request: UserBoundaryRequest,
-) -> Result<user::Nothing, Refusal> {
+) -> Result<Nothing, Refusal> {
     set_for_user(
         api,
         request.user_name,
@@ -64,7 +65,7 @@ pub(super) async fn put_for_user(
 pub(super) async fn delete_for_user(
     api: &Api,
     request: user::GetUserRequest,
-) -> Result<user::Nothing, Refusal> {
+) -> Result<Nothing, Refusal> {
     set_for_user(api, request.user_name, None).await
 }
 
@@ -72,7 +73,7 @@ async fn set_for_user(
     api: &Api,
     name: Option<String>,
     boundary: Option<String>,
-) -> Result<user::Nothing, Refusal> {
+) -> Result<Nothing, Refusal> {
     user::change(api, name.as_deref(), |user| {
         user.permissions_boundary.clone_from(&boundary);
         Ok(())

@@ -8,6 +8,7 @@ use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::date;
@@ -221,9 +222,6 @@ async fn list(
         providers: urls.map(entry).collect(),
     })
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 async fn change(
     api: &Api,

@@ -14,6 +14,7 @@ use serde_json::json;
 use super::policy_document;
 use super::user;
 use crate::access::policies::{self, of_aws};
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::date;
 use crate::convert::given;
@@ -102,9 +103,6 @@ struct Described {
 struct OnePolicy {
     policy: Described,
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -12,6 +12,7 @@ use roadstead_core::{ClusterState, Command, Rejection};
 use serde::{Deserialize, Serialize};
 
 use super::{boundary, policy_document};
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::date;
 use crate::convert::given;
@@ -71,9 +72,6 @@ pub(super) struct Role {
 pub(super) struct OneRole {
     role: Role,
 }
-
-#[derive(Debug, Serialize)]
-pub(super) struct Nothing {}
 
 /// What names a role and what is to happen to it. Each operation reads the members that it has.
 #[derive(Debug, Default, Deserialize)]

@@ -11,6 +11,7 @@ use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::boundary;
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::date;
 use crate::convert::given;
@@ -71,9 +72,6 @@ struct Described {
 struct OneUser {
     user: Described,
 }
-
-#[derive(Debug, Serialize)]
-pub(super) struct Nothing {}
 
 fn told(state: &ClusterState, user: User) -> Described {
     Described {

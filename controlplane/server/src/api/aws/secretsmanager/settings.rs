@@ -11,6 +11,7 @@ use roadstead_proto::secretsmanager::PutSecretValueRequest;
 use serde::{Deserialize, Serialize};
 
 use super::secret;
+use crate::api::aws::Nothing;
 use crate::api::aws::kms;
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, pairs};
@@ -138,9 +139,6 @@ struct UntagResourceRequest {
     secret_id: Option<String>,
     tag_keys: Vec<String>,
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
     let added = pairs(request.tags);

@@ -4,6 +4,7 @@ use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
 
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::name;
 use crate::convert::tag::{self, Tag, pairs};
@@ -75,9 +76,6 @@ struct AddTagsToCertificateRequest {
 }
 
 type RemoveTagsFromCertificateRequest = AddTagsToCertificateRequest;
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 async fn add(api: &Api, request: AddTagsToCertificateRequest) -> Result<Nothing, Refusal> {
     let command = Command::Tag {

@@ -6,6 +6,7 @@ use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
 
 use super::{MOST_NAMES, convert, get_by_path};
+use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::within;
@@ -108,9 +109,6 @@ struct RemoveTagsFromResourceRequest {
     resource_id: Option<String>,
     tag_keys: Vec<String>,
 }
-
-#[derive(Debug, Serialize)]
-struct Nothing {}
 
 async fn add(api: &Api, request: AddTagsToResourceRequest) -> Result<Nothing, Refusal> {
     let name = named(
