@@ -28,6 +28,9 @@ pub struct Change {
 /// Returns one change for each resource of a command.
 #[must_use]
 pub fn of(command: &Command) -> Vec<Change> {
+    if let Command::Atomic(parts) = command {
+        return parts.iter().flat_map(of).collect();
+    }
     let action = action(command.unwrapped());
     let change = |resource| Change {
         action: action.clone(),
@@ -81,6 +84,8 @@ fn each(kind: &str, names: impl IntoIterator<Item: Display>) -> Vec<String> {
 fn resources(command: &Command) -> Vec<String> {
     use Command as C;
     match command {
+        C::Atomic(parts) => parts.iter().flat_map(resources).collect(),
+        C::RequireDocumentNames { .. } => Vec::new(),
         C::Authored { command, .. } => resources(command),
         C::SetAuthor { automations, .. } => automations.iter().map(Automation::to_string).collect(),
         C::NameControlPlane(_)

@@ -20,7 +20,7 @@ use crate::state::alarm::AlarmChange;
 use crate::state::author::Author;
 use crate::state::certificate::Certificate;
 use crate::state::container_instance::{InstanceCondition, InstanceRegistration, InstanceStatus};
-use crate::state::document::DocumentId;
+use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::join::{JoinToken, Server};
 use crate::state::load_balancer::{
     Action, Condition, ListenerAttribute, ListenerProtocol, LoadBalancerSettings, Rule, Transform,
@@ -51,6 +51,14 @@ pub use crate::state::task::TaskStateChange;
 /// One write.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
+    /// Applies all of these commands, or none if one is rejected.
+    Atomic(Vec<Command>),
+    /// Changes nothing, and is rejected if a document of this kind was created or deleted since `digest` was taken.
+    RequireDocumentNames {
+        kind: DocumentKind,
+        digest: String,
+    },
+
     // The control plane
     /// Gives the control plane its identity; the first leader does it once.
     NameControlPlane(Identity),
@@ -634,6 +642,16 @@ pub enum Command {
 }
 
 impl Command {
+    /// Returns the commands of an atomic write, or else this command.
+    #[must_use]
+    pub fn parts(&self) -> &[Self] {
+        if let Self::Atomic(parts) = self {
+            parts
+        } else {
+            std::slice::from_ref(self)
+        }
+    }
+
     /// Returns the command without the record of its author.
     #[must_use]
     pub fn unwrapped(&self) -> &Self {
@@ -647,6 +665,14 @@ impl Command {
     /// Returns the name by which the action log and the audit log know it.
     #[must_use]
     pub fn name(&self) -> String {
+        if let Self::Atomic(parts) = self {
+            let is_change = |part: &&Self| !matches!(part, Self::RequireDocumentNames { .. });
+            return parts
+                .iter()
+                .find(is_change)
+                .map(Self::name)
+                .unwrap_or_default();
+        }
         if matches!(self, Self::RegisterForClusters { .. }) {
             return "RegisterTaskDefinition".to_owned();
         }

@@ -5,6 +5,7 @@
 
 pub mod access_key;
 pub mod alarm;
+mod atomic;
 pub mod author;
 pub mod certificate;
 pub mod cluster;

@@ -35,6 +35,11 @@ pub(crate) fn authorize(
     user: &Author,
     command: &Command,
 ) -> Result<(), Refusal> {
+    if let Command::Atomic(parts) = command {
+        return parts
+            .iter()
+            .try_for_each(|part| authorize(state, user, part));
+    }
     let caller = Actor::Caller(user);
     if !user.has_full_access() {
         check(state, caller, command.unwrapped())?;

@@ -3,6 +3,7 @@
 //! The futures that every handler awaits are boxed, so that the compiler does not examine all of raft again for each handler.
 
 pub(crate) mod document;
+mod scratch;
 
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
 use crate::error::Refusal;
 use crate::raft::Node;
+use scratch::Scratch;
 
 /// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
 pub(crate) const MOST_DECISIONS: usize = 100;
@@ -29,8 +31,8 @@ pub(crate) struct Store {
     seen: Arc<Mutex<Option<Arc<ClusterState>>>>,
     /// The region that the client signed its request for.
     pub(crate) region: Option<Arc<str>>,
-    /// In a dry run, reads and writes use this copy instead of the log.
-    scratch: Option<Arc<Mutex<Arc<ClusterState>>>>,
+    /// In a dry run or a transaction, reads and writes use this copy instead of the log.
+    scratch: Option<Arc<Mutex<Scratch>>>,
     /// `None` for the server's own writes.
     pub(crate) guard: Option<Arc<dyn Guard>>,
 }
@@ -47,42 +49,59 @@ impl Store {
         }
     }
 
-    /// Returns a store whose writes change only a copy of the current state.
-    pub(crate) async fn for_dry_run(&self) -> Result<Self, Refusal> {
-        Ok(Self {
-            scratch: Some(Arc::new(Mutex::new(self.read().await?))),
-            guard: self.guard.clone(),
-            ..Self::new(&self.node, None)
-        })
+    /// Passes commands through the guard.
+    fn admit(&self, commands: Vec<Command>) -> Result<Vec<Command>, Refusal> {
+        let Some(guard) = &self.guard else {
+            return Ok(commands);
+        };
+        let state = self.newest();
+        let admitted = commands.into_iter();
+        admitted
+            .map(|command| guard.admit(&state, command))
+            .collect()
     }
 
-    pub(crate) fn is_dry_run(&self) -> bool {
-        self.scratch.is_some()
-    }
-
-    fn propose(
+    /// Writes admitted commands, each of which may be rejected.
+    fn submit(
         &self,
-        mut commands: Vec<Command>,
+        commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, Refusal>> {
         Box::pin(async move {
-            if let Some(guard) = &self.guard {
-                let state = self.newest();
-                let admitted = commands
-                    .into_iter()
-                    .map(|command| guard.admit(&state, command));
-                commands = admitted.collect::<Result<_, _>>()?;
-            }
             let Some(scratch) = &self.scratch else {
                 return Ok(self.node.propose(commands).await?);
             };
             self.node.check_formats(&commands)?;
-            let simulate = |command| Arc::make_mut(&mut scratch.lock()).apply(command).map(drop);
-            Ok(commands.into_iter().map(simulate).collect())
+            let apply = |command| scratch.lock().apply(command);
+            Ok(commands.iter().map(apply).collect())
+        })
+    }
+
+    /// Writes all of these admitted commands, or none.
+    fn submit_atomic(&self, mut commands: Vec<Command>) -> BoxFuture<'_, Result<(), Refusal>> {
+        Box::pin(async move {
+            if commands.len() > 1 && self.node.has_format_13() {
+                commands = vec![Command::Atomic(commands)];
+            } else if commands.len() > 1 {
+                // An older server applies each command separately, so only a concurrent write can cause a partial result.
+                let mut state = ClusterState::clone(&*self.read().await?);
+                for command in &commands {
+                    state.apply(command.clone())?;
+                }
+                commands.retain(|command| !matches!(command, Command::RequireDocumentNames { .. }));
+            }
+            if !commands.is_empty() {
+                self.submit(commands)
+                    .await?
+                    .into_iter()
+                    .try_for_each(|outcome| outcome)?;
+            }
+            Ok(())
         })
     }
 
     async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, Refusal> {
-        Ok(self.propose(vec![command]).await?.pop().unwrap_or(Ok(())))
+        let mut outcomes = self.submit(self.admit(vec![command])?).await?;
+        Ok(outcomes.pop().unwrap_or(Ok(())))
     }
 
     /// Returns a state as the client sees it. Every state that a store returns has passed through here.
@@ -98,21 +117,24 @@ impl Store {
         self.view(
             self.scratch
                 .as_ref()
-                .map_or_else(|| self.node.newest(), |scratch| Arc::clone(&scratch.lock())),
+                .map_or_else(|| self.node.newest(), |scratch| scratch.lock().state()),
         )
     }
 
     /// Returns a state that holds every acknowledged write.
     pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, Refusal>> {
-        Box::pin(async move {
-            if self.is_dry_run() {
-                return Ok(self.newest());
-            }
-            if let Some(seen) = self.take_seen() {
-                return Ok(self.view(seen));
-            }
-            Ok(self.view(self.node.read().await?))
-        })
+        Box::pin(async move { Ok(self.view(self.read_stored().await?)) })
+    }
+
+    /// Like [`Self::read`], but not as a client in some region sees it.
+    async fn read_stored(&self) -> Result<Arc<ClusterState>, Refusal> {
+        if let Some(scratch) = &self.scratch {
+            return Ok(scratch.lock().state());
+        }
+        match self.take_seen() {
+            Some(seen) => Ok(seen),
+            None => Ok(self.node.read().await?),
+        }
     }
 
     fn take_seen(&self) -> Option<Arc<ClusterState>> {
@@ -132,15 +154,13 @@ impl Store {
         Ok(self.newest())
     }
 
-    /// Writes several commands as one, and returns a state that holds them.
+    /// Writes all of these commands or none, and returns a state that holds them.
     pub(crate) async fn write_all(
         &self,
         commands: Vec<Command>,
     ) -> Result<Arc<ClusterState>, Refusal> {
         self.take_seen();
-        for outcome in self.propose(commands).await? {
-            outcome?;
-        }
+        self.submit_atomic(self.admit(commands)?).await?;
         Ok(self.newest())
     }
 
@@ -150,20 +170,8 @@ impl Store {
         commands: Vec<Command>,
     ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), Refusal> {
         self.take_seen();
-        let outcomes = self.propose(commands).await?;
+        let outcomes = self.submit(self.admit(commands)?).await?;
         Ok((outcomes, self.newest()))
-    }
-
-    /// Writes several commands as one: all of them or, when one would be refused, none.
-    pub(crate) async fn write_whole(
-        &self,
-        commands: Vec<Command>,
-    ) -> Result<Arc<ClusterState>, Refusal> {
-        let mut state = ClusterState::clone(&*self.read().await?);
-        for command in &commands {
-            state.apply(command.clone())?;
-        }
-        self.write_all(commands).await
     }
 
     /// Writes what is decided on the newest state, and decides again when somebody else was faster.
@@ -188,8 +196,13 @@ impl Store {
                     Ok(_) => return Ok(self.newest()),
                 }
             }
-            let message = "it is changed again and again meanwhile; try again";
-            Err(Rejection::new(Exception::Stale, message).into())
+            Err(contended())
         })
     }
+}
+
+/// The error after [`MOST_DECISIONS`] attempts.
+pub(crate) fn contended() -> Refusal {
+    let message = "other requests keep changing the same resource; try again";
+    Rejection::new(Exception::Stale, message).into()
 }

@@ -20,7 +20,9 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
     }
     let is_new = matches!(
         command,
-        Command::RotateSealingKey(_)
+        Command::Atomic(_)
+            | Command::RequireDocumentNames { .. }
+            | Command::RotateSealingKey(_)
             | Command::Authored { .. }
             | Command::SetAuthor { .. }
             | Command::RegisterForClusters { .. }

@@ -7,6 +7,11 @@ use crate::{Command, Event, Rejection};
 impl ClusterState {
     pub(super) fn dispatch(&mut self, command: Command) -> Result<Vec<Event>, Rejection> {
         match command {
+            Command::Atomic(parts) => self.apply_atomic(parts),
+            Command::RequireDocumentNames { kind, digest } => {
+                self.require_document_names(kind, &digest)
+            }
+
             Command::NameControlPlane(identity) => self.name_control_plane(identity),
             Command::ChangeSetting(change) => self.change_setting(change),
             Command::NameSealingKey {

@@ -14,6 +14,7 @@
 //! admits other servers over gRPC. The IAM action is `SERVICE:NAME`, or `roadstead:NAME`. [`Spec`] describes the rest of an entry.
 
 pub(crate) mod alias;
+mod call;
 mod check;
 pub(crate) mod handler;
 pub(crate) mod needs;

@@ -1,6 +1,7 @@
 //! Tests of handlers, in this process. `server` starts a control plane of one server without listeners.
 
 mod alarms;
+mod atomic;
 mod audit;
 mod bad_requests;
 mod bucket_urls;

@@ -53,9 +53,15 @@ impl Notifier {
                 )
             })
             .await;
-            if !commands.is_empty()
-                && let Err(refusal) = self.store.write_all(commands).await
-            {
+            if commands.is_empty() {
+                continue;
+            }
+            // One incident that cannot be stored must not block the others.
+            let written = self.store.write_each(commands).await;
+            let written = written.and_then(|(outcomes, _)| {
+                Ok(outcomes.into_iter().try_for_each(|outcome| outcome)?)
+            });
+            if let Err(refusal) = written {
                 warn!(
                     reason = refusal.into_message(),
                     "cannot store an incident; trying again"

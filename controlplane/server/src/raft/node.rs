@@ -219,7 +219,7 @@ impl Node {
                 .iter()
                 .zip(&results)
                 .filter(|(_, result)| result.is_ok());
-            for (command, _) in accepted {
+            for command in accepted.flat_map(|(command, _)| command.parts()) {
                 self.trail.note(&before, command);
             }
             self.wait_applied(index)

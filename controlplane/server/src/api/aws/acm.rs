@@ -11,7 +11,7 @@ operations! {
         DescribeCertificate: certificate::describe, read(InAnyCluster(Viewer)).on(&[on::certificate]);
         ListCertificates: certificate::list, read(InAnyCluster(Viewer));
         DeleteCertificate: certificate::delete, write(Global(Operator)).on(&[on::certificate]);
-        RequestCertificate: order::request, write(Global(Operator));
+        RequestCertificate: order::request, write(Global(Operator)).transaction();
         RenewCertificate: order::renew, write(Global(Operator)).on(&[on::certificate]);
     }
     [grpc(acm::acme_rpc)] {

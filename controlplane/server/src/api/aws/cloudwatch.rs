@@ -30,11 +30,11 @@ operations! {
     [aws(CloudWatch)] {
         PutMetricAlarm: put, write(Global(Operator)).on(&[on::alarm]);
         DescribeAlarms: describe, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]);
+        DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]).transaction();
         SetAlarmState: state::set, write(Global(Operator)).on(&[on::alarm]);
         DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]);
-        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]);
+        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
+        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
         ListTagsForResource: tags::list::<Alarm>, read(InAnyCluster(Viewer)).on(&[on::alarm]);
         TagResource: tags::add::<Alarm>, write(Global(Operator)).on(&[on::alarm]);
         UntagResource: tags::remove::<Alarm>, write(Global(Operator)).on(&[on::alarm]);

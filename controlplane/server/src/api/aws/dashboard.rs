@@ -85,7 +85,7 @@ async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, Re
         .iter()
         .map(|name| find(&state, name).map(|_| document::removal::<Dashboard>(&state, name)));
     let removals = removals.collect::<Result<_, _>>()?;
-    api.write_whole(removals).await?;
+    api.write_all(removals).await?;
     Ok(json!({}))
 }
 

@@ -22,7 +22,7 @@ operations! {
         CreateCluster: cluster::create, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         DescribeClusters: cluster::describe, read(InCluster(Viewer)).on(&[on::ecs::cluster]).in_cluster();
         ListClusters: cluster::list, read(InAnyCluster(Viewer));
-        DeleteCluster: cluster::delete, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
+        DeleteCluster: cluster::delete, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster().transaction();
         UpdateCluster: cluster::update, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         RegisterTaskDefinition: task_definition::register,
             write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register);
@@ -51,6 +51,6 @@ operations! {
         DeregisterContainerInstance: container_instance::deregister,
             write(InCluster(Admin)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster();
         UpdateContainerInstancesState: container_instance::update_state,
-            write(InCluster(Operator)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster();
+            write(InCluster(Operator)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster().transaction();
     }
 }

@@ -18,7 +18,7 @@ use crate::error::Refusal;
 operations! {
     [grpc(ecs::placement_rpc)] {
         ChangeAttributes: change_attributes, write(InCluster(Operator)).on(&[on::clusters]);
-        SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]);
+        SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]).transaction();
         SetBorrowsHosts: cluster::set_borrows_hosts, write(Global(Admin)).on(&[on::clusters]);
         MoveContainerInstance: move_instance, write(Global(Admin)).on(&[on::clusters]);
     }

@@ -58,10 +58,10 @@ async fn call(api: &Api, sections: Sections, request: JsonRequest) -> Result<Jso
         .copied()
         .flatten()
         .find(|operation| operation.name == name);
-    let handler = operation.and_then(|operation| operation.json);
-    let handler = handler
+    let operation = operation
+        .filter(|operation| operation.json.is_some())
         .ok_or_else(|| Status::unimplemented(format!("there is no operation {name:.100}")))?;
-    let output = (handler.call)(api, &input).await.map_err(status)?;
+    let output = operation.call_json(api, &input).await.map_err(status)?;
     Ok(JsonResponse {
         output: Some(output),
     })

@@ -242,6 +242,6 @@ async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Settin
     };
     let command = Command::ChangeSetting(change);
     // This rejects an invalid value before it reaches the log.
-    let state = api.write_whole(vec![command]).await?;
+    let state = api.write_all(vec![command]).await?;
     Ok(setting.describe(&state))
 }

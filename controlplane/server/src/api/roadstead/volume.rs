@@ -74,7 +74,7 @@ async fn configure(
             .map(|(name, value)| (name, Some(value))),
     );
     let state = api
-        .write_whole(vec![
+        .write_all(vec![
             VolumeChange::Configure(id.clone(), settings).at(clock::now()),
         ])
         .await?;

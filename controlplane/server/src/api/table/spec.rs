@@ -42,6 +42,7 @@ pub(crate) struct Spec {
     pub(crate) unsigned: bool,
     pub(crate) on_leader: bool,
     pub(crate) large: bool,
+    pub(super) transaction: bool,
 }
 
 const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
@@ -57,6 +58,7 @@ const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
         unsigned: false,
         on_leader: false,
         large: false,
+        transaction: false,
     }
 }
 
@@ -125,6 +127,15 @@ impl Spec {
     pub(crate) const fn chosen_by(self, field: &'static str) -> Self {
         Self {
             operation_field: Some(field),
+            ..self
+        }
+    }
+
+    /// The handler runs on a copy of the state, and its writes are committed together when it succeeds. It runs again after a conflict,
+    /// so it must have no other effects. Use this for several writes, and for a new document that must differ from the others of its kind.
+    pub(crate) const fn transaction(self) -> Self {
+        Self {
+            transaction: true,
             ..self
         }
     }

@@ -149,9 +149,9 @@ impl Server {
         let is_it = |operation: &&Operation| {
             operation.name == name && operation.service.is_some() && operation.grpc.is_some()
         };
-        let handler = table::all().find(is_it).unwrap().json.unwrap();
+        let operation = table::all().find(is_it).unwrap();
         let input = json::parse(&input.to_string()).unwrap();
-        Ok(serde_json::from_str(&(handler.call)(&self.api, &input).await?).unwrap())
+        Ok(serde_json::from_str(&operation.call_json(&self.api, &input).await?).unwrap())
     }
 
     /// Calls a gRPC method as a user, with the permission check of the front end, and returns its first response.
@@ -178,7 +178,7 @@ impl Server {
             rest: Box::pin(stream::empty()),
         };
         let api = self.api.for_request(context, None);
-        let mut responses = (operation.grpc.unwrap().call)(&api, call).await?;
+        let mut responses = operation.call_grpc(&api, call).await?;
         Ok(responses.next().await.unwrap()?.into())
     }
 
@@ -188,12 +188,13 @@ impl Server {
         method: &Method<Req, Resp>,
         request: &Req,
     ) -> Result<Resp, Status> {
-        let handler = table::find(method.path).unwrap().grpc.unwrap();
+        let operation = table::find(method.path).unwrap();
         let call = Incoming {
             first: request.encode_to_vec().into(),
             rest: Box::pin(stream::empty()),
         };
-        let response = (handler.call)(&self.api, call)
+        let response = operation
+            .call_grpc(&self.api, call)
             .await?
             .next()
             .await

@@ -120,7 +120,8 @@ impl Call<'_> {
             None => {
                 let api = self.api.for_request(context, None);
                 let changes = entry.as_ref().map(Entry::changes).unwrap_or_default();
-                let call = actions::trail::recording(changes, (self.handler.call)(&api, incoming));
+                let call =
+                    actions::trail::recording(changes, self.operation.call_grpc(&api, incoming));
                 actions::by(self.caller.name(), call).await
             }
         };

@@ -84,7 +84,7 @@ impl Notifier {
         if !expired.is_empty() {
             attempts.push((
                 "expired messages".to_owned(),
-                Box::pin(async { self.store.write_all(expired).await.is_ok() }),
+                Box::pin(async { self.store.write_each(expired).await.is_ok() }),
             ));
         }
         attempts

@@ -78,7 +78,7 @@ pub(super) async fn import(
             removed: Vec::new(),
         });
     }
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(ImportCertificateResponse {
         certificate_arn: Some(state.arns().certificate(&id)),
     })

@@ -133,7 +133,7 @@ pub(super) async fn request(
             removed: Vec::new(),
         });
     }
-    api.write_whole(commands).await?;
+    api.write_all(commands).await?;
     Ok(answer(&order))
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn delete(api: &Api, request: ApplicationRequest) -> Result<Val
     {
         removals.push(document::removal::<DeploymentGroup>(&state, &group.key()));
     }
-    api.write_whole(removals).await?;
+    api.write_all(removals).await?;
     Ok(json!({}))
 }
 

@@ -150,7 +150,7 @@ async fn change(
             removed,
         });
     }
-    api.write_whole(commands).await?;
+    api.write_all(commands).await?;
     Ok(ListAttributesResponse { attributes })
 }
 

@@ -60,7 +60,7 @@ pub(super) async fn create(
         &name,
         request.service_connect_defaults,
     )?);
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(CreateClusterResponse {
         cluster: found(api, &state, &name, &ALL),
     })
@@ -86,7 +86,7 @@ pub(super) async fn update(
         &name,
         request.service_connect_defaults,
     )?);
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(UpdateClusterResponse {
         cluster: found(api, &state, &name, &ALL),
     })

@@ -58,7 +58,7 @@ pub(super) async fn create(
         default,
     }];
     commands.extend(tags(Tagged::Listener(id.clone()), request.tags));
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     let leader = (&*api.node, &api.services.reigns);
     if !api.is_dry_run()
         && let Some(why) = report::refusal(leader, port, state.routing_version, &before).await

@@ -105,7 +105,7 @@ pub(super) async fn create(
         });
     }
     commands.extend(tags(Tagged::LoadBalancer(name.clone()), request.tags));
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(CreateLoadBalancerResponse {
         load_balancers: described(&state, &[name])?,
     })

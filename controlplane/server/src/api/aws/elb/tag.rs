@@ -85,7 +85,7 @@ async fn change(
         })
     };
     let commands: Result<Vec<_>, Rejection> = arns.iter().map(command).collect();
-    api.write_whole(commands?).await?;
+    api.write_all(commands?).await?;
     Ok(Nothing {})
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn create(
         spec,
     }];
     commands.extend(tags(Tagged::TargetGroup(name.clone()), request.tags));
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(CreateTargetGroupResponse {
         target_groups: told(api, described(&state, &[name])?),
     })

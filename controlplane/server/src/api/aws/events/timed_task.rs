@@ -128,7 +128,7 @@ type Decide<'a> = &'a (dyn Fn(&ClusterState) -> Result<Vec<Command>, Refusal> + 
 pub(in crate::api) async fn write(api: &Api, decide: Decide<'_>) -> Result<(), Refusal> {
     let mut attempts = 1..MOST_DECISIONS;
     loop {
-        match api.write_whole(decide(&*api.read().await?)?).await {
+        match api.write_all(decide(&*api.read().await?)?).await {
             Err(Refusal::Rejected(rejection))
                 if rejection.exception == Exception::Stale && attempts.next().is_some() => {}
             written => return written.map(drop),

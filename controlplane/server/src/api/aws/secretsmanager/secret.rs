@@ -85,7 +85,7 @@ pub(super) async fn create(
             removed: Vec::new(),
         });
     }
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     Ok(CreateSecretResponse {
         arn: Some(state.arns().secret(&name)),
         name: Some(name.to_string()),

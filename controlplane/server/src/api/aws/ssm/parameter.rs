@@ -80,7 +80,7 @@ pub(super) async fn put(
             removed: Vec::new(),
         });
     }
-    let state = api.write_whole(commands).await?;
+    let state = api.write_all(commands).await?;
     let parameter = state.parameter(&name)?;
     Ok(PutParameterResponse {
         version: Some(parameter.version.into()),

@@ -187,7 +187,7 @@ pub(super) async fn put_price(
             removed: Vec::new(),
         })
         .collect();
-    api.write_whole(commands).await?;
+    api.write_all(commands).await?;
     Ok(PutPriceResponse {
         host_names: hosts.iter().map(|host| host.host_name.clone()).collect(),
     })

@@ -61,11 +61,11 @@ impl Call {
                 .await
             }
             action => {
-                let handler = table::find(action)
-                    .and_then(|operation| operation.json)
-                    .expect("every other action is an AWS operation");
+                let operation =
+                    table::find(action).expect("every other action is an AWS operation");
                 let input = json::parse(&self.input.to_string()).map_err(Rejection::invalid)?;
-                (handler.call)(api, &input)
+                operation
+                    .call_json(api, &input)
                     .await
                     .map(drop)
                     .map_err(|error| fault(&error.code, error.message))
