@@ -4,6 +4,7 @@ mod backup;
 mod bucket;
 mod configure;
 mod copies;
+mod delete;
 pub(super) mod drain;
 mod free;
 pub(super) mod job;
@@ -13,8 +14,7 @@ mod snapshot;
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
-    ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, VolumeProtection, VolumeRequest,
-    console_rpc,
+    ListVolumesRequest, ListVolumesResponse, VolumeProtection, VolumeRequest, console_rpc,
 };
 
 use crate::connection::Connection;
@@ -49,7 +49,7 @@ pub(crate) enum Command {
     ///
     /// A volume can have more than one copy after a failover, a snapshot restore, or a restore of the control plane.
     Copies,
-    /// Make a volume use another of its copies.
+    /// Make a volume use another of its copies, or recover a deleted volume.
     ///
     /// No task may be running with the volume. The previous copy is kept.
     Use {
@@ -63,10 +63,12 @@ pub(crate) enum Command {
     Backup(backup::Backup),
     /// Replace a volume's files with a snapshot or a tar archive.
     Restore(restore::Restore),
-    /// Permanently delete a volume with all its files and snapshots.
+    /// Delete a volume. Its files and snapshots can be recovered for 7 days.
     ///
-    /// The volume must not be in use by any task.
-    #[command(after_help = "Examples:\n  ctl volume delete shop-data")]
+    /// The volume must not be in use by any task. Its name is free at once. To recover it, run `ctl volume use`.
+    #[command(
+        after_help = "Examples:\n  ctl volume delete shop-data\n  ctl volume delete shop-data --purge"
+    )]
     #[command(alias = "remove")]
     Delete {
         /// Name of the volume.
@@ -78,6 +80,12 @@ pub(crate) enum Command {
         /// Delete only this snapshot, from `ctl volume snapshots`.
         #[arg(long, value_name = "ID", conflicts_with = "copy")]
         snapshot: Option<String>,
+        /// Destroy the deleted volumes of this name now, to free their space. If there are none, destroy the current volume.
+        #[arg(long, conflicts_with_all = ["copy", "snapshot"])]
+        purge: bool,
+        /// Do not ask for confirmation (with --purge).
+        #[arg(short, long)]
+        yes: bool,
     },
 }
 
@@ -128,6 +136,11 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             for volume in &response.volumes {
                 warn(connection, volume.name(), volume.protection.as_ref());
             }
+            if connection.format == output::Format::Table {
+                for deleted in &response.deleted_volumes {
+                    eprintln!("note: {}", delete::describe(deleted));
+                }
+            }
             Ok(())
         }
         Command::Snapshot(volume) => snapshot::take(connection, &volume).await,
@@ -152,15 +165,12 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             copy: Some(copy),
             ..
         } => copies::delete(connection, name, copy).await,
-        Command::Delete { name, .. } => {
-            let request = RemoveVolumeRequest {
-                cluster: connection.cluster.clone(),
-                name: Some(name.clone()),
-            };
-            let response = connection.call(console_rpc::RemoveVolume, &request).await?;
-            connection.show(&response, |_| {
-                format!("volume {name} is deleted; the cluster's hosts will delete its files and snapshots")
-            })
-        }
+        Command::Delete {
+            name,
+            purge: true,
+            yes,
+            ..
+        } => delete::purge(connection, &name, yes).await,
+        Command::Delete { name, .. } => delete::run(connection, &name).await,
     }
 }

@@ -265,7 +265,11 @@ impl Automation {
             Self::DeploymentGroup(key) => text(DeploymentGroup::KIND, key).is_some(),
             Self::Scaling(id) => text(ScalableTarget::KIND, &format!("service/{id}")).is_some(),
             Self::AlarmActions(name) => text(Alarm::KIND, name).is_some(),
-            Self::SnapshotCommand(id, _) => state.volumes.contains_key(id),
+            // A recovered volume must not run its commands without an author.
+            Self::SnapshotCommand(id, _) => {
+                state.volumes.contains_key(id)
+                    || state.deleted_volumes().any(|deleted| deleted.id == *id)
+            }
             Self::PreviewExpiry(key) => text(Project::KIND, key).is_some(),
         }
     }

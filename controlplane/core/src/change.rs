@@ -50,6 +50,10 @@ fn action(command: &Command) -> String {
     } else if let Command::ChangeVolumes { change, .. } = command {
         if let VolumeChange::StartJob(job) = change {
             format!("{}Volume", name_of(&job.kind))
+        } else if let VolumeChange::Delete(_) = change {
+            "RemoveVolume".to_owned()
+        } else if let VolumeChange::Purge(..) = change {
+            "PurgeVolume".to_owned()
         } else {
             name_of(change)
         }
@@ -249,7 +253,9 @@ fn rule(listener: &ListenerRef, id: impl Display) -> Vec<String> {
 
 fn of_volumes(change: &VolumeChange) -> Vec<String> {
     match change {
-        VolumeChange::Configure(id, _) => volume(id),
+        VolumeChange::Configure(id, _) | VolumeChange::Delete(id) | VolumeChange::Purge(id, _) => {
+            volume(id)
+        }
         VolumeChange::DeleteSnapshot(id, snapshot) => {
             [volume(id), one("snapshot", snapshot)].concat()
         }

@@ -378,7 +378,7 @@ pub enum Command {
         volume: VolumeFiles,
         at: Timestamp,
     },
-    /// Has the host of a volume remove its files.
+    /// Destroys a volume's files and snapshots at once. Only for servers that do not know [`VolumeChange::Delete`].
     RemoveVolume {
         id: VolumeId,
         at: Timestamp,

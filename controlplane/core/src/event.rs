@@ -60,6 +60,7 @@ pub enum Event {
     SealingKeyRotationFinished,
     LogGroupChanged(String),
     VolumeRemoved(VolumeId),
+    VolumePurged(VolumeId),
     VolumeRestored(VolumeId),
     VolumeFilesDiscarded(VolumeFiles),
     VolumeConfigured(VolumeId),

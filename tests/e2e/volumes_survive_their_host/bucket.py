@@ -71,4 +71,7 @@ with running(f"minio server {ROOT}/minio --address :9000"):
 
     step("deleting them empties the bucket")
     ctl("down --volumes --yes")
+    assert s3.list_objects_v2(Bucket="volumes")["KeyCount"] > 0
+    for deleted in query("volume list")["deletedVolumes"]:
+        ctl(f"volume delete {deleted['name']} --purge --yes")
     eventually(lambda: s3.list_objects_v2(Bucket="volumes")["KeyCount"] == 0)

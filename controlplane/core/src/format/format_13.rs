@@ -3,6 +3,7 @@
 use crate::Command;
 use crate::action::name_of;
 use crate::state::settings::SettingChange;
+use crate::state::volume::VolumeChange;
 
 /// Names the part of a command that a server of format 12 would misread.
 pub(super) fn unknown_before(command: &Command) -> Option<String> {
@@ -17,6 +18,13 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
     ) = command
     {
         return Some(name_of(change));
+    }
+    if let Command::ChangeVolumes {
+        change: VolumeChange::Delete(_) | VolumeChange::Purge(..),
+        ..
+    } = command
+    {
+        return Some("recoverable volume deletion".to_owned());
     }
     let is_new = matches!(
         command,

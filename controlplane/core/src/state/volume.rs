@@ -7,6 +7,7 @@ mod job;
 mod outcome;
 pub mod policy;
 mod repository;
+mod trash;
 
 use std::sync::Arc;
 
@@ -25,6 +26,7 @@ pub use job::{Job, JobKind, Part, Phase};
 pub use outcome::{Cause, Fence, Listing, Outcome};
 use policy::Protection;
 pub use repository::{Repository, RepositoryId, Snapshot, Store};
+pub use trash::DeletedVolume;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {

@@ -63,6 +63,7 @@ pub fn start_due_jobs(
     }
     for repository in state.storage.repositories.values() {
         if (repository.needs_prune || is_outdated(state, repository))
+            && !repository.is_recoverable
             && !is_waiting(&repository.prune_failure)
         {
             queue.offer(planner().prune(repository).ok());

@@ -25,3 +25,5 @@ mod turns;
 mod volume_fleet;
 mod volume_moves;
 mod volume_snapshots;
+mod volume_trash;
+mod volume_writers;

@@ -1,4 +1,5 @@
-//! Forgets what ended long ago: stopped tasks, deleted services and task definitions, deregistered instances, secrets that nobody has restored.
+//! Forgets what ended long ago: stopped tasks, deleted services and task definitions, deregistered instances, and the secrets and volumes
+//! that nobody has recovered.
 
 use std::time::Duration;
 
@@ -90,6 +91,7 @@ fn forget(
         })
         .collect();
     commands.extend(roadstead_core::document::kms::due_deletions(state, now));
+    commands.extend(state.purge_expired_volumes(now));
     let task_definitions = state.unused_task_definitions();
     if !tasks.is_empty()
         || !services.is_empty()

@@ -11,6 +11,7 @@ use roadstead_core::state::task::{
     TaskStateChange, TaskTimes,
 };
 use roadstead_core::state::task_definition::TaskDefinition;
+use roadstead_core::state::volume::DeletedVolume;
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::{agent, ecs};
 use tonic::Status;
@@ -109,7 +110,8 @@ pub(super) fn desired_tasks(
     }
 }
 
-/// Returns the volumes on a host that have the name of another cluster's volume there.
+/// Returns the files on a host that share a name with other files, but are not a misplaced copy: those of another cluster's volume,
+/// and those of a deleted volume.
 fn namesake_volumes(
     state: &ClusterState,
     host: &ContainerInstanceId,
@@ -129,7 +131,14 @@ fn namesake_volumes(
             });
     }
     let shared = by_name.into_values().filter(|volumes| volumes.len() > 1);
-    shared.flatten().collect()
+    let deleted = state.deleted_volumes().flat_map(DeletedVolume::all_files);
+    let deleted = deleted
+        .filter(|files| files.container_instance == *host)
+        .map(|files| agent::VolumeGeneration {
+            name: files.name,
+            generation: files.generation,
+        });
+    shared.flatten().chain(deleted).collect()
 }
 
 fn desired_task(

@@ -39,7 +39,7 @@ export function Volumes(page) {
       label: "Delete volume",
       command: sh`ctl volume delete ${name} --cluster ${cluster}`,
       calls: [["RemoveVolume", { cluster, name }]],
-      effect: "All its files and snapshots are deleted permanently.",
+      effect: "Its files and snapshots are destroyed after 7 days. Until then, ctl volume use can recover them.",
     });
   const table = list({
     result,

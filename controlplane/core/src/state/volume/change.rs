@@ -10,6 +10,7 @@ use super::job::{Job, Phase};
 use super::outcome::{Fence, Outcome};
 use super::policy::{self, Protection};
 use super::repository::{Repository, RepositoryId, Store};
+use super::{DeletedVolume, VolumeFiles};
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::registry::Bucket;
 use crate::{ClusterState, Event, Rejection, Timestamp};
@@ -24,6 +25,8 @@ pub struct Storage {
     /// The last jobs that users started and that have ended, newest first.
     pub results: Vec<Arc<Job>>,
     pub fences: OrdMap<TaskId, Fence>,
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
+    pub deleted: OrdMap<VolumeFiles, Arc<DeletedVolume>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +40,10 @@ pub enum VolumeChange {
     EndJob(u64, Outcome),
     /// The task's agent has confirmed that it does not run.
     LiftFence(TaskId),
+    /// Frees a volume's name, and keeps its data for recovery.
+    Delete(VolumeId),
+    /// Destroys the data of a deleted volume.
+    Purge(VolumeId, VolumeFiles),
 }
 
 impl VolumeChange {
@@ -90,6 +97,8 @@ impl ClusterState {
                 let job = running(id)?;
                 [vec![changed(&job)], self.end_job(job, outcome, at)?].concat()
             }
+            VolumeChange::Delete(id) => self.delete_volume(id, at)?,
+            VolumeChange::Purge(id, files) => self.purge_volume(id, &files, at)?,
             VolumeChange::LiftFence(task) => Vec::from_iter(
                 Arc::make_mut(&mut self.storage)
                     .fences

@@ -110,8 +110,18 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         id.check()?;
-        self.check_volume_host(&id, &container_instance)?;
+        let files = VolumeFiles {
+            container_instance: container_instance.clone(),
+            name: id.name.clone(),
+            generation,
+        };
         self.enforce_volume_limit([&id])?;
+        // Its host may be gone. It can then fail over to its snapshots.
+        if self.is_recoverable(&id, &files) && !self.volumes.contains_key(&id) {
+            self.recover_volume(&id, &files);
+            return Ok(vec![Event::VolumeRestored(id)]);
+        }
+        self.check_volume_host(&id, &container_instance)?;
         let waiting: Vec<TaskId> = self.tasks_with_volume(&id).cloned().collect();
         let has_started = |task: &TaskId| {
             let mut containers = self.tasks[task].containers.iter();
@@ -122,11 +132,8 @@ impl ClusterState {
         }
         let reason = format!("Volume {} was switched to another copy", id.name);
         let mut events = self.stop_tasks(&waiting, StopCode::UserInitiated, &reason, at)?;
-        self.removed_volumes.remove(&VolumeFiles {
-            container_instance: container_instance.clone(),
-            name: id.name.clone(),
-            generation,
-        });
+        self.removed_volumes.remove(&files);
+        self.recover_volume(&id, &files);
         self.touch_instance(&container_instance);
         let previous = self.files_of(&id);
         self.change_protection(&id, |protection| protection.kept_copies.extend(previous));
@@ -152,7 +159,7 @@ impl ClusterState {
         )))
     }
 
-    /// Discards files, unless a volume or a job uses them.
+    /// Discards files, unless a volume, a deleted volume or a job has them.
     pub(in crate::state) fn discard_files(
         &mut self,
         files: VolumeFiles,
@@ -163,7 +170,10 @@ impl ClusterState {
                 && volume.generation == files.generation
                 && volume.container_instance == files.container_instance
         };
-        if self.volumes.iter().any(is_volume) || self.storage.jobs.contains_key(&files.generation) {
+        if self.volumes.iter().any(is_volume)
+            || self.storage.jobs.contains_key(&files.generation)
+            || self.storage.deleted.contains_key(&files)
+        {
             return Vec::new();
         }
         self.discard(files.clone(), at);

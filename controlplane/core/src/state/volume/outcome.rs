@@ -111,7 +111,7 @@ impl ClusterState {
         job.kind == JobKind::Prune
             && listings.iter().any(|listing| listing.snapshots.is_empty())
             && repositories.any(|repository| {
-                !repository.is_deleted
+                (!repository.is_deleted || repository.is_recoverable)
                     && !repository.snapshots.is_empty()
                     && !crate::volumes::is_outdated(self, repository)
             })

@@ -40,6 +40,9 @@ pub struct Repository {
     pub expired: BTreeSet<String>,
     /// Whether its volume was deleted.
     pub is_deleted: bool,
+    /// Whether its deleted volume can still be recovered. No job touches it meanwhile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_recoverable: bool,
     pub needs_prune: bool,
     /// Whether the next snapshot verifies all stored data instead of a sample.
     pub needs_scrub: bool,
@@ -85,6 +88,7 @@ impl Repository {
             snapshots: Vec::new(),
             expired: BTreeSet::new(),
             is_deleted: false,
+            is_recoverable: false,
             needs_prune: false,
             needs_scrub: false,
             listed_at: at,

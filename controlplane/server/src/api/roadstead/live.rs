@@ -6,7 +6,7 @@ mod task_logs;
 mod usage;
 mod volume_copies;
 mod volume_files;
-mod volumes;
+pub(super) mod volumes;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,7 @@ use roadstead_proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, ListLogStreamsRequest, ListLogStreamsResponse,
     LogStream, PauseDeploymentRequest, PauseDeploymentResponse, PauseServiceRequest,
     PauseServiceResponse, PutRetentionPolicyRequest, PutRetentionPolicyResponse,
-    RemoveVolumeRequest, RemoveVolumeResponse, ResumeServiceRequest, ResumeServiceResponse,
-    ServiceView, WatchServiceRequest,
+    ResumeServiceRequest, ResumeServiceResponse, ServiceView, WatchServiceRequest,
 };
 use roadstead_proto::ecs::{RegisterTaskDefinitionRequest, RegisterTaskDefinitionResponse};
 use roadstead_proto::rpc::Messages;
@@ -50,7 +49,7 @@ operations! {
     }
     [grpc(console::console_rpc), console, servers] {
         ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
-        RemoveVolume: remove_volume, write(InCluster(Admin)).on(&[on::clusters]);
+        RemoveVolume: volumes::remove, write(InCluster(Admin)).on(&[on::clusters]);
         PauseDeployment: pause_deployment, same_as("ecs:StopServiceDeployment");
         PreviewTaskDefinition: preview_task_definition,
             read(InAnyCluster(Viewer)).or_in_console(alias::register_task_definition);
@@ -139,16 +138,6 @@ async fn put_retention_policy(
     let written = api.node.write(command).await.map_err(Refusal::from)?;
     written.map_err(Refusal::from)?;
     Ok(PutRetentionPolicyResponse {})
-}
-
-async fn remove_volume(
-    api: &Api,
-    request: RemoveVolumeRequest,
-) -> Result<RemoveVolumeResponse, Status> {
-    let command = volumes::removal(request)?;
-    let written = api.node.write(command).await.map_err(Refusal::from)?;
-    written.map_err(Refusal::from)?;
-    Ok(RemoveVolumeResponse {})
 }
 
 async fn describe_traffic(

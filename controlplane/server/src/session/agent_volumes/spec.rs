@@ -154,9 +154,11 @@ impl VolumeKeys {
         job: &Job,
         asker: &ContainerInstanceId,
     ) -> Result<RepositoryAccess, Refusal> {
+        // A prune may have started before the volume was deleted.
+        let is_deleted = repository.is_deleted && !repository.is_recoverable;
         let mut access = RepositoryAccess {
             directory: repository.id.directory(),
-            is_deleted: repository.is_deleted,
+            is_deleted,
             needs_scrub: repository.needs_scrub,
             ..RepositoryAccess::default()
         };
@@ -164,7 +166,7 @@ impl VolumeKeys {
             return Ok(access);
         }
         access.expired.extend(repository.expired.iter().cloned());
-        if !repository.is_deleted || job.kind != JobKind::Prune {
+        if !is_deleted || job.kind != JobKind::Prune {
             access.password = repository_password(&self.sealing, state, repository).await?;
         }
         match &repository.store {

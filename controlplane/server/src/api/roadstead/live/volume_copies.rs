@@ -92,14 +92,27 @@ fn is_visible(
             && volume.container_instance == host.id
             && volume.generation.to_string() == copy.copy()
     });
-    match current {
-        Some((id, _)) => id.cluster == *cluster,
+    let deleted = state.deleted_volumes().find(|deleted| {
+        deleted.all_files().any(|files| {
+            files.name == copy.name()
+                && files.container_instance == host.id
+                && files.generation.to_string() == copy.copy()
+        })
+    });
+    match current
+        .map(|(id, _)| id)
+        .or(deleted.map(|deleted| &deleted.id))
+    {
+        Some(id) => id.cluster == *cluster,
         None => host.cluster == *cluster || matches!(api.context.caller, Principal::Operator(_)),
     }
 }
 
 pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
-    let (copy, files) = find(api, &request).await?;
+    let (copy, files) = match find_deleted(&*api.read().await?, &request) {
+        Some(found) => found,
+        None => find(api, &request).await?,
+    };
     if !copy.current() {
         let command = Command::UseVolumeCopy {
             id: VolumeId {
@@ -119,6 +132,14 @@ pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<Vo
 }
 
 pub(super) async fn delete(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
+    if find_deleted(&*api.read().await?, &request).is_some() {
+        return Err(Rejection::invalid(format!(
+            "Copy {} is a deleted volume that can still be recovered. To destroy it, run `ctl volume delete {} --purge`.",
+            request.copy(),
+            request.name()
+        ))
+        .into());
+    }
     let (copy, volume) = find(api, &request).await?;
     if copy.current() {
         return Err(Rejection::invalid(format!(
@@ -131,6 +152,26 @@ pub(super) async fn delete(api: &Api, request: VolumeCopyRequest) -> Result<Volu
     let at = clock::now();
     api.write(Command::DiscardVolume { volume, at }).await?;
     Ok(copy)
+}
+
+/// Finds a deleted volume without asking its host, which may be lost.
+fn find_deleted(
+    state: &ClusterState,
+    request: &VolumeCopyRequest,
+) -> Option<(VolumeCopy, VolumeFiles)> {
+    let id = VolumeId {
+        cluster: name::cluster(request.cluster.as_deref()),
+        name: request.name().to_owned(),
+    };
+    let files = super::volumes::find_deleted(state, &id, request.copy())?.files();
+    let copy = VolumeCopy {
+        name: request.name.clone(),
+        copy: request.copy.clone(),
+        container_instance: Some(files.container_instance.to_string()),
+        host_name: Some(state.host_name(&files.container_instance).to_string()),
+        ..VolumeCopy::default()
+    };
+    Some((copy, files))
 }
 
 async fn find(

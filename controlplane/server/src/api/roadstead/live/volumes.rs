@@ -1,15 +1,16 @@
 //! The volumes that outlive their tasks, for people.
 
 use roadstead_core::id::VolumeId;
-use roadstead_core::{Command, Rejection};
+use roadstead_core::state::volume::{DeletedVolume, VolumeChange};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
-    ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest, Volume,
+    self as wire, ListVolumesRequest, ListVolumesResponse, RemoveVolumeRequest,
+    RemoveVolumeResponse, Volume,
 };
-use tonic::Status;
 
 use crate::api::Api;
 use crate::clock;
-use crate::convert::{name, seconds};
+use crate::convert::{given, name, seconds};
 use crate::error::Refusal;
 
 pub(super) async fn list(
@@ -37,16 +38,70 @@ pub(super) async fn list(
     });
     Ok(ListVolumesResponse {
         volumes: volumes.collect(),
+        deleted_volumes: state
+            .deleted_volumes()
+            .filter(|deleted| deleted.id.cluster == cluster)
+            .map(|deleted| to_proto(&state, deleted))
+            .collect(),
     })
 }
 
-pub(super) fn removal(request: RemoveVolumeRequest) -> Result<Command, Status> {
-    let cluster = name::cluster(request.cluster.as_deref());
-    let Some(name) = request.name.filter(|name| !name.is_empty()) else {
-        return Err(Refusal::from(Rejection::invalid("name is required.")).into());
+fn to_proto(state: &ClusterState, deleted: &DeletedVolume) -> wire::DeletedVolume {
+    let host = state
+        .container_instances
+        .get(&deleted.volume.container_instance);
+    wire::DeletedVolume {
+        name: Some(deleted.id.name.clone()),
+        copy: Some(deleted.volume.generation.to_string()),
+        host_name: host.map(|host| host.host_name.clone()),
+        deleted_at: Some(seconds(deleted.deleted_at)),
+        expires_at: Some(seconds(deleted.expires_at())),
+    }
+}
+
+/// Returns the deleted volume that has this name and copy.
+pub(super) fn find_deleted<'a>(
+    state: &'a ClusterState,
+    id: &VolumeId,
+    copy: &str,
+) -> Option<&'a DeletedVolume> {
+    state
+        .deleted_volumes()
+        .find(|deleted| deleted.id == *id && deleted.volume.generation.to_string() == copy)
+}
+
+pub(in crate::api) async fn remove(
+    api: &Api,
+    request: RemoveVolumeRequest,
+) -> Result<RemoveVolumeResponse, Refusal> {
+    let id = VolumeId {
+        cluster: name::cluster(request.cluster.as_deref()),
+        name: given(request.name.as_deref(), "name")?.to_owned(),
     };
-    Ok(Command::RemoveVolume {
-        id: VolumeId { cluster, name },
-        at: clock::now(),
+    let (state, at) = (api.read().await?, clock::now());
+    if let Some(copy) = request.purge_copy {
+        let unknown = || {
+            Rejection::client(format!(
+                "Volume {:.255} has no deleted copy {copy:.20}. See `ctl volume list`.",
+                id.name
+            ))
+        };
+        let files = find_deleted(&state, &id, &copy)
+            .ok_or_else(unknown)?
+            .files();
+        api.command(VolumeChange::Purge(id, files).at(at)).await?;
+        return Ok(RemoveVolumeResponse::default());
+    }
+    let command = if api.node.has_member_before_format(13) {
+        Command::RemoveVolume { id: id.clone(), at }
+    } else {
+        VolumeChange::Delete(id.clone()).at(at)
+    };
+    let state = api.write(command).await?;
+    let deleted = state
+        .deleted_volumes()
+        .find(|deleted| deleted.id == id && deleted.deleted_at == at);
+    Ok(RemoveVolumeResponse {
+        deleted_volume: deleted.map(|deleted| to_proto(&state, deleted)),
     })
 }

@@ -1,14 +1,14 @@
 //! Calls one operation of the API on behalf of the current caller.
 
-use roadstead_core::id::VolumeId;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::{Command, Rejection};
+use roadstead_proto::console::RemoveVolumeRequest;
 use roadstead_wire::json;
 use serde_json::Value;
 
+use crate::api::roadstead::live::volumes;
 use crate::api::roadstead::schedule;
 use crate::api::{Api, table};
-use crate::clock;
 use crate::convert::{mirror, name};
 use crate::error::{Refusal, fault};
 
@@ -54,11 +54,12 @@ impl Call {
                 .await
             }
             "roadstead:RemoveVolume" => {
-                api.command(Command::RemoveVolume {
-                    id: VolumeId { cluster, name },
-                    at: clock::now(),
-                })
-                .await
+                let request = RemoveVolumeRequest {
+                    cluster: Some(cluster.to_string()),
+                    name: Some(name),
+                    purge_copy: None,
+                };
+                volumes::remove(api, request).await.map(drop)
             }
             action => {
                 let operation =
