@@ -83,6 +83,11 @@ async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
+    run("rename", 1, &[]).await
+}
+
+#[tokio::test]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }

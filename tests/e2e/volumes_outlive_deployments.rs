@@ -95,7 +95,9 @@ async fn until_somebody_removes_them() -> anyhow::Result<()> {
     }
     ctl(&cluster, &["service", "delete", WEB, "--force"])?;
     eventually(DEADLINE, "the end of the volume", async || {
-        cluster.ctl(&["volume", "remove", "data"]).ok();
+        cluster
+            .ctl(&["volume", "remove", "data", "--purge", "--yes"])
+            .ok();
         Ok((!volume.path().exists()).then_some(()))
     })
     .await?;

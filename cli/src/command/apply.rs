@@ -33,6 +33,7 @@ mod source;
 pub(super) mod up;
 mod variables;
 mod view;
+mod writers;
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};

@@ -37,6 +37,7 @@ use crate::scheduler::{Demand, Scratch};
 use crate::state::service::{Counts, Deployment, DeploymentConfiguration, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
+use crate::volumes::writers;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 
 pub use health::{Fitness, fitness, passes_checks};
@@ -201,16 +202,20 @@ fn place(
     let mut places = scratch.places(&demand);
     let mut tasks = Vec::new();
     for _ in 0..count {
-        match places.take() {
-            Ok(on) => tasks.push(new_task(
-                outside.task_id(),
-                service,
-                deployment,
-                definition,
-                on,
-            )),
+        let host = match places.take() {
+            Ok(host) => host,
             Err(nowhere) => return (tasks, Some(nowhere.to_string())),
+        };
+        if let Some(conflict) = writers::conflict(state, service, definition, &host) {
+            return (tasks, conflict.problem());
         }
+        tasks.push(new_task(
+            outside.task_id(),
+            service,
+            deployment,
+            definition,
+            host,
+        ));
     }
     (tasks, None)
 }

@@ -1,12 +1,14 @@
 //! Decides when volumes are snapshotted, moved and failed over: docs/design/0035-volume-snapshots.md.
 //!
 //! `plan` turns a request into a job, or explains why it cannot run. `schedule` makes the requests that need no user, and advances
-//! running jobs. `group` finds the volumes that belong together, and `placement` chooses hosts.
+//! running jobs. `group` finds the volumes that belong together, `placement` chooses hosts, and `writers` keeps a renamed service off its
+//! predecessor's data.
 
 mod group;
 mod placement;
 mod plan;
 mod schedule;
+pub mod writers;
 
 use std::time::Duration;
 

@@ -141,6 +141,7 @@ impl Record {
 
     /// Adds what a plan creates. This happens first, so that an interrupted run leaves nothing unrecorded.
     pub(super) fn add_planned(&mut self, project: &Project, changes: &[Change]) {
+        self.project.writers = super::writers::declared(project);
         for change in changes
             .iter()
             .filter(|change| RECORDED_KINDS.contains(&change.kind))

@@ -18,6 +18,7 @@ use crate::scheduler::{Kind, Scratch, Unfit};
 use crate::state::container_instance::ContainerInstance;
 use crate::state::service::{RolloutState, Scheduling};
 use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::volumes::writers;
 use crate::wording::SCALING_ACTIVITY;
 use crate::{Command, Timestamp};
 
@@ -112,6 +113,11 @@ impl Look<'_, '_> {
                 && scratch.awaits_daemon(instance)
             {
                 self.lacks_room(&instance.id, Unfit::AwaitsDaemon);
+                continue;
+            }
+            if let Some(conflict) = writers::conflict(state, service, definition, &instance.id) {
+                self.problem = self.problem.take().or(conflict.problem());
+                self.rest = Rest::No;
                 continue;
             }
             match scratch.take_on(&instance.id, kind, &needed) {

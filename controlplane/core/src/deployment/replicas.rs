@@ -10,6 +10,7 @@ use super::{Fitness, Outside, new_task, stop};
 use crate::Command;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::service::Deployment;
+use crate::volumes::writers;
 
 pub(super) fn start_and_stop(
     scratch: &mut Scratch<'_>,
@@ -52,6 +53,10 @@ pub(super) fn start_and_stop(
         }
         match scratch.places(&demand).take() {
             Ok(host) => {
+                if let Some(conflict) = writers::conflict(state, service, definition, &host) {
+                    problem = problem.or(conflict.problem());
+                    continue;
+                }
                 let mut task = new_task(outside.task_id(), service, deployment, definition, host);
                 task.settings.replica = Some(replica);
                 let mut tasks = vec![task];

@@ -33,6 +33,21 @@ pub struct Project {
     pub hosts: BTreeMap<String, String>,
     pub salt: Option<String>,
     pub host_folder: Option<String>,
+    /// As the newest file declares them. See [`crate::volumes::writers`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub writers: BTreeSet<Writers>,
+    /// As earlier files declared them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub known_writers: BTreeSet<Writers>,
+}
+
+/// Services that one version of a project's file declares together, and that all write to the same data.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Writers {
+    /// The name of a volume, or an absolute host path.
+    pub data: String,
+    pub services: BTreeSet<String>,
 }
 
 impl Document for Project {

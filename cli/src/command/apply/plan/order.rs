@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Action, Change};
 use crate::command::apply::project::Project;
+use crate::command::apply::writers::successors;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
@@ -40,13 +41,18 @@ fn visit<'a>(
 }
 
 fn stage(project: &Project, release: &[&str], change: &Change) -> Stage {
+    // A deleted service goes just before the first service that takes over its data.
+    let successors = match change.action {
+        Action::DeleteService => successors(project, &change.name),
+        _ => BTreeSet::new(),
+    };
     let belongs_to = |name: &&str| {
         let service = project
             .services
             .iter()
             .find(|service| service.service_name() == *name);
         match change.kind {
-            "service" | "job" => change.name == *name,
+            "service" | "job" => change.name == *name || successors.contains(*name),
             "task definition" => {
                 change.name == service.map_or(*name, |service| service.task_definition())
             }

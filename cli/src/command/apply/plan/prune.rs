@@ -9,12 +9,14 @@ use super::service::PROJECT;
 use super::{Action, Change};
 use crate::command::apply::found::Found;
 use crate::command::apply::project::{LoadBalancer, Project};
+use crate::command::apply::writers::successors;
 use crate::output::arn::target_group_name;
 
 /// The deletions of a plan.
 #[derive(Debug, Default)]
 pub(super) struct Pruned {
     /// What has to be gone before a listener or a rule leads elsewhere: no service may lose its requests while it is there.
+    /// Also the services whose data another one takes over.
     pub(super) first: Vec<Change>,
     /// The rest, which the others may need until they are as the file says.
     pub(super) last: Vec<Change>,
@@ -24,9 +26,9 @@ pub(super) struct Pruned {
 pub(super) fn plan(project: &Project, found: &Found, routing: &[Change]) -> Pruned {
     let redirected = redirected(found, routing);
     let services = unnamed_services(project, found);
-    let (first, last) = services.partition(|(_, service)| {
+    let (first, last) = services.partition(|(name, service)| {
         let mut groups = groups_of(service);
-        groups.any(|group| redirected.contains(group))
+        groups.any(|group| redirected.contains(group)) || !successors(project, name).is_empty()
     });
     let delete = |services: Vec<(&String, &Service)>| {
         let change = |(name, _): (&String, _)| Change::of("service", name, Action::DeleteService);

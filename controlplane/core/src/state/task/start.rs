@@ -11,6 +11,7 @@ use crate::scheduler::Kind;
 use crate::state::ClusterState;
 use crate::state::service::Service;
 use crate::state::task_definition::TaskDefinition;
+use crate::volumes::writers;
 use crate::{Event, Rejection, Timestamp};
 
 impl NewTask {
@@ -174,6 +175,15 @@ impl ClusterState {
             return Err(Rejection::client(format!(
                 "Volume {} is being moved or restored. Try again when that has finished.",
                 volume.name
+            )));
+        }
+        if let Some(service) = new.service_id().and_then(|id| self.services.get(&id))
+            && let Some(conflict) =
+                writers::conflict(self, service, definition, &new.container_instance)
+        {
+            return Err(Rejection::stale(format!(
+                "service {} {conflict}",
+                service.id.service
             )));
         }
         if !definition.content.has_replica_volumes() {

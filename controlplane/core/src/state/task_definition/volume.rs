@@ -149,6 +149,21 @@ impl NewTaskDefinition {
         })
     }
 
+    /// Returns the names of the shared volumes and the host paths in which a task may store data.
+    #[must_use]
+    pub fn written_data(&self) -> BTreeSet<&str> {
+        let shared: BTreeSet<&str> = self.single_writer_volumes().collect();
+        let containers = self.containers.iter();
+        let points = containers.flat_map(|container| &container.advanced.mount_points);
+        let writable = points.filter(|point| point.read_only != Some(true));
+        let volumes =
+            writable.filter_map(|point| shared.get(point.source_volume.as_str()).copied());
+        let paths = self
+            .writable_host_paths()
+            .filter(|path| may_hold_data(path));
+        volumes.chain(paths).collect()
+    }
+
     /// Tells whether a task may keep files that a task on another host would not find.
     pub(crate) fn keeps_files_on_host(&self) -> bool {
         self.shared_volumes().next().is_some() || self.writable_host_paths().next().is_some()

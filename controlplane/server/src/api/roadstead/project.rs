@@ -13,6 +13,7 @@ use roadstead_core::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 use serde_json::json;
@@ -69,6 +70,7 @@ async fn put(
                     .iter()
                     .all(|call| call.authorize(api).is_ok())
             });
+            declare_writers(api, state, &cluster, stored.as_ref(), &mut project);
             // The data is there, so the folder never changes.
             project.host_folder = stored
                 .as_ref()
@@ -88,6 +90,28 @@ async fn put(
     )
     .await?;
     Ok(wire::PutProjectResponse {})
+}
+
+/// Keeps the groups of writers that earlier files have declared.
+fn declare_writers(
+    api: &Api,
+    state: &ClusterState,
+    cluster: &ClusterName,
+    stored: Option<&Project>,
+    project: &mut Project,
+) {
+    let unrecorded = Project {
+        name: project.name.clone(),
+        ..Project::default()
+    };
+    let stored = stored.unwrap_or(&unrecorded);
+    let has_groups = !stored.writers.is_empty() || !stored.known_writers.is_empty();
+    if has_groups || api.node.has_format_13() {
+        project.known_writers = writers::known(state, cluster, stored);
+    } else {
+        // An older server would start the tasks that the others reject.
+        (project.writers, project.known_writers) = Default::default();
+    }
 }
 
 /// Task definitions, secrets and repositories belong to no cluster, so two projects with one name would share them.
@@ -173,6 +197,9 @@ async fn get(
             .is_err()
     {
         project.salt = None;
+    }
+    if let Some(project) = &mut stored {
+        project.known_writers = writers::known(&state, &cluster, project);
     }
     let prefixes = [project::variables_prefix(name), project::files_prefix(name)];
     let secrets = state.secrets.keys().filter(|secret| {

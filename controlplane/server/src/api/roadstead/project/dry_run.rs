@@ -1,6 +1,7 @@
 //! Validates a list of changes by running the real handlers on a copy of the state.
 
 use roadstead_core::id::{LoadBalancerName, TargetGroupName};
+use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console::{CheckChangesRequest, CheckChangesResponse, PlannedCall};
 use roadstead_wire::Fault;
@@ -9,6 +10,7 @@ use serde_json::Value;
 use super::call::Call;
 use super::inventory;
 use crate::api::Api;
+use crate::convert::name;
 use crate::error::{Refusal, fault};
 
 const MAX_CALLS: usize = 5000;
@@ -64,7 +66,25 @@ pub(super) async fn check(
         // Nothing in a dry run waits, so it would otherwise keep the thread.
         tokio::task::yield_now().await;
     }
+    let mut calls = request.calls.iter();
+    if let Some(put) = calls.find(|call| call.action() == "roadstead:PutProject") {
+        check_writers(&api.newest(), put)?;
+    }
     Ok(CheckChangesResponse {})
+}
+
+/// Rejects a plan after which a service would wait forever for another writer of its data to stop.
+fn check_writers(planned: &ClusterState, put: &PlannedCall) -> Result<(), Rejection> {
+    let input: Value = serde_json::from_str(put.input()).unwrap_or_default();
+    let cluster = name::cluster(input["cluster"].as_str());
+    let project = input["project"]["name"].as_str().unwrap_or_default();
+    match writers::leftover(planned, &cluster, project) {
+        Some(reason) => Err(Rejection::invalid(format!(
+            "{:.300}: {reason}",
+            put.label()
+        ))),
+        None => Ok(()),
+    }
 }
 
 async fn check_one(api: &Api, planned: &PlannedCall) -> Result<(), Refusal> {

@@ -68,6 +68,6 @@ pub(super) async fn switch(
             force: false,
         });
     }
-    api.write_whole(commands).await?;
+    api.write_all(commands).await?;
     Ok(SwitchProtocolResponse {})
 }
