@@ -37,10 +37,10 @@ def eventually(what, condition, seconds=60):
 
 
 @contextlib.contextmanager
-def running(line):
+def running(line, wrapper=""):
     """Runs a role, and shows the end of its log when the story fails."""
     with open("role.log", "w") as log:
-        role = subprocess.Popen([CTL, *shlex.split(line)], stdout=log, stderr=log)
+        role = subprocess.Popen([*wrapper.split(), CTL, *shlex.split(line)], stdout=log, stderr=log)
     try:
         eventually(line, lambda: attempt("cluster list").returncode == 0)
         yield

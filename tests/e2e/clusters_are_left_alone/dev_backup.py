@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import re
 import shutil
 import subprocess
 
@@ -45,6 +46,15 @@ def output_of(family):
     task = told(f"task run {family}")["tasks"][0]["taskArn"]
     eventually(family, lambda: told(f"task describe {task}")["tasks"][0]["lastStatus"] == "STOPPED")
     return ctl(f"task logs {task}")
+
+
+def a_restored_server_leads_on_a_slow_disk():
+    ctl("restore bare.backup --address 127.0.0.1 --data-dir slow")
+    os.environ["ROADSTEAD_ENDPOINT"] = f"unix:{os.path.abspath('slow')}/server.sock"
+    slow_disk = "strace -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_enter=60000"
+    with running("server run --data-dir slow", slow_disk):
+        term = int(re.search(r'"term": *(\d+)', attempt("status -o json").stdout)[1])
+        assert term < 15, f"it has stood for election until term {term}"
 
 
 def bad_files_are_refused():
@@ -208,6 +218,7 @@ try:
         assert told("backup verify rest.backup")["missingBlobs"] > 0
         a_lost_host_stops_no_schedule_and_ends_no_older_backup()
     server_settings_are_restored()
+    a_restored_server_leads_on_a_slow_disk()
 finally:
     for directory in "first", "second", "third":
         attempt(f"dev down --data-dir {directory}")

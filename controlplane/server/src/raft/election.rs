@@ -27,8 +27,10 @@ use super::log_store::LogEnd;
 use super::network::{PeerError, Peers};
 use super::{MemberId, TypeConfig, decode, encode};
 
-/// The only voter there is asks nobody; it looks again so soon while openraft makes it the leader.
+/// The only voter stands after this time, because there is no other leader to wait for.
 const ALONE: Duration = Duration::from_millis(20);
+/// The only voter wins as soon as its vote is on its disk. Standing again before that would cancel the election.
+const LONE_ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// A vote may take so many election timeouts to reach a disk.
 const SLOWEST_VOTE: u32 = 8;
 /// The winner writes its own vote, its victory and its first entry before it speaks; one more is the margin.
@@ -175,7 +177,12 @@ impl Elections {
             }
             let votes = voters.iter().any(|config| config.contains(&self.id));
             if votes && !leads && !self.is_voting() && !self.leader_may_return(&metrics).await {
-                self.stand(&metrics).await;
+                let has_stood = self.stand(&metrics).await;
+                if has_stood && alone {
+                    let waiting = self.raft.wait(Some(LONE_ELECTION_TIMEOUT));
+                    // After a timeout, the next round stands again.
+                    drop(waiting.state(ServerState::Leader, "lone election").await);
+                }
             }
         }
     }
@@ -207,9 +214,10 @@ impl Elections {
         responded.is_err()
     }
 
-    async fn stand(&self, metrics: &Metrics) {
+    /// Returns whether it has started an election.
+    async fn stand(&self, metrics: &Metrics) -> bool {
         let Ok(last_log_id) = self.log.last_log_id() else {
-            return;
+            return false;
         };
         let question = PreVote {
             candidate: self.id,
@@ -217,7 +225,7 @@ impl Elections {
         };
         let would_vote = |node| self.ask(node, &question);
         if !self.majority(metrics, self.patience, would_vote).await {
-            return;
+            return false;
         }
         // openraft waits half an election timeout for a vote, and never wins where a disk needs longer. So the votes are asked
         // for here first; when openraft asks for the same, they are on the disks already.
@@ -232,10 +240,9 @@ impl Elections {
         } else {
             Duration::ZERO
         });
-        if answered && self.raft.metrics().borrow().vote == metrics.vote {
-            // It fails only when raft has stopped; the next round sees that.
-            self.raft.trigger().elect().await.ok();
-        }
+        let is_current = self.raft.metrics().borrow().vote == metrics.vote;
+        // It fails only when raft has stopped; the next round sees that.
+        answered && is_current && self.raft.trigger().elect().await.is_ok()
     }
 
     /// Who draws the shortest stands alone. An older member goes first: what it decides as the leader, every member can read.
