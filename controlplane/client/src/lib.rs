@@ -13,6 +13,7 @@ mod backoff;
 mod causes;
 mod control_plane;
 mod credentials;
+pub mod delivery;
 pub mod durable;
 mod endpoint;
 pub mod http;

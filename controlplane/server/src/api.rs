@@ -33,7 +33,7 @@ use crate::hosts::Hosts;
 use crate::issuer::Issuers;
 use crate::leader::Reigns;
 use crate::metrics::Metrics;
-use crate::notify::Notifier;
+use crate::notify::{Notifier, Outbox};
 use crate::raft::Node;
 use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
@@ -58,7 +58,7 @@ pub(crate) struct Services {
     pub(crate) aws_roles: Arc<AwsRoles>,
     pub(crate) log_relay: LogRelay,
     pub(crate) streams: StreamRelay,
-    pub(crate) notifications: Arc<parking_lot::Mutex<roadstead_core::notify::rate::Usage>>,
+    pub(crate) outbox: Arc<Outbox>,
     pub(crate) resumption: Resumption,
     pub(crate) unreadable: parking_lot::Mutex<Scanner>,
     pub(crate) stop: CancellationToken,
@@ -157,7 +157,7 @@ impl Api {
             listening: Arc::clone(&services.registry.listening),
             sealing: Arc::clone(&services.sealing),
             reigns: services.reigns.clone(),
-            usage: Arc::clone(&services.notifications),
+            outbox: Arc::clone(&services.outbox),
         }
     }
 

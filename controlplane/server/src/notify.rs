@@ -20,6 +20,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use roadstead_client::Backoff;
+use roadstead_client::delivery::Sender;
 use roadstead_core::health::Observed;
 use roadstead_core::notify::rate::{Limit, Usage};
 use tokio::time::{Instant, sleep};
@@ -47,7 +48,15 @@ pub(crate) struct Notifier {
     pub(crate) reigns: Reigns,
     /// The address of this server's console.
     pub(crate) listening: Arc<std::sync::OnceLock<std::net::SocketAddr>>,
-    pub(crate) usage: Arc<Mutex<Usage>>,
+    pub(crate) outbox: Arc<Outbox>,
+}
+
+/// What a server remembers about its deliveries.
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    pub(crate) usage: Mutex<Usage>,
+    http: Sender,
+    mail: mail::Progress,
 }
 
 /// One attempt to deliver what a recipient is owed. It returns whether everything arrived.
@@ -81,11 +90,18 @@ impl Notifier {
     }
 
     fn may_send(&self, limit: Limit, recipient: &str) -> bool {
-        self.usage.lock().remaining(limit, recipient, clock::now()) > 0
+        self.outbox
+            .usage
+            .lock()
+            .remaining(limit, recipient, clock::now())
+            > 0
     }
 
     fn count_message(&self, limit: Limit, recipient: &str) {
-        self.usage.lock().record(limit, recipient, clock::now());
+        self.outbox
+            .usage
+            .lock()
+            .record(limit, recipient, clock::now());
     }
 
     /// Runs one attempt at a time for each recipient, so that a slow one delays no other and its messages stay in order.

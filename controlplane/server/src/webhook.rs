@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use reqwest::Url;
+use roadstead_client::delivery::Sender;
 use roadstead_client::http::Trust;
 use roadstead_client::with_causes;
 
@@ -66,11 +67,20 @@ pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>,
 
 /// Posts a body with these headers, or makes a GET request without a body. Any 2xx status is a success, whatever follows it.
 pub(crate) async fn send(
+    sender: &Sender,
     url: &str,
     headers: &[(&str, &str)],
     body: Option<String>,
 ) -> Result<(), String> {
-    in_time(request(check(url)?, headers, body)).await.map(drop)
+    in_time(async {
+        let request = request(check(url)?, headers, body).await?;
+        sender
+            .send(request)
+            .await
+            .map(drop)
+            .map_err(|failure| failure.message)
+    })
+    .await
 }
 
 async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
@@ -93,31 +103,28 @@ pub(crate) fn failed(error: reqwest::Error) -> String {
 
 /// Like [`post`], for a caller that has checked the URL and sets its own timeout.
 pub(crate) async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
-    body_of(request(url, &[JSON], Some(body.to_string())).await?).await
+    let request = request(url, &[JSON], Some(body.to_string())).await?;
+    let response = request.send().await.map_err(failed)?;
+    // The body is left out, because users who may set a hook's URL must not read other servers' pages with it.
+    if !response.status().is_success() {
+        return Err(format!("the answer is {}", response.status()));
+    }
+    body_of(response).await
 }
 
 async fn request(
     url: Url,
     headers: &[(&str, &str)],
     body: Option<String>,
-) -> Result<reqwest::Response, String> {
+) -> Result<reqwest::RequestBuilder, String> {
     let client = client(&url, Trust::Host).await?.build().map_err(failed)?;
     let request = match body {
         Some(body) => client.post(url).body(body),
         None => client.get(url),
     };
-    let response = headers
-        .iter()
-        .fold(request, |request, (name, value)| {
-            request.header(*name, *value)
-        })
-        .send()
-        .await
-        .map_err(failed)?;
-    if !response.status().is_success() {
-        return Err(format!("the answer is {}", response.status()));
-    }
-    Ok(response)
+    Ok(headers.iter().fold(request, |request, (name, value)| {
+        request.header(*name, *value)
+    }))
 }
 
 /// Reads an answer, unless it is too large.

@@ -87,33 +87,37 @@ impl Notifier {
         serde_json::from_slice(&secret).map_err(|_| "its secret is damaged".to_owned())
     }
 
-    /// An error contains no secret.
+    /// Returns a warning if some recipients of a mail were given up on. An error contains no secret.
     pub(super) async fn send(
         &self,
         channel: &Channel,
         message: &Message<'_>,
-    ) -> Result<(), String> {
-        Box::pin(self.transmit(channel, message))
-            .await
-            .map_err(|reason| format!("{reason:.300}"))
+    ) -> Result<Option<String>, String> {
+        let shorten = |reason: String| format!("{reason:.300}");
+        let sent = Box::pin(self.transmit(channel, message)).await;
+        sent.map(|warning| warning.map(shorten)).map_err(shorten)
     }
 
-    async fn transmit(&self, channel: &Channel, message: &Message<'_>) -> Result<(), String> {
-        let (url, key) = self.open(channel).await?;
-        let post =
-            |body: serde_json::Value| webhook::send(&url, &[webhook::JSON], Some(body.to_string()));
-        match channel.kind {
+    async fn transmit(
+        &self,
+        channel: &Channel,
+        message: &Message<'_>,
+    ) -> Result<Option<String>, String> {
+        let ((url, key), http) = (self.open(channel).await?, &self.outbox.http);
+        let post = |body: serde_json::Value| {
+            webhook::send(http, &url, &[webhook::JSON], Some(body.to_string()))
+        };
+        let sent = match channel.kind {
             ChannelKind::Mail => {
-                Mail {
+                let mail = Mail {
                     id: message.id(),
                     to: &channel.mail_to,
                     subject: message.subject(),
                     body: message.text(),
-                }
-                .send(channel, &url)
-                .await
+                };
+                return mail.send(channel, &url, &self.outbox.mail).await;
             }
-            ChannelKind::Heartbeat => webhook::send(&url, &[], None).await,
+            ChannelKind::Heartbeat => webhook::send(http, &url, &[], None).await,
             ChannelKind::Slack => post(message.slack()).await,
             ChannelKind::PagerDuty => post(message.pager_duty(&key)).await,
             ChannelKind::Webhook => {
@@ -124,6 +128,7 @@ impl Notifier {
                 );
                 let signature = signature(&key, &id, &timestamp, &body)?;
                 webhook::send(
+                    http,
                     &url,
                     &[
                         webhook::JSON,
@@ -135,12 +140,13 @@ impl Notifier {
                 )
                 .await
             }
-        }
+        };
+        sent.map(|()| None)
     }
 
     /// Counts a test of each channel, or of none if one has reached its limit.
     pub(crate) fn admit_tests(&self, channels: &[Channel]) -> Result<(), Rejection> {
-        let (mut usage, limit) = (self.usage.lock(), Limit::Tests);
+        let (mut usage, limit) = (self.outbox.usage.lock(), Limit::Tests);
         let now = clock::now();
         let mut names = channels.iter().map(|channel| &channel.name);
         if let Some(name) = names.find(|name| usage.remaining(limit, name, now) == 0) {
@@ -170,8 +176,10 @@ impl Notifier {
             ..Alert::default()
         };
         let incident = Incident::new(alert, clock::now());
-        self.send(channel, &self.message(&incident, Phase::Degraded))
-            .await?;
+        let message = self.message(&incident, Phase::Degraded);
+        if let Some(warning) = self.send(channel, &message).await? {
+            return Err(warning);
+        }
         if channel.kind == ChannelKind::PagerDuty {
             self.send(channel, &self.message(&incident, Phase::Resolved))
                 .await?;

@@ -75,7 +75,11 @@ impl Notifier {
         let attempts = document::readable::<Channel>(state)
             .into_iter()
             .filter_map(|channel| {
-                let batch = self.usage.lock().batch(&channel, &incidents, clock::now());
+                let batch = self
+                    .outbox
+                    .usage
+                    .lock()
+                    .batch(&channel, &incidents, clock::now());
                 (!batch.separate.is_empty() || !batch.summarized.is_empty()).then(|| {
                     (
                         format!("channel {}", channel.name),
@@ -87,7 +91,7 @@ impl Notifier {
     }
 
     async fn send_batch(&self, channel: Channel, batch: Batch) -> bool {
-        let mut failures = Vec::new();
+        let (mut failures, mut warning) = (Vec::new(), None);
         for (incident, phase) in batch.separate {
             let mut message = self.message(&incident, phase);
             if phase != Phase::Resolved {
@@ -99,7 +103,8 @@ impl Notifier {
                         .unwrap_or_default();
             }
             match self.send(&channel, &message).await {
-                Ok(()) => {
+                Ok(refused) => {
+                    warning = refused.or(warning);
                     if phase != Phase::Resolved {
                         self.count_message(Limit::Messages, &channel.name);
                     }
@@ -114,12 +119,12 @@ impl Notifier {
                 break;
             }
         }
-        failures.extend(
-            Box::pin(self.send_summary(&channel, &batch.summarized))
-                .await
-                .err(),
-        );
-        self.record_outcome(&channel, failures.last()).await;
+        match Box::pin(self.send_summary(&channel, &batch.summarized)).await {
+            Ok(refused) => warning = refused.or(warning),
+            Err(reason) => failures.push(reason),
+        }
+        self.record_outcome(&channel, failures.last().or(warning.as_ref()))
+            .await;
         failures.is_empty()
     }
 
@@ -127,11 +132,11 @@ impl Notifier {
         &self,
         channel: &Channel,
         messages: &[(Incident, Phase)],
-    ) -> Result<(), String> {
+    ) -> Result<Option<String>, String> {
         let Some((summary, phase)) = rate::summary(messages) else {
-            return Ok(());
+            return Ok(None);
         };
-        self.send(channel, &self.message(&summary, phase)).await?;
+        let warning = self.send(channel, &self.message(&summary, phase)).await?;
         self.count_message(Limit::Summaries, &channel.name);
         for (incident, phase) in messages {
             let record =
@@ -139,7 +144,7 @@ impl Notifier {
             self.record_delivery(channel, incident, *phase, &record)
                 .await;
         }
-        Ok(())
+        Ok(warning)
     }
 
     /// Retries until the term ends, because giving up would repeat the message.

@@ -1,20 +1,33 @@
 //! Sends mail over SMTP. A password never crosses the network unencrypted.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use lettre::address::Envelope;
 use lettre::message::Mailbox;
 use lettre::message::header::ContentType;
-use lettre::{AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor};
+use lettre::transport::smtp::extension::ClientId;
+use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor};
+use parking_lot::Mutex;
 use reqwest::Url;
 use roadstead_core::document::notification::Channel;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::message::one_line;
 use crate::webhook;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// A recipient with a temporary error is retried for this long after another one has received the mail. That outlasts greylisting.
+const STRAGGLERS_RETRIED_FOR: Duration = Duration::from_mins(15);
+
+/// The mails that are still being retried for some of their recipients, by channel and message ID.
+#[derive(Debug, Default)]
+pub(super) struct Progress(Mutex<BTreeMap<(String, String), Served>>);
+
+/// When the first recipient got a mail, and who has it.
+type Served = (Instant, BTreeSet<Address>);
 
 pub(super) struct Mail<'a> {
     pub(super) id: String,
@@ -59,23 +72,64 @@ pub(crate) fn check_server(url: &str) -> Result<Url, String> {
 }
 
 impl Mail<'_> {
-    pub(super) async fn send(self, channel: &Channel, url: &str) -> Result<(), String> {
-        let sent = timeout(TIMEOUT, Box::pin(self.transmit(channel, url)))
-            .await
-            .map_err(|_| format!("no response within {} s", TIMEOUT.as_secs()))?;
-        sent.map_err(|error| one_line(&error.to_string()))
-    }
-
-    async fn transmit(
+    /// Sends the mail to each recipient separately. Returns a warning if some have it, and the others will not be retried.
+    pub(super) async fn send(
         self,
         channel: &Channel,
         url: &str,
-    ) -> Result<(), Box<dyn Error + Send + Sync>> {
+        progress: &Progress,
+    ) -> Result<Option<String>, String> {
+        let key = (channel.name.clone(), self.id.clone());
+        let prepared = in_time(Box::pin(self.prepare(channel, url))).await?;
+        let (transport, message) = prepared.map_err(|error| one_line(&error.to_string()))?;
+        let earlier = progress.0.lock().remove(&key);
+        let (since, mut served) = earlier.unwrap_or_else(|| (Instant::now(), BTreeSet::new()));
+        let (mut failure, mut is_temporary) = (None, false);
+        for recipient in message.envelope().to() {
+            if served.contains(recipient) {
+                continue;
+            }
+            match Box::pin(transmit(&transport, &message, recipient)).await {
+                Ok(()) => drop(served.insert(recipient.clone())),
+                Err(Failure::Refused {
+                    reason,
+                    is_permanent,
+                }) => {
+                    is_temporary |= !is_permanent;
+                    failure = Some(format!("the mail to {recipient} was refused: {reason}"));
+                }
+                Err(Failure::Unreachable(reason)) => {
+                    (failure, is_temporary) = (Some(reason), true);
+                    break;
+                }
+            }
+        }
+        match failure {
+            Some(reason) if served.is_empty() => Err(reason),
+            Some(reason) if is_temporary && since.elapsed() < STRAGGLERS_RETRIED_FOR => {
+                let mut progress = progress.0.lock();
+                progress.retain(|_, (since, _)| since.elapsed() < STRAGGLERS_RETRIED_FOR * 2);
+                progress.insert(key, (since, served));
+                Err(reason)
+            }
+            warning => Ok(warning),
+        }
+    }
+
+    async fn prepare(
+        self,
+        channel: &Channel,
+        url: &str,
+    ) -> Result<(Transport, Message), Box<dyn Error + Send + Sync>> {
         let (url, from) = (
             check_server(url)?,
             check_address(channel.mail_from.as_deref().unwrap_or_default())?,
         );
         webhook::resolve(&url).await?;
+        let host = nix::unistd::gethostname().unwrap_or_default();
+        let transport = Transport::from_url(url.as_str())?
+            .hello_name(hello_name(&host.to_string_lossy(), from.email.domain()))
+            .build();
         let mut message = Message::builder()
             .message_id(Some(format!("<{}@{}>", self.id, from.email.domain())))
             .from(from);
@@ -87,10 +141,68 @@ impl Mail<'_> {
             .subject(one_line(&self.subject).replace("=?", "= ?"))
             .header(ContentType::TEXT_PLAIN)
             .body(self.body)?;
-        AsyncSmtpTransport::<Tokio1Executor>::from_url(url.as_str())?
-            .build::<Tokio1Executor>()
-            .send(message)
-            .await?;
-        Ok(())
+        Ok((transport, message))
+    }
+}
+
+type Transport = AsyncSmtpTransport<Tokio1Executor>;
+
+enum Failure {
+    Refused { reason: String, is_permanent: bool },
+    Unreachable(String),
+}
+
+async fn transmit(
+    transport: &Transport,
+    message: &Message,
+    recipient: &Address,
+) -> Result<(), Failure> {
+    let envelope = Envelope::new(message.envelope().from().cloned(), vec![recipient.clone()])
+        .expect("the envelope has a recipient");
+    let sent = in_time(transport.send_raw(&envelope, &message.formatted())).await;
+    sent.map_err(Failure::Unreachable)?
+        .map(drop)
+        .map_err(|error| {
+            let reason = one_line(&error.to_string());
+            if error.status().is_some() || error.is_client() {
+                let is_permanent = !error.is_transient();
+                Failure::Refused {
+                    reason,
+                    is_permanent,
+                }
+            } else {
+                Failure::Unreachable(reason)
+            }
+        })
+}
+
+async fn in_time<T>(step: impl Future<Output = T>) -> Result<T, String> {
+    let outcome = timeout(TIMEOUT, step).await;
+    outcome.map_err(|_| format!("no response within {} s", TIMEOUT.as_secs()))
+}
+
+/// Relays reject a greeting that is not a fully qualified name, so the sender's domain stands in for a short host name.
+fn hello_name(host: &str, sender_domain: &str) -> ClientId {
+    let is_qualified = |name: &&str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+        name.contains('.') && !name.starts_with("localhost") && name.bytes().all(is_allowed)
+    };
+    let name = [host, sender_domain].into_iter().find(is_qualified);
+    name.map_or_else(ClientId::default, |name| ClientId::Domain(name.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_greeting_has_a_qualified_name() {
+        for (host, expected) in [
+            ("s1.shop.example", "s1.shop.example"),
+            ("s1", "shop.example"),
+            ("localhost.localdomain", "shop.example"),
+        ] {
+            assert_eq!(hello_name(host, "shop.example").to_string(), expected);
+        }
     }
 }

@@ -75,7 +75,7 @@ impl Notifier {
             );
         })
         .ok()
-        .map(|()| (channel.name.clone(), phase))
+        .map(|_| (channel.name.clone(), phase))
     }
 
     /// Of the servers that still reach each other, only the one with the lowest ID reports.

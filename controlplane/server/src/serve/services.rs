@@ -50,7 +50,7 @@ pub(crate) fn start(
         aws_roles: Arc::new(AwsRoles::new(&config.aws_client, &sealing)),
         log_relay: LogRelay::default(),
         streams: StreamRelay::default(),
-        notifications: Arc::default(),
+        outbox: Arc::default(),
         resumption: Resumption::default(),
         unreadable: parking_lot::Mutex::default(),
         stop: stop.clone(),

@@ -193,6 +193,11 @@ async fn settings_that_cannot_take_effect_are_rejected() {
 
 /// Adds a mail channel whose SMTP server is on loopback, and returns the mails that arrive there.
 async fn mail_channel(server: &Server) -> mpsc::UnboundedReceiver<String> {
+    mail_channel_to(server, &["ops@b.example"]).await
+}
+
+/// The SMTP server knows no user `left`.
+async fn mail_channel_to(server: &Server, recipients: &[&str]) -> mpsc::UnboundedReceiver<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let request = PutChannelRequest {
         kind: Some("mail".into()),
@@ -201,7 +206,7 @@ async fn mail_channel(server: &Server) -> mpsc::UnboundedReceiver<String> {
             listener.local_addr().unwrap()
         )),
         mail_from: Some("me@b.example".into()),
-        mail_to: vec!["ops@b.example".into()],
+        mail_to: recipients.iter().map(ToString::to_string).collect(),
         ..PutChannelRequest::default()
     };
     let (sender, mails) = mpsc::unbounded_channel();
@@ -218,6 +223,7 @@ async fn mail_channel(server: &Server) -> mpsc::UnboundedReceiver<String> {
                         mail = Some(String::new());
                         "354 continue\r\n"
                     }
+                    (None, line) if line.starts_with("RCPT TO:<left@") => "550 unknown user\r\n",
                     (None, _) => "250 ok\r\n",
                     (Some(text), ".") => {
                         drop(sender.send(text));
@@ -233,6 +239,23 @@ async fn mail_channel(server: &Server) -> mpsc::UnboundedReceiver<String> {
     });
     server.grpc(&PutChannel.0, &request).await.unwrap();
     mails
+}
+
+#[tokio::test]
+async fn a_refused_recipient_is_reported_and_the_others_get_the_mail() {
+    let server = Server::start().await;
+    let recipients = ["first@b.example", "left@b.example", "last@b.example"];
+    let mails = mail_channel_to(&server, &recipients).await;
+    let tested = server
+        .grpc(&TestChannels.0, &ChannelRequest::default())
+        .await
+        .unwrap();
+    let failure = tested.channels[0].failure();
+    assert!(
+        failure.contains("left@b.example") && failure.contains("550"),
+        "{failure}"
+    );
+    assert_eq!(mails.len(), 2);
 }
 
 #[tokio::test]
@@ -272,7 +295,7 @@ async fn sns_mail_above_the_limit_arrives_in_one_digest() {
     };
     let mut after_digest = exhausted();
     after_digest.record(Limit::Digests, arn.rsplit(':').next().unwrap(), now);
-    *notifier.usage.lock() = after_digest;
+    *notifier.outbox.usage.lock() = after_digest;
     for message in ["first", "second"] {
         server
             .ok(
@@ -283,7 +306,7 @@ async fn sns_mail_above_the_limit_arrives_in_one_digest() {
     }
     assert!(notifier.topic_attempts(&server.api.newest()).is_empty());
 
-    *notifier.usage.lock() = exhausted();
+    *notifier.outbox.usage.lock() = exhausted();
     let received = tokio::time::timeout(std::time::Duration::from_secs(20), mails.recv());
     let digest = received.await.unwrap().unwrap();
     for part in [

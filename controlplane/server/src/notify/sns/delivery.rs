@@ -187,6 +187,7 @@ impl Notifier {
             ];
             headers.extend(is_raw.then_some(("x-amz-sns-rawdelivery", "true")));
             webhook::send(
+                &self.outbox.http,
                 &endpoint,
                 &headers,
                 Some(if is_raw {
@@ -251,7 +252,9 @@ impl Notifier {
 
     async fn send_mail(&self, mail: Mail<'_>) -> Result<(), String> {
         let channel = sns::mail_channel(&self.store.newest()).ok_or(sns::NO_MAIL_SERVER)?;
-        mail.send(&channel, &self.open(&channel).await?.0).await
+        let (url, _) = self.open(&channel).await?;
+        // The mail has one recipient, so a refusal is an error and not a warning.
+        mail.send(&channel, &url, &self.outbox.mail).await.map(drop)
     }
 
     async fn record_receipt(
