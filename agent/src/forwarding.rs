@@ -1,11 +1,13 @@
 //! Forwards container logs to OTLP and syslog destinations, and to FireLens routers.
 //!
 //! Each destination reads the log files from its own position, so a slow one delays neither a container nor another destination. A
-//! position advances only after a delivery. Lines that leave the spool before that are counted and reported.
+//! position advances only after a delivery. Lines that leave the spool before that are counted and reported. A batch that the
+//! receiver cannot process delays only its own container.
 
 mod fluent;
 mod otlp;
 mod source;
+mod split;
 mod stream;
 mod syslog;
 
@@ -15,14 +17,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
+use roadstead_client::delivery::{Cause, Failure};
 use roadstead_client::proto::agent::{ForwardingTarget, ForwardingTargets};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 use tracing::warn;
 
 use self::source::Source;
+use self::split::Loss;
 use crate::logs::unsent::{self, SERVERS};
 use crate::logs::{Line, Position, blocking};
 use crate::records::Records;
@@ -33,6 +37,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 const BATCH_BYTES: usize = 256 << 10;
 /// A shorter failure, such as the start of a router, is not a problem.
 const GRACE: Duration = Duration::from_secs(5);
+/// After server errors for this long, a batch is split to find a line that causes them.
+const STUCK_AFTER: Duration = Duration::from_secs(60);
 const LOSS_REPORTED: Duration = Duration::from_hours(1);
 pub(crate) const FIRELENS_READER: &str = "sent_firelens";
 
@@ -40,17 +46,18 @@ pub(crate) const FIRELENS_READER: &str = "sent_firelens";
 pub(crate) struct Forwarding {
     /// `None` until the control plane has sent them.
     targets: Mutex<Option<Vec<ForwardingTarget>>>,
-    /// By the destination's key.
-    failures: Mutex<BTreeMap<String, Failure>>,
-    /// The number of lost lines and the time of the last loss, by the destination's name.
-    losses: Mutex<BTreeMap<String, (u64, Instant)>>,
+    /// By the destination's key, and the directory of the source if only that one fails.
+    outages: Mutex<BTreeMap<(String, Option<PathBuf>), Outage>>,
+    /// With the time of the last loss, by the destination's name.
+    losses: Mutex<BTreeMap<String, (Loss, Instant)>>,
 }
 
-#[derive(Debug)]
-struct Failure {
+#[derive(Debug, Clone)]
+struct Outage {
     name: String,
     reason: String,
     since: Instant,
+    retry_at: Instant,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,7 +94,10 @@ impl Forwarding {
         let lost = |name: &String| {
             losses
                 .get(name)
-                .map(|(lines, _)| format!("{lines} lines were not delivered"))
+                .map(|(Loss { lines, reason }, _)| match reason {
+                    Some(reason) => format!("{lines} lines were not delivered, because {reason}"),
+                    None => format!("{lines} lines were not delivered"),
+                })
         };
         let mut problems = BTreeMap::from_iter(
             losses
@@ -95,7 +105,7 @@ impl Forwarding {
                 .filter_map(|name| Some((name.clone(), lost(name)?))),
         );
         for failure in self
-            .failures
+            .outages
             .lock()
             .values()
             .filter(|failure| failure.since.elapsed() >= GRACE)
@@ -133,10 +143,14 @@ impl Forwarding {
             });
             let destinations;
             (destinations, sources) = plan.await.unwrap_or_default();
-            self.failures.lock().retain(|key, _| {
-                destinations
+            self.outages.lock().retain(|(key, directory), _| {
+                let destination = destinations
                     .iter()
-                    .any(|destination| destination.key == *key)
+                    .find(|destination| destination.key == *key);
+                destination.is_some()
+                    && directory
+                        .iter()
+                        .all(|directory| sources.contains_key(directory))
             });
             for destination in destinations {
                 if !busy.contains(&destination.key) {
@@ -154,49 +168,75 @@ impl Forwarding {
         records: &Records,
         http: &otlp::Client,
     ) -> (String, Backlog) {
-        let mut backlog = Backlog::Empty;
+        let (mut backlog, whole) = (Backlog::Empty, (destination.key.clone(), None));
         for source in &destination.sources {
-            match self.forward(&destination, source, records, http).await {
-                Ok(own) => backlog = backlog.max(own),
-                Err(error) => {
-                    sleep(
-                        self.note_failure(&destination, &error)
-                            .min(MAX_BACKOFF)
-                            .mul_f64(rand::random()),
-                    )
-                    .await;
+            let own = (destination.key.clone(), Some(source.directory.clone()));
+            let outage = self.outages.lock().get(&own).cloned();
+            if outage
+                .as_ref()
+                .is_some_and(|outage| Instant::now() < outage.retry_at)
+            {
+                continue;
+            }
+            let is_stuck = outage.is_some_and(|outage| outage.since.elapsed() >= STUCK_AFTER);
+            match self
+                .forward(&destination, source, is_stuck, records, http)
+                .await
+            {
+                Ok(remaining) => {
+                    self.outages.lock().remove(&own);
+                    backlog = backlog.max(remaining);
+                }
+                Err(failure) if failure.cause == Cause::Unavailable => {
+                    sleep_until(self.note_failure(&destination, None, failure.message)).await;
                     return (destination.key, Backlog::Empty);
+                }
+                Err(failure) => {
+                    self.note_failure(&destination, Some(source), failure.message);
                 }
             }
         }
-        self.failures.lock().remove(&destination.key);
+        self.outages.lock().remove(&whole);
         (destination.key, backlog)
     }
 
-    /// Returns how long the destination has been failing.
-    fn note_failure(&self, destination: &Destination, error: &io::Error) -> Duration {
-        let mut failures = self.failures.lock();
-        let since = failures
-            .get(&destination.key)
-            .map_or_else(Instant::now, |failure| failure.since);
-        failures.insert(
+    /// Returns the time of the next attempt. The pause grows with the length of the outage.
+    fn note_failure(
+        &self,
+        destination: &Destination,
+        source: Option<&Source>,
+        reason: String,
+    ) -> Instant {
+        let key = (
             destination.key.clone(),
-            Failure {
-                name: destination.name.clone(),
-                reason: error.to_string(),
+            source.map(|source| source.directory.clone()),
+        );
+        let mut outages = self.outages.lock();
+        let since = outages
+            .get(&key)
+            .map_or_else(Instant::now, |outage| outage.since);
+        let retry_at = Instant::now() + since.elapsed().min(MAX_BACKOFF).mul_f64(rand::random());
+        let name = destination.name.clone();
+        outages.insert(
+            key,
+            Outage {
+                name,
+                reason,
                 since,
+                retry_at,
             },
         );
-        since.elapsed()
+        retry_at
     }
 
     async fn forward(
         &self,
         destination: &Destination,
         source: &Arc<Source>,
+        is_stuck: bool,
         records: &Records,
         http: &otlp::Client,
-    ) -> io::Result<Backlog> {
+    ) -> Result<Backlog, Failure> {
         const BATCHES: usize = 8;
         let since = match &destination.sink {
             Sink::Remote(target) => target.since,
@@ -206,7 +246,12 @@ impl Forwarding {
             let (directory, reader) = (source.directory.clone(), destination.reader.clone());
             let Some(chunk) =
                 blocking(move || Position::load(&directory, &reader).next(&directory, BATCH_BYTES))
-                    .await?
+                    .await
+                    .map_err(|error| Failure {
+                        // The other containers' logs may be readable.
+                        cause: Cause::ServerError,
+                        message: error.to_string(),
+                    })?
             else {
                 return Ok(Backlog::Empty);
             };
@@ -225,20 +270,20 @@ impl Forwarding {
                 0
             };
             lines.retain(|line| line.timestamp >= since);
-            let delivery = timeout(
-                TIMEOUT,
-                Box::pin(deliver(&destination.sink, source, &lines, records, http)),
-            )
-            .await;
-            let lost = dropped
-                + delivery.map_err(|_| {
-                    io::Error::other(format!("no response within {} s", TIMEOUT.as_secs()))
-                })??;
+            let send = |lines| deliver(&destination.sink, source, lines, records, http).boxed();
+            let loss = split::deliver(&lines, is_stuck, send).await?;
+            let lost = dropped + loss.lines;
             if lost > 0 {
-                warn!(destination = destination.name, task = %source.task, lost, "log lines were not forwarded");
+                warn!(destination = destination.name, task = %source.task, lost, reason = loss.reason, "log lines were not forwarded");
                 let mut losses = self.losses.lock();
-                let earlier = losses.get(&destination.name).map_or(0, |(lines, _)| *lines);
-                losses.insert(destination.name.clone(), (earlier + lost, Instant::now()));
+                let earlier = losses
+                    .get(&destination.name)
+                    .map_or(0, |(loss, _)| loss.lines);
+                let total = Loss {
+                    lines: earlier + lost,
+                    ..loss
+                };
+                losses.insert(destination.name.clone(), (total, Instant::now()));
             }
             // On a full disk, sending more would repeat these lines.
             while let (directory, reader, next) = (
@@ -247,7 +292,7 @@ impl Forwarding {
                 chunk.next.clone(),
             ) && let Err(error) = blocking(move || next.keep(&directory, &reader)).await
             {
-                self.note_failure(destination, &error);
+                self.note_failure(destination, None, error.to_string());
                 sleep(INTERVAL).await;
             }
             if chunk.lines.len() < BATCH_BYTES / 2 {
@@ -265,18 +310,26 @@ async fn deliver(
     lines: &[Line],
     records: &Records,
     http: &otlp::Client,
-) -> io::Result<u64> {
-    match sink {
-        _ if lines.is_empty() => Ok(0),
-        Sink::Remote(target) if target.url.starts_with("http") => {
-            http.send(target, source, lines).await
+) -> Result<u64, Failure> {
+    let unavailable = |error: io::Error| Failure::unavailable(error.to_string());
+    let delivery = async {
+        match sink {
+            _ if lines.is_empty() => Ok(0),
+            Sink::Remote(target) if target.url.starts_with("http") => {
+                http.send(target, source, lines).await
+            }
+            Sink::Remote(target) => syslog::send(&target.url, source, lines)
+                .await
+                .map(|()| 0)
+                .map_err(unavailable),
+            Sink::Firelens(socket) => match fluent::send(socket, source, lines).await {
+                Err(_) if source.has_stopped(records) => Ok(lines.len() as u64),
+                sent => sent.map(|()| 0).map_err(unavailable),
+            },
         }
-        Sink::Remote(target) => syslog::send(&target.url, source, lines).await.map(|()| 0),
-        Sink::Firelens(socket) => match fluent::send(socket, source, lines).await {
-            Err(_) if source.has_stopped(records) => Ok(lines.len() as u64),
-            sent => sent.map(|()| 0),
-        },
-    }
+    };
+    let late = |_| Failure::unavailable(format!("no response within {} s", TIMEOUT.as_secs()));
+    timeout(TIMEOUT, Box::pin(delivery)).await.map_err(late)?
 }
 
 /// Lists the destinations, and makes the stored positions match them: a position holds its lines in the spool.

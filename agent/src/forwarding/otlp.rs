@@ -1,74 +1,46 @@
 //! OTLP over HTTP, in protobuf. The messages have only the fields that are used here.
 
-use std::io;
-
-use http::StatusCode;
 use prost::Message;
+use roadstead_client::delivery::{Failure, Sender};
 use roadstead_client::http::Trust;
 use roadstead_client::proto::agent::ForwardingTarget;
-use roadstead_client::with_causes;
 use tokio::sync::OnceCell;
-use tracing::warn;
 
 use super::Source;
 use crate::logs::Line;
 
 #[derive(Debug, Default)]
-pub(super) struct Client(OnceCell<reqwest::Client>);
+pub(super) struct Client {
+    http: OnceCell<reqwest::Client>,
+    sender: Sender,
+}
 
 impl Client {
-    /// Returns the number of lines that the collector rejected for good.
+    /// Returns the number of lines that the collector has left out of a partial success.
     pub(super) async fn send(
         &self,
         target: &ForwardingTarget,
         source: &Source,
         lines: &[Line],
-    ) -> io::Result<u64> {
-        let failed = |error: reqwest::Error| io::Error::other(with_causes(&error.without_url()));
+    ) -> Result<u64, Failure> {
         let build = async || {
             roadstead_client::http::builder(Trust::Host)
                 .redirect(reqwest::redirect::Policy::none())
                 .build()
         };
-        let request = self
-            .0
-            .get_or_try_init(build)
-            .await
-            .map_err(failed)?
-            .post(&target.url)
-            .header("content-type", "application/x-protobuf");
-        let request = target
-            .headers
-            .iter()
-            .fold(request, |request, (name, value)| {
-                request.header(name, value)
-            });
-        let mut response = request
-            .body(encode(source, lines))
-            .send()
-            .await
-            .map_err(failed)?;
-        match response.status() {
-            status if status.is_success() => {
-                let body = response
-                    .chunk()
-                    .await
-                    .ok()
-                    .flatten()
-                    .and_then(|body| ExportResponse::decode(body).ok());
-                Ok(body
-                    .and_then(|body| body.partial_success)
-                    .map_or(0, |partial| partial.rejected.min(lines.len() as u64)))
-            }
-            // The same batch would be rejected again, and hold up all later ones.
-            status @ (StatusCode::BAD_REQUEST
-            | StatusCode::PAYLOAD_TOO_LARGE
-            | StatusCode::UNPROCESSABLE_ENTITY) => {
-                warn!(destination = target.name, %status, "the collector rejected log lines");
-                Ok(lines.len() as u64)
-            }
-            status => Err(io::Error::other(format!("the response is {status}"))),
-        }
+        let request = self.http.get_or_try_init(build).await?.post(&target.url);
+        let request = request.header("content-type", "application/x-protobuf");
+        let headers = target.headers.iter();
+        let request = headers.fold(request, |request, (name, value)| {
+            request.header(name, value)
+        });
+        let mut response = self
+            .sender
+            .send(request.body(encode(source, lines)))
+            .await?;
+        let body = response.chunk().await.ok().flatten();
+        let partial = body.and_then(|body| ExportResponse::decode(body).ok()?.partial_success);
+        Ok(partial.map_or(0, |partial| partial.rejected.min(lines.len() as u64)))
     }
 }
 

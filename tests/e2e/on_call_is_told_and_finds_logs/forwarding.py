@@ -27,6 +27,11 @@ while True:
 """
 
 
+def collect_until(collector, line):
+    while line not in collector.next().body:
+        pass
+
+
 def destinations_catch_up_after_an_outage():
     collector, received = Endpoint(), Path("syslog").resolve()
     collector.status = 503
@@ -56,6 +61,16 @@ def destinations_catch_up_after_an_outage():
     collector.status = 400
     run_task("shop-2", container("print(1); print(2)"))
     eventually("ctl log-destination list", "2 lines were not delivered")
+
+    # A batch that the collector cannot process delays no other container, and only its bad line is lost.
+    collector.status, collector.poison_status = 200, 500
+    run_task("shop-3", container("print('before\\npoison\\nafter')"))
+    eventually("ctl log-destination list", "500")
+    run_task("shop-4", container("print('neighbour')"))
+    collect_until(collector, b"neighbour")
+    collector.poison_status = 400
+    eventually("ctl log-destination list", "3 lines were not delivered")
+    collect_until(collector, b"after")
 
 
 def a_router_gets_its_secrets_and_the_last_lines():

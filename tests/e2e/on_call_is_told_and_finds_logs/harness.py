@@ -59,9 +59,9 @@ class Inbox(queue.Queue):
 
 
 class Endpoint(Inbox):
-    """Stores requests while `status` is 200."""
+    """Stores requests while `status` is 200. A request that contains `poison` gets `poison_status`."""
 
-    status = 200
+    status, poison_status = 200, 200
 
     def __init__(self):
         super().__init__()
@@ -70,6 +70,8 @@ class Endpoint(Inbox):
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 status, body = inbox.status, self.rfile.read(int(self.headers.get("content-length", 0)))
+                if b"poison" in body:
+                    status = inbox.poison_status
                 if status == 200:
                     inbox.put(SimpleNamespace(path=self.path, headers=self.headers, body=body))
                 self.send_response_only(status)

@@ -76,14 +76,11 @@ impl JsonCall {
             return Err(fault);
         }
         let entry = check.is_audited().then(audit);
-        let handler = operation
-            .json
-            .expect("front ends look up only operations that take JSON");
         let changes = entry
             .as_ref()
             .map(audit::Entry::changes)
             .unwrap_or_default();
-        let call = actions::trail::recording(changes, (handler.call)(&api, check.input()));
+        let call = actions::trail::recording(changes, operation.call_json(&api, check.input()));
         let response = actions::by(peer.clone(), call).await;
         let response = response.map_err(|fault| in_words_of(operation.service, fault));
         let outcome = response
