@@ -43,6 +43,7 @@ inspect() {
     local command role
     report time "$(date +%s)"
     report architecture "$(uname -m)"
+    report kernel "$(uname -r)"
     report ssh-address "$ssh_address"
     [ ! -d /run/systemd/system ] || report systemd
     for command in awk cmp flock ip setpriv sha256sum useradd; do

@@ -39,6 +39,16 @@ fn live(config: &Config) -> Result<Vec<Task>, Failure> {
     Ok(tasks)
 }
 
+fn has_openat2() -> bool {
+    use nix::fcntl::{AT_FDCWD, OFlag, OpenHow, openat2};
+    openat2(
+        AT_FDCWD,
+        "/",
+        OpenHow::new().flags(OFlag::O_PATH | OFlag::O_CLOEXEC),
+    )
+    .is_ok()
+}
+
 /// Returns what containers need of kernel and firewall, without the tasks.
 pub async fn inspect(config: &Config) -> AgentFacts {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
@@ -57,6 +67,7 @@ pub async fn inspect(config: &Config) -> AgentFacts {
             || fs::exists(format!("/sys/fs/cgroup/{name}")).unwrap_or(false)
     };
     let features = [
+        (has_openat2(), "openat2, which every container start needs"),
         (has_overlay, "overlayfs"),
         (ruleset.is_some(), "nftables"),
         (has("memory"), "the memory controller of control groups"),

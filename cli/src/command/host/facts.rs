@@ -36,6 +36,7 @@ pub(super) struct Facts {
     /// The difference from this machine's clock, in either direction.
     pub(super) clock_offset_seconds: u64,
     pub(super) architecture: String,
+    pub(super) kernel: String,
     pub(super) has_systemd: bool,
     pub(super) missing_commands: Vec<String>,
     /// Commands that an agent needs, and that no package manager can install.
@@ -81,6 +82,7 @@ impl Facts {
                 self.clock_offset_seconds = now.abs_diff(value.parse().unwrap_or(0));
             }
             "architecture" => self.architecture = value,
+            "kernel" => self.kernel = value,
             "systemd" => self.has_systemd = true,
             "missing" => self.missing_commands.push(value),
             "missing-for-agent" => self.missing_agent_commands.push(value),

@@ -8,6 +8,8 @@ use super::facts::Facts;
 use super::{Host, Role, Target};
 
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
+/// Every container start needs `openat2`.
+const MIN_AGENT_KERNEL: (u32, u32) = (5, 6);
 const MIN_DATA_FREE_KIB: u64 = 1 << 20;
 
 /// Returns the problems of all hosts.
@@ -39,6 +41,7 @@ fn system(host: &Host) -> Vec<String> {
     let mut missing = facts.missing_commands.clone();
     if host.roles.contains(&Role::Agent) {
         missing.extend_from_slice(&facts.missing_agent_commands);
+        problems.extend(kernel(&facts.kernel));
     }
     if !missing.is_empty() {
         problems.push(format!(
@@ -71,6 +74,17 @@ fn system(host: &Host) -> Vec<String> {
         }
     }
     problems
+}
+
+fn kernel(release: &str) -> Option<String> {
+    let mut numbers = release.split(['.', '-']).map(|number| number.parse().ok());
+    let version: (u32, u32) = (numbers.next()??, numbers.next()??);
+    let (major, minor) = MIN_AGENT_KERNEL;
+    (version < MIN_AGENT_KERNEL).then(|| {
+        format!(
+            "kernel {release} is too old to run containers; boot kernel {major}.{minor} or later"
+        )
+    })
 }
 
 fn disk(path: &str, free_kib: Option<u64>, needed_kib: u64) -> Option<String> {

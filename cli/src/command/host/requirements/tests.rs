@@ -23,6 +23,7 @@ fn fresh_host() -> Host {
         is_first: false,
         facts: Facts {
             architecture: "x86_64".into(),
+            kernel: "5.10.0-9-amd64".into(),
             has_systemd: true,
             addresses: vec![ADDRESS],
             data_free_kib: Some(MIN_DATA_FREE_KIB),
@@ -59,6 +60,9 @@ fn each_unmet_requirement_is_reported() {
         );
     };
     reports("systemd is not running", |facts| facts.has_systemd = false);
+    reports("boot kernel 5.6", |facts| {
+        facts.kernel = "4.18.0-553.el8".into();
+    });
     reports("install nft", |facts| {
         facts.missing_agent_commands = vec!["nft".into()];
     });

@@ -31,7 +31,7 @@ const CLOCK_OFFSETS: (f64, f64) = (2.0, 240.0);
 /// Percent of a disk that is free: below the first, agents remove images early.
 const FREE_PERCENT: (u64, u64) = (15, 5);
 /// What RHEL 8 has.
-const OLDEST_KERNEL: (u32, u32) = (4, 18);
+const OLDEST_KERNEL: (u32, u32) = (5, 6);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
@@ -295,7 +295,7 @@ fn of_agent(findings: &mut Findings, facts: &RoleFacts, agent: &AgentFacts) {
         findings.add(
             Severity::Warning,
             "kernel",
-            &format!("kernel {} is older than 4.18", facts.kernel()),
+            &format!("kernel {} is older than 5.6", facts.kernel()),
             "Boot a newer kernel.",
         );
     }
