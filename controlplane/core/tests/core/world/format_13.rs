@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use roadstead_core::Command;
 use roadstead_core::automation::Automation;
-use roadstead_core::id::JoinTokenId;
+use roadstead_core::id::{JoinTokenId, VolumeId};
 use roadstead_core::principal::Principal;
 use roadstead_core::state::author::Author;
+use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::join::{JoinToken, Role};
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::RotationStep;
 use roadstead_core::state::settings::SettingChange;
+use roadstead_core::state::volume::VolumeChange;
 
 use super::{World, cluster};
 
@@ -23,6 +25,20 @@ impl World {
         )));
         self.must(&Command::ChangeSetting(SettingChange::EnforceLimits));
         self.keep_authors();
+        let dashboard = Command::ChangeDocument {
+            id: DocumentId {
+                kind: DocumentKind::Dashboard,
+                name: "atomic".to_owned(),
+            },
+            before: None,
+            after: Some("{}".to_owned()),
+        };
+        let mut parts = self
+            .state
+            .preconditions_for(std::slice::from_ref(&dashboard));
+        parts.push(dashboard);
+        self.must(&Command::Atomic(parts));
+        self.keep_a_deleted_volume();
         let definition = &self.state.task_definitions[&self.service(0).spec.task_definition];
         self.must(&Command::RegisterForClusters {
             definition: definition.content.clone(),
@@ -56,6 +72,36 @@ impl World {
             replaces,
             at,
         }));
+    }
+
+    fn keep_a_deleted_volume(&mut self) {
+        let (at, host) = (
+            self.now,
+            self.state
+                .volumes
+                .values()
+                .next()
+                .expect("a volume")
+                .container_instance
+                .clone(),
+        );
+        for name in ["purged", "deleted"] {
+            let id = VolumeId {
+                cluster: cluster(),
+                name: name.to_owned(),
+            };
+            self.must(&Command::RestoreVolume {
+                id: id.clone(),
+                container_instance: host.clone(),
+                generation: 7,
+                at,
+            });
+            let files = self.state.files_of(&id).expect("it was just restored");
+            self.must(&VolumeChange::Delete(id.clone()).at(at));
+            if name == "purged" {
+                self.must(&VolumeChange::Purge(id, files).at(at));
+            }
+        }
     }
 
     fn keep_authors(&mut self) {
