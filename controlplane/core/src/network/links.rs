@@ -16,7 +16,7 @@ use crate::{ClusterState, Command, Timestamp};
 const HOSTS_PER_SECOND: usize = 16;
 /// A worse verdict counts after so many rounds of probes. An agent that has just started has heard nobody yet.
 const ROUNDS: u32 = 4;
-/// An agent that has not reported for this long is stalled, and has probably sent no probes either. It reports twice a second.
+/// An agent without a heartbeat for this long is stalled, and has probably sent no probes either. It sends two a second.
 const MAX_REPORT_GAP: Duration = Duration::from_secs(2);
 
 /// The size of the largest probe that a host has lately received from each other one, by each transport.
@@ -32,12 +32,14 @@ pub struct Report {
 }
 
 impl Report {
-    /// Records the results in a heartbeat.
-    pub fn update(&mut self, received: Received, now: Timestamp) {
+    /// Records a heartbeat. It has results only if they have changed.
+    pub fn update(&mut self, received: Option<Received>, now: Timestamp) {
         if !self.is_fresh(now) {
             self.steady_since = now;
         }
-        self.received = received;
+        if let Some(received) = received {
+            self.received = received;
+        }
         self.updated_at = now;
     }
 

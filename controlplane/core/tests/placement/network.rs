@@ -89,7 +89,7 @@ impl Fleet {
         self.now = self.now.after(Duration::from_secs(1));
         for (host, received) in heartbeats {
             let report = reports.entry(id(host)).or_default();
-            report.update(received.clone(), self.now);
+            report.update(Some(received.clone()), self.now);
         }
         for command in judge.decide(&self.state, reports, self.now) {
             self.apply(command);

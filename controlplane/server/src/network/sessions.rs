@@ -71,10 +71,13 @@ impl Sessions {
         receiver
     }
 
-    pub(crate) fn note_report(&self, id: &ContainerInstanceId, report: &NetworkReport) {
+    /// Call it for every heartbeat. `report` is `None` if it has not changed.
+    pub(crate) fn note_report(&self, id: &ContainerInstanceId, report: Option<&NetworkReport>) {
         if let Some(agent) = self.0.lock().agents.get_mut(id) {
-            agent.probes.update(report::received(report), clock::now());
-            agent.in_force = report.issued_at;
+            agent
+                .probes
+                .update(report.map(report::received), clock::now());
+            agent.in_force = report.map_or(agent.in_force, |report| report.issued_at);
         }
     }
 

@@ -186,9 +186,7 @@ impl<L: Log> Agents<L> {
             has_view: false,
             withholds_features,
         };
-        if let Some(report) = &report {
-            reign.network.note_report(&id, report);
-        }
+        reign.network.note_report(&id, report.as_ref());
         let stop = self.stop.clone();
         roadstead_client::spawn(async move {
             let end = tokio::select! {

@@ -137,13 +137,13 @@ impl<L: Log> Session<L> {
                 if heartbeat.leaving {
                     self.reign.presence.agent_leaves(&self.id);
                 }
-                if let Some(report) = &heartbeat.network {
-                    self.reign.network.note_report(&self.id, report);
-                    if let Some(command) =
-                        network::report::of_host(&self.log.newest(), &self.id, Some(report))
-                    {
-                        self.write(command).await?;
-                    }
+                let report = heartbeat.network.as_ref();
+                self.reign.network.note_report(&self.id, report);
+                if report.is_some()
+                    && let Some(command) =
+                        network::report::of_host(&self.log.newest(), &self.id, report)
+                {
+                    self.write(command).await?;
                 }
                 self.note_disk_pressure(heartbeat.disk_pressure).await;
                 if !heartbeat.end_notice.is_empty() {
