@@ -41,7 +41,7 @@ KINDS = ("service", "task-definition", "load-balancer", "target-group", "certifi
 
 
 def kinds_with(name):
-    return [kind for kind in KINDS if name in json.dumps(query(f"{kind} list"))]
+    return [kind for kind in KINDS if name in json.dumps(query(f"{kind} list") | {"deletedVolumes": None})]
 
 
 def first_deployment():
