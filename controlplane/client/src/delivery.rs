@@ -1,6 +1,6 @@
 //! The retry policy for HTTP deliveries to other systems: notifications, SNS messages and forwarded logs.
 //!
-//! A receiver that sends `Retry-After` gets no request until that time. A [`Failure`] says whether the receiver or the request is at fault,
+//! A receiver that sends `Retry-After` gets no request until that time. A [`Failure`] records whether the receiver or the request is at fault,
 //! so that a sender can continue with its other items.
 
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ pub struct Failure {
     pub message: String,
 }
 
-/// What a sender can conclude from a failure.
+/// The class of a failure, which decides how a sender retries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     /// The receiver accepts nothing at the moment.
@@ -157,7 +157,7 @@ async fn error_text(mut response: Response, secrets: &[String]) -> Option<String
     excerpt(&String::from_utf8_lossy(&start), secrets)
 }
 
-/// Returns the start of an error message on one line. An HTML page says no more than its status.
+/// Returns the start of an error message on one line. An HTML page is skipped, because it only repeats the status.
 fn excerpt(body: &str, secrets: &[String]) -> Option<String> {
     let masked = secrets
         .iter()
