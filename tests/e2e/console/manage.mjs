@@ -148,7 +148,7 @@ async function secretsAndVolumes(page) {
   await inspect(page, "volume");
   await visit(page, "manage/volumes");
   await press(page, "Delete uploads");
-  await see(page, "All its files and snapshots are deleted permanently.");
+  await see(page, "Its files and snapshots are destroyed after 7 days.");
   await inspect(page, "confirmation");
   await press(page, "Cancel");
   await submit(page, "Delete uploads");
