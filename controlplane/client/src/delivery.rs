@@ -60,6 +60,7 @@ impl From<reqwest::Error> for Failure {
 pub struct Sender {
     /// By URL.
     pauses: Mutex<BTreeMap<String, (Instant, Failure)>>,
+    omits_text: bool,
 }
 
 impl std::fmt::Debug for Sender {
@@ -69,6 +70,15 @@ impl std::fmt::Debug for Sender {
 }
 
 impl Sender {
+    /// Returns a sender whose failures leave out the response's body. Users who may set a URL must not read other servers' pages with it.
+    #[must_use]
+    pub fn without_error_text() -> Self {
+        Self {
+            omits_text: true,
+            ..Self::default()
+        }
+    }
+
     /// Returns a response with a 2xx status.
     ///
     /// # Errors
@@ -94,7 +104,9 @@ impl Sender {
             },
             message: format!("the response is {status}"),
         };
-        if let Some(text) = error_text(response, &secrets).await {
+        if !self.omits_text
+            && let Some(text) = error_text(response, &secrets).await
+        {
             failure.message += &format!(": {text}");
         }
         if let Some(pause) = pause {

@@ -4,6 +4,7 @@
 //! after the name is resolved, the connection goes to exactly those, and neither redirects nor proxies are followed.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use reqwest::Url;
@@ -17,6 +18,9 @@ const LARGEST_ANSWER: usize = 64 * 1024;
 const LONGEST_URL: usize = 1024;
 /// EC2's metadata service in IPv6, which is not link-local.
 const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
+
+/// For hooks, alarm URLs, capacity providers and the audit log.
+static SENDER: LazyLock<Sender> = LazyLock::new(Sender::without_error_text);
 
 /// Reads a URL, and refuses what can be refused without resolving its name.
 pub(crate) fn check(url: &str) -> Result<Url, String> {
@@ -104,11 +108,10 @@ pub(crate) fn failed(error: reqwest::Error) -> String {
 /// Like [`post`], for a caller that has checked the URL and sets its own timeout.
 pub(crate) async fn exchange(url: Url, body: &serde_json::Value) -> Result<Vec<u8>, String> {
     let request = request(url, &[JSON], Some(body.to_string())).await?;
-    let response = request.send().await.map_err(failed)?;
-    // The body is left out, because users who may set a hook's URL must not read other servers' pages with it.
-    if !response.status().is_success() {
-        return Err(format!("the answer is {}", response.status()));
-    }
+    let response = SENDER
+        .send(request)
+        .await
+        .map_err(|failure| failure.message)?;
     body_of(response).await
 }
 
@@ -207,8 +210,10 @@ mod tests {
     #[tokio::test]
     async fn only_a_short_answer_of_success_counts() {
         assert_eq!(answered_with("200 OK", "yes").await.unwrap(), b"yes");
-        let redirected = answered_with("302 Found", "").await;
-        assert_eq!(redirected.unwrap_err(), "the answer is 302 Found");
+        let redirected = answered_with("302 Found", "a private page").await;
+        assert_eq!(redirected.unwrap_err(), "the response is 302 Found");
+        let busy = answered_with("429 Too Many Requests\r\nretry-after: 1", "").await;
+        assert!(busy.unwrap_err().ends_with("asked to wait 1 s)"));
         let long = answered_with("200 OK", &"x".repeat(LARGEST_ANSWER + 1)).await;
         assert!(long.unwrap_err().contains("more than"));
     }
