@@ -55,6 +55,9 @@ pub struct TemplateVersion {
     pub number: u32,
     pub description: Option<String>,
     pub data: Settings,
+    /// The idempotency token of the request that created it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_token: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

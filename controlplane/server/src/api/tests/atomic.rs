@@ -106,3 +106,24 @@ async fn a_request_that_fails_for_its_last_resource_changes_none() {
     server.rejects("ec2:CreateTags", request, "NotFound").await;
     assert_eq!(server.api.newest().documents, before);
 }
+
+#[tokio::test]
+async fn a_repeated_token_creates_one_launch_template_version() {
+    let server = Server::start().await;
+    let request = |token: &str| json!({"LaunchTemplateName": "web", "LaunchTemplateData": {"ImageId": "ami-1"}, "ClientToken": token});
+    for _ in 0..2 {
+        server.ok("ec2:CreateLaunchTemplate", request("a")).await;
+    }
+    for (token, number) in [("b", 2), ("c", 3), ("b", 2)] {
+        for outcome in race(&server, "ec2:CreateLaunchTemplateVersion", |_| {
+            request(token)
+        })
+        .await
+        {
+            assert_eq!(
+                outcome.unwrap()["launchTemplateVersion"]["versionNumber"],
+                number
+            );
+        }
+    }
+}

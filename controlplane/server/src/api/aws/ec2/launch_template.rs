@@ -15,6 +15,7 @@ use crate::error::{Refusal, fault};
 use crate::store::document;
 use crate::{clock, id};
 
+const MAX_TOKEN_BYTES: usize = 128;
 const MAX_VERSIONS_BYTES: usize = 56 * 1024;
 
 impl Resource for LaunchTemplate {
@@ -136,8 +137,7 @@ pub(super) struct TemplateRequest {
     source_version: Option<String>,
     set_default_version: String,
     tag_specification: Vec<TagSpecification>,
-    #[serde(rename = "ClientToken")]
-    _client_token: Option<String>,
+    client_token: Option<String>,
 }
 
 impl TemplateRequest {
@@ -149,7 +149,27 @@ impl TemplateRequest {
         )
     }
 
+    /// Returns the version that an earlier request with this token has created.
+    fn own_version<'a>(&self, template: &'a LaunchTemplate) -> Option<&'a TemplateVersion> {
+        let mut versions = template.versions.iter();
+        versions.find(|version| {
+            version.client_token.is_some() && version.client_token == self.client_token
+        })
+    }
+
     fn add_version(&self, template: &mut LaunchTemplate) -> Result<(), Refusal> {
+        if self
+            .client_token
+            .as_ref()
+            .is_some_and(|token| token.len() > MAX_TOKEN_BYTES)
+        {
+            return Err(invalid(format!(
+                "ClientToken can have at most {MAX_TOKEN_BYTES} characters"
+            )));
+        }
+        if self.own_version(template).is_some() {
+            return Ok(());
+        }
         check_field_names(&self.launch_template_data.clone().into())?;
         let mut data = match &self.source_version {
             Some(source) => version(template, source)?.data.clone(),
@@ -160,6 +180,7 @@ impl TemplateRequest {
             number: template.latest_version() + 1,
             description: self.version_description.clone(),
             data,
+            client_token: self.client_token.clone().filter(|token| !token.is_empty()),
         });
         // All versions share one document.
         while json!(template.versions).to_string().len() > MAX_VERSIONS_BYTES {
@@ -188,8 +209,9 @@ pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Va
         ..LaunchTemplate::default()
     };
     request.add_version(&mut template)?;
-    template.tags = tag::initial(request.tag_specification);
+    template.tags = tag::initial(std::mem::take(&mut request.tag_specification));
     let state = document::change(api, &template.id, |_, stored| match stored {
+        Some(stored) if request.own_version(&stored).is_some() => Ok(Some(stored)),
         Some(_) => Err(fault(
             "InvalidLaunchTemplateName.AlreadyExistsException",
             format!("The launch template '{}' already exists", template.name),
@@ -210,9 +232,10 @@ pub(super) async fn create_version(api: &Api, request: TemplateRequest) -> Resul
     })
     .await?;
     let template = request.template(api).await?;
-    Ok(
-        json!({"launchTemplateVersion": describe_version(&template, version(&template, "$Latest")?)}),
-    )
+    let created = request
+        .own_version(&template)
+        .map_or_else(|| version(&template, "$Latest"), Ok)?;
+    Ok(json!({"launchTemplateVersion": describe_version(&template, created)}))
 }
 
 pub(super) async fn describe_versions(
