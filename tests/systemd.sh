@@ -464,6 +464,13 @@ refuses 69 "unknown field" provision s2 --patience 20 agent
 on s2 sed -i '/^addres =/d' /etc/roadstead/agent.toml
 says "agent is well" provision s2 agent
 
+say "A server with a damaged data directory is reported without waiting for the timeout"
+log=/var/lib/roadstead/server/log.redb
+on s2 sh -c "systemctl stop roadstead-controlplane; cp -p $log $log.intact; dd if=/dev/zero of=$log bs=4096 count=1 conv=notrunc status=none"
+refuses 69 "server keeps exiting" provision s2 --patience 60 server
+on s2 sh -c "systemctl stop roadstead-controlplane; mv $log.intact $log"
+says "server is well" provision s2 server
+
 say "A reboot of the host stops its containers in order, and its roles come by themselves"
 has_container() { of_tasks s2 | grep sample-service; }
 await 60 "a container on s2" has_container

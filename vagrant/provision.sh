@@ -40,7 +40,7 @@ Exit codes:
     0  the host is as asked for
     1  something failed; what was done until then stays, and the next run goes on from there
    64  the command line is wrong, or says something else than the host's files
-   69  a role was started and is not well within its time
+   69  a role keeps exiting, or is not healthy within its time
 TEXT
 }
 
@@ -515,14 +515,26 @@ is_voter() {
         END { exit !member }'
 }
 
+restarts_of() { systemctl show --property NRestarts --value "$1"; }
+
+# systemd restarts a role for ever, so one that cannot start, as with a damaged data directory, never counts as failed.
 await_well() {
-    local role=$1 until=$((SECONDS + patience)) unit
+    local role=$1 started=$SECONDS reported=$SECONDS unit restarts problem=''
     unit=$(unit_of "$role")
+    restarts=$(restarts_of "$unit")
     until is_well "$role"; do
-        if [ $SECONDS -ge $until ] || systemctl is-failed --quiet "$unit"; then
-            echo "provision: error: $role was started and is not well after $patience s; the end of its journal:" >&2
+        if systemctl is-failed --quiet "$unit" || (($(restarts_of "$unit") + 0 >= restarts + 3)); then
+            problem="$role keeps exiting"
+        elif ((SECONDS - started >= patience)); then
+            problem="$role is not healthy after $patience s"
+        elif ((SECONDS - reported >= 15)); then
+            reported=$SECONDS
+            say "$role: still waiting after $((SECONDS - started)) s: $(journalctl --quiet --unit "$unit" --boot --lines 1 --output cat 2>/dev/null | cut -c -200)"
+        fi
+        if [ -n "$problem" ]; then
+            echo "provision: error: $problem; the end of its journal:" >&2
             journalctl --quiet --unit "$unit" --boot --lines 15 --no-pager >&2 || true
-            echo "provision: look on with: journalctl --unit $unit; then run this again" >&2
+            echo "provision: see journalctl --unit $unit, then run this again" >&2
             exit 69
         fi
         sleep 0.2
