@@ -4,7 +4,7 @@
 //! share, so there most of the work can be done before the pause.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Seek as _, Write as _};
 use std::path::Path;
 
 use rustix::fs::{IFlags, copy_file_range, ioctl_ficlone, ioctl_getflags, ioctl_setflags};
@@ -16,9 +16,10 @@ use crate::work::Progress;
 pub(crate) const RANGE: usize = 1 << 20;
 const XFS: rustix::fs::FsWord = 0x5846_5342;
 
-/// Tries a clone in a new directory.
+/// Tries a clone in a new directory. The file has unwritten data like a busy one, because ZFS clones an empty file but not that.
 pub(crate) fn is_supported(scratch: &Path) -> io::Result<bool> {
-    let original = File::create_new(scratch.join("original"))?;
+    let mut original = File::create_new(scratch.join("original"))?;
+    original.write_all(&[1; 4096])?;
     Ok(ioctl_ficlone(File::create_new(scratch.join("clone"))?, original).is_ok())
 }
 
@@ -50,7 +51,17 @@ pub(crate) fn clone(original: &File, path: &Path) -> io::Result<()> {
     if copy.metadata()?.len() > size {
         copy.set_len(size)?;
     }
-    Ok(ioctl_ficlone(copy, original)?)
+    match ioctl_ficlone(&copy, original) {
+        // ZFS cannot clone blocks that it has not written yet.
+        Err(rustix::io::Errno::AGAIN) => replace_content(original, &copy),
+        result => Ok(result?),
+    }
+}
+
+fn replace_content(mut original: &File, mut copy: &File) -> io::Result<()> {
+    copy.set_len(0)?;
+    original.rewind()?;
+    io::copy(&mut original, &mut copy).map(drop)
 }
 
 fn open(path: &Path) -> io::Result<File> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_client::proto::agent::{DesiredTask, VolumeJobPart, VolumeJobSpec};
 use roadstead_client::{durable, with_causes};
+use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use super::Host;
@@ -35,11 +36,18 @@ pub(super) fn remember(scratch: &Path, parts: &[VolumeJobPart]) -> io::Result<()
     )
 }
 
-pub(super) async fn before(host: &Host, parts: &[VolumeJobPart]) -> io::Result<()> {
+/// A cancellation kills the running command.
+pub(super) async fn before(
+    host: &Host,
+    parts: &[VolumeJobPart],
+    cancelled: &CancellationToken,
+) -> io::Result<()> {
     for part in parts {
-        run(host, part, &part.before).await.map_err(|reason| {
-            io::Error::other(format!("the snapshot-before command failed: {reason}"))
-        })?;
+        run(host, part, &part.before, cancelled)
+            .await
+            .map_err(|reason| {
+                io::Error::other(format!("the snapshot-before command failed: {reason}"))
+            })?;
     }
     Ok(())
 }
@@ -49,7 +57,7 @@ pub(super) async fn after(host: &Host, scratch: &Path) -> io::Result<()> {
     let (path, mut result) = (scratch.join(PENDING), Ok(()));
     if path.exists() {
         for part in VolumeJobSpec::decode(std::fs::read(&path)?.as_slice())?.parts {
-            result = result.and(run(host, &part, &part.after).await);
+            result = result.and(run(host, &part, &part.after, &CancellationToken::new()).await);
         }
         std::fs::remove_file(path)?;
     }
@@ -58,7 +66,12 @@ pub(super) async fn after(host: &Host, scratch: &Path) -> io::Result<()> {
 }
 
 /// Runs a command in the first running container that can write to the volume. Without one, the files are at rest and need no command.
-async fn run(host: &Host, part: &VolumeJobPart, command: &str) -> Result<(), String> {
+async fn run(
+    host: &Host,
+    part: &VolumeJobPart,
+    command: &str,
+    cancelled: &CancellationToken,
+) -> Result<(), String> {
     if command.is_empty() {
         return Ok(());
     }
@@ -86,7 +99,7 @@ async fn run(host: &Host, part: &VolumeJobPart, command: &str) -> Result<(), Str
             .map_err(|error| with_causes(&error))?
             .is_some()
         {
-            let ended = Box::pin(host.containerd.run_to_end(&id, &shell, TIMEOUT)).await;
+            let ended = Box::pin(host.containerd.run_to_end(&id, &shell, TIMEOUT, cancelled)).await;
             return ended.map_err(|error| with_causes(&error))?.map_err(|failure| {
                 // The output may hold secrets, and every viewer can read the job's error.
                 warn!(volume = part.name, container = %id, output = failure.output, "a snapshot command failed");

@@ -23,7 +23,7 @@ pub(super) struct Job {
     pub progress: Progress,
     report: Mutex<VolumeJobReport>,
     changed: Arc<Notify>,
-    cancelled: CancellationToken,
+    pub cancelled: CancellationToken,
 }
 
 impl Host {

@@ -217,8 +217,12 @@ fn run_before_hooks(
     }
     job.step("running the snapshot-before command");
     hooks::remember(&job.host.scratch(job.id), &spec.parts)?;
-    let (host, parts) = (Arc::clone(&job.host), spec.parts.clone());
+    let (host, parts, cancelled) = (
+        Arc::clone(&job.host),
+        spec.parts.clone(),
+        job.cancelled.clone(),
+    );
     job.host
-        .block_on(async move { hooks::before(&host, &parts).await })?;
+        .block_on(async move { hooks::before(&host, &parts, &cancelled).await })?;
     prepare(job, spec, captures)
 }

@@ -18,6 +18,7 @@ use oci_spec::runtime::{Process, Spec};
 use prost_types::Any;
 use roadstead_client::with_causes;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tonic::Code;
 use tracing::warn;
 
@@ -58,15 +59,20 @@ impl Containerd {
         command: &[String],
         limit: Duration,
     ) -> Result<ProbeResult, RuntimeError> {
-        Ok(match self.run_to_end(id, command, limit).await? {
-            Ok(()) => ProbeResult::Passed,
-            Err(CommandFailure { cause, output }) if output.is_empty() => {
-                ProbeResult::Failed(cause)
-            }
-            Err(CommandFailure { cause, output }) => {
-                ProbeResult::Failed(format!("{cause}: {output}"))
-            }
-        })
+        Ok(
+            match self
+                .run_to_end(id, command, limit, &CancellationToken::new())
+                .await?
+            {
+                Ok(()) => ProbeResult::Passed,
+                Err(CommandFailure { cause, output }) if output.is_empty() => {
+                    ProbeResult::Failed(cause)
+                }
+                Err(CommandFailure { cause, output }) => {
+                    ProbeResult::Failed(format!("{cause}: {output}"))
+                }
+            },
+        )
     }
 
     /// Runs a command in a container as its user, with its environment.
@@ -75,6 +81,7 @@ impl Containerd {
         id: &ContainerId,
         command: &[String],
         limit: Duration,
+        cancelled: &CancellationToken,
     ) -> Result<Result<(), CommandFailure>, RuntimeError> {
         let exec_id = format!("probe-{:016x}", rand::random::<u64>());
         let output = Output::open(&self.probes, &exec_id);
@@ -93,18 +100,19 @@ impl Containerd {
         let created = answer(tasks.exec(self.client.request(exec)).await);
         created.map_err(|error| probe_failed(id, error))?;
         let run = self.run_process(id, &exec_id, limit, &mut output);
-        let ended = match timeout(limit, run).await {
-            Ok(ended) => Some(ended),
-            Err(_) => {
-                self.end_session(id, &exec_id).await;
-                None
-            }
-        };
+        let ended = timeout(limit, cancelled.run_until_cancelled(run))
+            .await
+            .ok()
+            .flatten();
+        if ended.is_none() {
+            self.end_session(id, &exec_id).await;
+        }
         self.remove_probe(id, exec_id).await;
         let cause = match ended.transpose().map_err(|error| probe_failed(id, error))? {
             Some(End::Exited(0)) => return Ok(Ok(())),
             Some(End::Exited(code)) => format!("exit code {code}"),
             Some(End::Refused(message)) => message,
+            None if cancelled.is_cancelled() => "cancelled".to_owned(),
             None => format!("not finished after {} s", limit.as_secs()),
         };
         let output = output.text();
