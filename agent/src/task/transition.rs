@@ -15,6 +15,8 @@ const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
 const VANISHED: &str = "The container is gone; its exit code is not known";
 const HOST_SHUT_DOWN: &str = "The host was shut down";
+const HOST_RESTARTED: &str =
+    "The task's containers disappeared, usually because the host lost power or restarted";
 const EVICTED: &str = "Evicted: ";
 const LOST: &str = "The container instance has lost the task";
 
@@ -287,9 +289,18 @@ impl Task {
             .iter()
             .any(|c| c.essential() && c.phase >= Phase::Stopped);
         if (essential_gone || self.has_stopped()) && !self.is_ending() {
+            let has_vanished = self
+                .containers
+                .iter()
+                .any(|container| container.essential() && container.reason == VANISHED);
             self.cause = Some(StopCause {
                 code: StopCode::EssentialContainerExited,
-                reason: ESSENTIAL_EXITED.to_owned(),
+                reason: if has_vanished {
+                    HOST_RESTARTED
+                } else {
+                    ESSENTIAL_EXITED
+                }
+                .to_owned(),
             });
         }
         if essential_gone && self.times.started_at != 0 && self.times.execution_stopped_at == 0 {

@@ -18,7 +18,7 @@ pub(crate) fn services(services: &[Service]) -> String {
             text(service.status.as_ref()),
             short(service.task_definition.as_ref()),
             number(service.desired_count),
-            number(service.running_count),
+            running(service),
             number(service.pending_count),
             number(Some(service.deployments.len())),
         ]
@@ -47,7 +47,7 @@ pub(crate) fn service(service: &Service) -> String {
             ("Status", text(service.status.as_ref())),
             ("Task definition", short(service.task_definition.as_ref())),
             ("Desired", number(service.desired_count)),
-            ("Running", number(service.running_count)),
+            ("Running", running(service)),
             ("Pending", number(service.pending_count)),
             (
                 "Healthy percent",
@@ -69,12 +69,26 @@ pub(crate) fn service(service: &Service) -> String {
                 .strategy
                 .map(|name| ("Deployment strategy", name)),
         )
+        .chain(
+            service
+                .unreachable_count
+                .map(|count| ("Unreachable", format!("{count} (on a disconnected host)"))),
+        )
         .chain(super::placement::of_service(service)),
     );
     let deployments = deployments(service);
     let newest = &service.events[..service.events.len().min(NEWEST)];
     let failures = failures(service);
     format!("{head}\n\n{deployments}{failures}\n\n{}", events(newest))
+}
+
+/// Leaves out the tasks on a disconnected host, as `ctl status` does.
+fn running(service: &Service) -> String {
+    number(
+        service
+            .running_count
+            .map(|count| (count - service.unreachable_count()).max(0)),
+    )
 }
 
 fn circuit_breaker(configuration: &DeploymentConfiguration) -> &'static str {

@@ -33,13 +33,20 @@ fn task_grid<const COLUMNS: usize>(
     table(&headings, rows)
 }
 
+fn last_status(task: &Task) -> String {
+    if task.last_status() == "RUNNING" && task.connectivity() == "DISCONNECTED" {
+        return "UNREACHABLE".to_owned();
+    }
+    text(task.last_status.as_ref())
+}
+
 /// Returns one row for each task.
 pub(crate) fn tasks(tasks: &[Task]) -> String {
     let rows = tasks.iter().map(|task| {
         [
             short(task.task_arn.as_ref()),
             short(task.task_definition_arn.as_ref()),
-            text(task.last_status.as_ref()),
+            last_status(task),
             text(task.desired_status.as_ref()),
             text(task.health_status.as_ref()),
             text(task.group.as_ref()),
@@ -103,7 +110,7 @@ pub(crate) fn task(task: &Task) -> String {
             ("Task", short(task.task_arn.as_ref())),
             ("Task definition", short(task.task_definition_arn.as_ref())),
             ("Group", text(task.group.as_ref())),
-            ("Last status", text(task.last_status.as_ref())),
+            ("Last status", last_status(task)),
             ("Desired status", text(task.desired_status.as_ref())),
             ("Health", text(task.health_status.as_ref())),
             ("Instance", short(task.container_instance_arn.as_ref())),

@@ -36,7 +36,9 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
     };
     let deployments = service.deployments.iter().enumerate();
     let (running, pending) = counts(state, service, None);
+    let (_, unreachable) = roadstead_core::health::running_tasks(state, service);
     let described = ecs::Service {
+        unreachable_count: (unreachable > 0).then(|| count(unreachable)),
         dormant_tasks: service.dormancy.reason().map(|reason| ecs::DormantTasks {
             count: Some(count(service.dormancy.tasks())),
             reason: Some(reason.to_owned()),

@@ -32,6 +32,16 @@ pub(crate) fn desired_status(status: DesiredStatus) -> &'static str {
     }
 }
 
+/// Only the agent runs health checks, so the last result says nothing once it is disconnected.
+fn current_health(state: &ClusterState, task: &Task, last: HealthStatus) -> &'static str {
+    let is_known = task.stopped() || state.is_connected(&task.container_instance);
+    health_status(if is_known {
+        last
+    } else {
+        HealthStatus::Unknown
+    })
+}
+
 fn health_status(status: HealthStatus) -> &'static str {
     match status {
         HealthStatus::Unknown => "UNKNOWN",
@@ -86,7 +96,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         desired_status: Some(desired_status(task.desired_status).to_owned()),
         execution_stopped_at: task.times.execution_stopped.map(seconds),
         group: Some(task.group.clone()),
-        health_status: Some(health_status(task.health).to_owned()),
+        health_status: Some(current_health(state, task, task.health).to_owned()),
         last_status: Some(
             if task.is_provisioning() {
                 "PROVISIONING"
@@ -201,7 +211,12 @@ fn container(
         reason: observed.and_then(|one| one.reason.clone()),
         network_bindings: bindings.iter().map(binding).collect(),
         health_status: Some(
-            health_status(observed.map_or(HealthStatus::Unknown, |one| one.health)).to_owned(),
+            current_health(
+                state,
+                task,
+                observed.map_or(HealthStatus::Unknown, |one| one.health),
+            )
+            .to_owned(),
         ),
         cpu: Some(definition.cpu_units.to_string()),
         memory: definition.memory_mib.map(|mib| mib.to_string()),

@@ -293,8 +293,8 @@ async fn found(api: &Api, state: &ClusterState, id: &ServiceId) -> Option<ecs::S
     let mut service = convert::to_proto(state, stored);
     let configuration = service.deployment_configuration.as_mut();
     hook_url::reveal(api, id, &stored.spec.rollout, configuration).await;
-    service
-        .dormant_tasks
-        .take_if(|_| api.context.dialect.is_aws());
+    if api.context.dialect.is_aws() {
+        (service.dormant_tasks, service.unreachable_count) = (None, None);
+    }
     Some(service)
 }
