@@ -23,7 +23,7 @@ use tracing::info;
 use crate::disk::{self, DiskFull};
 use crate::pki::PkiError;
 use crate::raft::{Node, RaftError};
-use crate::{Config, front, renewal, sealing};
+use crate::{Config, clock, front, renewal, sealing};
 
 /// Streams that a client abandoned without a word are noticed after so long.
 const KEEPALIVE: Duration = Duration::from_secs(5);
@@ -71,6 +71,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
         path: config.data_dir.clone(),
         cause,
     })?;
+    clock::load(&config.data_dir);
     while !stop.is_cancelled() {
         let ended = match disk::check(&config.data_dir) {
             Ok(()) => Box::pin(take_part(&config, stop.child_token())).await,
@@ -95,6 +96,10 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let node = Arc::new(Node::start(config).await?);
     tls::load(config, &node)?;
     let tasks = TaskTracker::new();
+    tasks.spawn(
+        stop.clone()
+            .run_until_cancelled_owned(clock::save_regularly(config.data_dir.clone())),
+    );
     let sealing_keys = Arc::new(sealing::Store::new(&config.data_dir));
     let api = services::start(&node, config, &sealing_keys, &tasks, &stop);
     if let Some(at) = config.aws {

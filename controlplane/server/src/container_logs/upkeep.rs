@@ -199,7 +199,8 @@ impl ContainerLogs {
         );
         self.queries.expire();
         self.with_store(&self.writers, move |store| {
-            store.expire(|stream| cutoff(state.as_ref()?, stream, now), now);
+            let expiry = clock::now_for_expiry().0;
+            store.expire(|stream| cutoff(state.as_ref()?, stream, expiry), now);
             if compresses {
                 store.compress(None, now)
             } else {
@@ -210,7 +211,7 @@ impl ContainerLogs {
     }
 
     async fn delete_empty_streams(&self) -> Result<(), Status> {
-        let (state, now) = (self.node.newest(), clock::now().0);
+        let (state, now) = (self.node.newest(), clock::now_for_expiry().0);
         if !matches!(self.node.leadership(), Leadership::Here { .. }) {
             return Ok(());
         }

@@ -28,7 +28,7 @@ impl Reaper {
         reign: &Reign,
         retention: Duration,
     ) -> Vec<Command> {
-        let now = clock::now();
+        let (now, expiry) = (clock::now(), clock::now_for_expiry());
         let (mut tasks, mut uploads) = (Vec::new(), Vec::new());
         if self
             .looked_at_tasks
@@ -36,13 +36,31 @@ impl Reaper {
         {
             self.looked_at_tasks = Some(Instant::now());
             tasks = long_stopped(state, now, retention);
-            uploads = roadstead_core::document::project::unused_uploads(state, now);
+            uploads = roadstead_core::document::project::unused_uploads(state, expiry);
         }
         let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
         let mut commands = forget(state, tasks, now, retention, silent);
         commands.extend(uploads);
+        commands.extend(destroy_expired(state, expiry));
         commands
     }
+}
+
+/// Destroys the secrets, keys and volumes whose recovery period is over.
+fn destroy_expired(state: &ClusterState, now: Timestamp) -> Vec<Command> {
+    let deleted = state.secrets.values().filter(|secret| {
+        let delete_at = secret.delete_at;
+        delete_at.is_some_and(|at| at <= now)
+    });
+    let mut commands: Vec<_> = deleted
+        .map(|secret| Command::DeleteSecret {
+            name: secret.name.clone(),
+            due: secret.delete_at,
+        })
+        .collect();
+    commands.extend(roadstead_core::document::kms::due_deletions(state, now));
+    commands.extend(state.purge_expired_volumes(now));
+    commands
 }
 
 fn long_stopped(state: &ClusterState, now: Timestamp, retention: Duration) -> Vec<TaskId> {
@@ -80,18 +98,7 @@ fn forget(
         .filter(|instance| silent(&instance.id))
         .map(|instance| instance.id.clone())
         .collect();
-    let deleted = state.secrets.values().filter(|secret| {
-        let delete_at = secret.delete_at;
-        delete_at.is_some_and(|at| at <= now)
-    });
-    let mut commands: Vec<_> = deleted
-        .map(|secret| Command::DeleteSecret {
-            name: secret.name.clone(),
-            due: secret.delete_at,
-        })
-        .collect();
-    commands.extend(roadstead_core::document::kms::due_deletions(state, now));
-    commands.extend(state.purge_expired_volumes(now));
+    let mut commands = Vec::new();
     let task_definitions = state.unused_task_definitions();
     if !tasks.is_empty()
         || !services.is_empty()

@@ -256,7 +256,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
             }
             let changes = [
                 copies::of_former_members(&state.registry, &members),
-                garbage::collect(&state, &policies, clock::now()),
+                garbage::collect(&state, &policies, clock::now_for_expiry()),
             ];
             Ok::<_, Refusal>((changes.concat(), outcome))
         });

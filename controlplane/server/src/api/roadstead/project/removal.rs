@@ -190,7 +190,9 @@ pub(in crate::api) fn authorize_author(
                 return Ok(());
             };
             // Finding the resources reads all tasks and secrets, so it waits until the preview is due.
-            let is_due = project.expires_at_ms.is_some_and(|at| at <= clock::now().0);
+            let is_due = project
+                .expires_at_ms
+                .is_some_and(|at| at <= clock::now_for_expiry().0);
             let check = if is_due {
                 authorize_expiry
             } else {
@@ -209,7 +211,7 @@ pub(crate) async fn expire_previews(api: Api) {
         if api.services.reigns.current().is_err() {
             continue;
         }
-        let (state, now) = (api.newest(), clock::now());
+        let (state, now) = (api.newest(), clock::now_for_expiry());
         paused_until.retain(|_, until| now < *until);
         if !authors.ptr_eq(&state.authors) {
             // A preview that was taken over need not wait.
