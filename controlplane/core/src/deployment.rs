@@ -43,6 +43,7 @@ use crate::{ClusterState, Command, Rejection, Timestamp};
 pub use health::{Fitness, fitness, passes_checks};
 pub(crate) use health::{PROBATION, healthy_by_time};
 use incumbent::Start;
+pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{Reported, monitor};
 use pass::Pass;

@@ -93,11 +93,15 @@ fn spawn<L: Log>(
     );
     let members = Arc::clone(log);
     start(
-        "limits",
+        "activations",
         Wakes::Seldom,
         Box::new(move |state, _| {
-            let activation = state.limits_activation();
-            Vec::from_iter(activation.filter(|_| !members.has_member_before_format(13)))
+            let activations = [
+                state.limits_activation(),
+                deployment::source_activation(state),
+            ];
+            let allowed = activations.into_iter().flatten();
+            Vec::from_iter(allowed.filter(|_| !members.has_member_before_format(13)))
         }),
     );
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());

@@ -2,15 +2,17 @@
 //!
 //! Tasks of older deployments that die during a rollout are replaced by tasks of their own revision, so that a new one
 //! that never starts does not cost the service its floor. Only what has proved itself is started again: the deployment that
-//! completed last, or else one whose revision once did, or that still runs. One that failed never is.
+//! completed last, or else one whose revision once did, or that runs or ran when the rollout began. One that failed never is.
 
 use std::collections::BTreeSet;
 
 use super::health::Fitness;
 use super::pass::{Member, Pass};
+use crate::Command;
 use crate::id::TaskId;
 use crate::state::ClusterState;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
+use crate::state::settings::SettingChange;
 use crate::state::task::{DesiredStatus, LastStatus};
 
 /// Tasks to start of one deployment.
@@ -59,7 +61,29 @@ fn most_proved<'a>(
     };
     let found = older.clone().find(completed);
     let found = found.or_else(|| older.clone().find(proved));
-    found.or_else(|| older.find(runs))
+    let found = found.or_else(|| older.clone().find(runs));
+    let source = service
+        .primary()
+        .source
+        .filter(|_| state.settings.restarts_sources);
+    found.or_else(|| older.find(|one| Some(one.id) == source))
+}
+
+/// Returns the command that lets a rollout restart the deployment from which it began, even if that one never completed.
+///
+/// An older server would reject those starts, so `apply` allows them only after this command. It is written when a service first needs it.
+#[must_use]
+pub fn source_activation(state: &ClusterState) -> Option<Command> {
+    let is_needed = |service: &Service| {
+        let source = service.primary().source;
+        let has_source = service
+            .deployments
+            .iter()
+            .any(|one| Some(one.id) == source && one.rollout_state != RolloutState::Failed);
+        has_source && service.status == ServiceStatus::Active && incumbent(state, service).is_none()
+    };
+    (!state.settings.restarts_sources && state.services.values().any(|service| is_needed(service)))
+        .then_some(Command::ChangeSetting(SettingChange::RestartSources))
 }
 
 impl<'a> Pass<'a> {

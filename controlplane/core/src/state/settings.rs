@@ -30,6 +30,9 @@ pub struct Settings {
     /// Set by the leader, not by an admin. See [`super::limits`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub enforces_limits: bool,
+    /// Set by the leader. See [`crate::deployment::source_activation`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_sources: bool,
 }
 
 impl Default for Settings {
@@ -42,6 +45,7 @@ impl Default for Settings {
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
             enforces_limits: false,
+            restarts_sources: false,
         }
     }
 }
@@ -58,6 +62,7 @@ pub enum SettingChange {
     EfsExport(Option<String>),
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
     EnforceLimits,
+    RestartSources,
 }
 
 impl ClusterState {
@@ -91,6 +96,7 @@ impl ClusterState {
                 std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
             }
             SettingChange::EnforceLimits => self.settings.enforces_limits = true,
+            SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {

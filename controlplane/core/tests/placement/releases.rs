@@ -218,3 +218,40 @@ fn a_forced_deployment_is_rolled_back_before_it_has_pulled_its_image() {
     force_deployment(&mut fleet);
     assert_eq!(roll_back_to_image(&mut fleet), Some((1, "good".to_owned())));
 }
+
+#[test]
+fn a_first_deployment_that_never_completed_replaces_its_crashed_task() {
+    let mut fleet = Fleet::new(&["a"]);
+    fleet.create("web", 2, |_| {});
+    fleet.run_for(1);
+    let old = fleet.wanted("web");
+    fleet.report(&old[0].id, LastStatus::Running, HealthStatus::Healthy);
+    let broken = fleet.register("web", |definition| {
+        definition.containers[0].image = "missing".to_owned();
+    });
+    fleet.apply(roadstead_core::Command::UpdateService {
+        id: service("web"),
+        update: ServiceUpdate {
+            task_definition: Some(broken),
+            ..ServiceUpdate::default()
+        },
+        deployment: roadstead_core::id::DeploymentId(u64::MAX),
+        at: fleet.now,
+    });
+    fleet.run_for(5);
+    assert_eq!(
+        roadstead_core::deployment::source_activation(&fleet.state),
+        None
+    );
+    for task in &old {
+        fleet.report(&task.id, LastStatus::Stopped, HealthStatus::Unknown);
+    }
+    fleet.apply(roadstead_core::deployment::source_activation(&fleet.state).unwrap());
+    fleet.run_for(60);
+    assert!(
+        fleet
+            .wanted("web")
+            .iter()
+            .any(|task| task.task_definition == old[0].task_definition)
+    );
+}
