@@ -31,6 +31,7 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
     );
     let host_name = nix::unistd::gethostname().unwrap_or_default();
     Register {
+        volume_copies: Vec::new(),
         cluster: config.cluster.clone(),
         container_instance_id: container_instance_id.to_owned(),
         agent_version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -132,6 +132,7 @@ impl Session {
         let register = Register {
             gpu_ids: self.gpus.ids().to_vec(),
             network,
+            volume_copies: self.volumes.roles(),
             ..self.register.clone()
         };
         say(&send, Message::Register(register)).await?;
@@ -242,6 +243,8 @@ impl Session {
         self.control_plane.learn_servers(&set.servers);
         self.revision = set.revision;
         self.volumes.set_namesakes(set.namesake_volumes);
+        let desired_volumes = set.volumes.unwrap_or_default();
+        self.volumes.update_roles(&desired_volumes);
         let (volumes, removed) = (self.volumes.clone(), set.removed_volumes);
         if !removed.is_empty() {
             roadstead_client::spawn(async move { volumes.remove(&removed).await });
@@ -251,9 +254,7 @@ impl Session {
                 .desired
                 .send_replace(Some(set.images.unwrap_or_default()));
         }
-        self.volume_jobs
-            .desired
-            .send_replace(Some(set.volumes.unwrap_or_default()));
+        self.volume_jobs.desired.send_replace(Some(desired_volumes));
         self.secrets.take(&mut set.tasks);
         self.desired.send_replace(Some(Arc::new(set.tasks)));
         Ok(())

@@ -4,18 +4,20 @@
 //! DATA_DIR/volumes/shared/NAME/GENERATION    outlives its tasks
 //! DATA_DIR/volumes/snapshots/REPOSITORY      snapshots, usually of another host's volume
 //! DATA_DIR/volumes/moved/NAME/GENERATION     the name of the host that these files were moved to
+//! DATA_DIR/volumes/roles                     since when each copy has been current, or has not
 //! DATA_DIR/volumes/jobs/JOB                  temporary files of a snapshot, move or restore
 //! DATA_DIR/volumes/tasks/TASK/NAME           goes with its task
 //! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
 //! ```
 
 mod copies;
+mod roles;
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use roadstead_client::proto::agent::VolumeGeneration;
+use roadstead_client::proto::agent::{CopyRecord, VolumeGeneration};
 use roadstead_client::proto::ecs::{DockerVolumeConfiguration, Volume};
 use roadstead_client::with_causes;
 use tokio::sync::watch;
@@ -76,6 +78,7 @@ pub(crate) struct Volumes {
     directory: PathBuf,
     /// Volumes of different clusters that have the same name. Clones share the list.
     namesakes: watch::Sender<Vec<VolumeGeneration>>,
+    disputed: watch::Sender<Vec<CopyRecord>>,
 }
 
 impl Volumes {
@@ -84,6 +87,7 @@ impl Volumes {
         Self {
             directory,
             namesakes: watch::Sender::default(),
+            disputed: watch::Sender::default(),
         }
     }
 

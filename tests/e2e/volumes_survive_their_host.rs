@@ -44,6 +44,11 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
             "start_agent" => host.role(Role::Agent)?.start_again()?,
             "kill_server" => host.role(Role::Server)?.kill()?,
             "start_server" => host.role(Role::Server)?.start_again()?,
+            "lose_server" => {
+                host.lose_server()?;
+                reply = host.data_directory("controlplane").display().to_string();
+            }
+            "start_restored_server" => host.start_server()?,
             "agent_pid" => reply = host.role(Role::Agent)?.pid()?.to_string(),
             _ => bail!("unknown fault {fault}"),
         }
@@ -57,6 +62,11 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
 #[tokio::test]
 async fn a_volume_is_snapshotted_restored_moved_and_failed_over() -> anyhow::Result<()> {
     run("lifecycle", 2, &[]).await
+}
+
+#[tokio::test]
+async fn a_backup_from_before_a_failover_does_not_bring_back_older_data() -> anyhow::Result<()> {
+    run("restore", 2, &[]).await
 }
 
 #[tokio::test]

@@ -72,14 +72,14 @@ impl Volumes {
         all.into_iter().map(describe).collect()
     }
 
-    fn generations(&self, name: &str) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
+    pub(super) fn generations(&self, name: &str) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
         let entries = fs::read_dir(self.directory.join("shared").join(name));
         let entries = entries.into_iter().flatten().flatten();
         entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
     }
 }
 
-fn has_files(directory: &Path) -> bool {
+pub(super) fn has_files(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some())
 }
 

@@ -253,9 +253,11 @@ fn rule(listener: &ListenerRef, id: impl Display) -> Vec<String> {
 
 fn of_volumes(change: &VolumeChange) -> Vec<String> {
     match change {
-        VolumeChange::Configure(id, _) | VolumeChange::Delete(id) | VolumeChange::Purge(id, _) => {
-            volume(id)
-        }
+        VolumeChange::Configure(id, _)
+        | VolumeChange::Delete(id)
+        | VolumeChange::Purge(id, _)
+        | VolumeChange::AcknowledgeLosses(id)
+        | VolumeChange::KeepCurrentCopy(id) => volume(id),
         VolumeChange::DeleteSnapshot(id, snapshot) => {
             [volume(id), one("snapshot", snapshot)].concat()
         }
@@ -265,6 +267,7 @@ fn of_volumes(change: &VolumeChange) -> Vec<String> {
             .flat_map(|part| volume(&part.volume))
             .collect(),
         VolumeChange::AdvanceJob(job, _) | VolumeChange::EndJob(job, _) => one("volume-job", job),
+        VolumeChange::CheckCopies(host, _) => one("container-instance", host),
         VolumeChange::LiftFence(task) => one("task", task),
         VolumeChange::SetBucket(_) => one("setting", "snapshot-bucket"),
     }

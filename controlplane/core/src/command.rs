@@ -95,6 +95,9 @@ pub enum Command {
     BeginRestore {
         lost_servers: Vec<u64>,
         grace: Duration,
+        /// Whether volumes wait for the hosts to report their copies. False only before format 13.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        checks_copies: bool,
         at: Timestamp,
     },
     FinishRestore,

@@ -196,6 +196,12 @@ fn place(
         return (Vec::new(), None);
     };
     let demand = Demand::of_service(state, service, deployment.id, definition);
+    if let Some(dispute) = demand.volumes.iter().find_map(|id| state.dispute(id)) {
+        return (
+            Vec::new(),
+            Some(format!("is unable to start a task. {dispute}")),
+        );
+    }
     // An older revision with numbered replicas cannot stand in for one without.
     if state.locked_volume(&demand.volumes).is_some() || definition.content.has_replica_volumes() {
         return (Vec::new(), None);

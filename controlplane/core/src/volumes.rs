@@ -12,10 +12,12 @@ pub mod writers;
 
 use std::time::Duration;
 
+use crate::id::VolumeId;
+use crate::{ClusterState, Timestamp};
 pub use group::{User, users};
 pub use placement::{CAPABILITY, off_host_store};
 pub use plan::{Planner, find_snapshot};
-pub use schedule::{advance_jobs, interval, start_due_jobs};
+pub use schedule::{Conditions, advance_jobs, interval, start_due_jobs};
 pub(crate) use schedule::{evacuation, failover_obstacle, is_outdated, will_move};
 
 /// Formats an age with at most two units.
@@ -23,4 +25,37 @@ pub(crate) use schedule::{evacuation, failover_obstacle, is_outdated, will_move}
 pub fn age(age: Duration) -> String {
     let text = humantime::format_duration(Duration::from_secs(age.as_secs())).to_string();
     Vec::from_iter(text.split(' ').take(2)).join(" ")
+}
+
+/// Formats a time to the second, in UTC.
+pub(crate) fn time(at: Timestamp) -> String {
+    jiff::Timestamp::from_second(at.0 / 1000)
+        .map_or_else(|_| "an unknown time".to_owned(), |time| time.to_string())
+}
+
+/// Names the newest snapshot on a connected host, if a failover would use one in a bucket instead.
+pub(crate) fn bucket_fallback(state: &ClusterState, id: &VolumeId) -> Option<String> {
+    let (newest, _) = state
+        .newest_off_host_snapshot(id)
+        .filter(|(repository, _)| repository.store.host().is_none())?;
+    let (repository, snapshot) =
+        state
+            .snapshots_of(id)
+            .into_iter()
+            .find(|(repository, snapshot)| {
+                !snapshot.is_damaged
+                    && repository
+                        .store
+                        .host()
+                        .is_some_and(|host| state.is_connected(host))
+            })?;
+    Some(format!(
+        "If {} cannot be read, `ctl volume failover {} --snapshot {:.8}{}` restores the snapshot from {} on {}.",
+        state.store_name(&newest.store),
+        id.name,
+        snapshot.id,
+        id.cluster_flag(),
+        time(snapshot.taken_at),
+        state.store_name(&repository.store)
+    ))
 }

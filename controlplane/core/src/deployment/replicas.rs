@@ -38,6 +38,12 @@ pub(super) fn start_and_stop(
         if pass.members.len() >= pass.ceiling || state.locked_volume(&demand.volumes).is_some() {
             continue;
         }
+        if let Some(dispute) = demand.volumes.iter().find_map(|id| state.dispute(id)) {
+            problem = problem.or(Some(format!(
+                "is unable to start replica {replica}. {dispute}"
+            )));
+            continue;
+        }
         let common = definition.shared_volumes(&service.id.cluster, None);
         if let Some(in_use) = demand
             .volumes

@@ -27,8 +27,9 @@ impl ClusterState {
             Command::BeginRestore {
                 lost_servers,
                 grace,
+                checks_copies,
                 at,
-            } => Ok(self.begin_restore(&lost_servers, grace, at)),
+            } => Ok(self.begin_restore(&lost_servers, grace, checks_copies, at)),
             Command::FinishRestore => Ok(self.finish_restore()),
             Command::Forget {
                 tasks,

@@ -53,11 +53,17 @@ impl ClusterState {
         &mut self,
         lost_servers: &[u64],
         grace: Duration,
+        checks_copies: bool,
         at: Timestamp,
     ) -> Vec<Event> {
+        let backup_version = self.version;
         // By the time too: one backup may be restored twice, and hosts refuse a revision below one that they have seen.
         let microseconds = u64::try_from(at.0).unwrap_or(0).saturating_mul(1000);
         self.version = microseconds.max(self.version + LEAST_LEAP);
+        if checks_copies {
+            // This command has already counted itself.
+            self.begin_copy_check(backup_version.saturating_sub(1));
+        }
         self.routing_version = self.version;
         for id in Vec::from_iter(self.container_instances.keys().cloned()) {
             if let Some(instance) = self.container_instances.get_mut(&id) {
@@ -105,8 +111,8 @@ mod tests {
     #[test]
     fn a_second_restore_of_one_backup_is_ahead_of_the_first() {
         let (mut first, mut second) = (ClusterState::default(), ClusterState::default());
-        first.begin_restore(&[1], GRACE, NOW);
-        second.begin_restore(&[1], GRACE, NOW.after(Duration::from_secs(1)));
+        first.begin_restore(&[1], GRACE, true, NOW);
+        second.begin_restore(&[1], GRACE, true, NOW.after(Duration::from_secs(1)));
         assert!(second.routing_version > first.version + 100_000);
         assert_eq!(first.trust.generation("1.server.roadstead"), 1);
     }
@@ -114,7 +120,7 @@ mod tests {
     #[test]
     fn unknown_tasks_get_their_grace_and_silent_hosts_less() {
         let mut state = ClusterState::default();
-        state.begin_restore(&[], GRACE, NOW);
+        state.begin_restore(&[], GRACE, true, NOW);
         let restore = state.restore.unwrap();
         let may = |waited, silent, unknown| {
             let seconds = Duration::from_secs;

@@ -2,6 +2,7 @@
 //! begins empty somewhere else.
 
 mod change;
+mod dispute;
 mod files;
 mod job;
 mod outcome;
@@ -22,6 +23,7 @@ use crate::state::task_definition::TaskDefinition;
 use crate::state::task_definition::validate::is_name;
 use crate::{Rejection, Timestamp};
 pub use change::{Storage, VolumeChange};
+pub use dispute::{CopyCheck, HostCopy};
 pub use job::{Job, JobKind, Part, Phase};
 pub use outcome::{Cause, Fence, Listing, Outcome};
 use policy::Protection;
@@ -258,6 +260,14 @@ impl ClusterState {
 }
 
 impl VolumeId {
+    /// Returns what a `ctl` command needs to reach the volume's cluster.
+    pub(crate) fn cluster_flag(&self) -> String {
+        match self.cluster.as_str() {
+            "default" => String::new(),
+            cluster => format!(" --cluster {cluster}"),
+        }
+    }
+
     /// Checks a name that no task definition has brought.
     ///
     /// # Errors

@@ -158,6 +158,7 @@ impl Planner<'_> {
             is_automatic: self.is_automatic,
             is_forced: self.is_forced,
             skips_host_check: false,
+            has_format_13: false,
             phase: Phase::Copying,
             started_at: self.now,
             warnings: Vec::new(),
@@ -179,6 +180,7 @@ impl Planner<'_> {
     /// Returns a volume's host, if it can run a job now.
     fn running_host(&self, id: &VolumeId) -> Result<&ContainerInstanceId, Rejection> {
         let host = &self.state.volume(id)?.container_instance;
+        self.state.restore_obstacle(id).map_or(Ok(()), reject)?;
         if !self.state.is_connected(host) {
             return reject(format!(
                 "Volume {} is on host {}, which is disconnected. If the host is lost, run `ctl volume failover {0}`.",

@@ -174,6 +174,7 @@ fn a_restored_control_plane_lists_the_newer_snapshots_before_a_failover() {
     fleet.apply(Command::BeginRestore {
         lost_servers: Vec::new(),
         grace: Duration::ZERO,
+        checks_copies: false,
         at: fleet.now,
     });
     fleet.apply(Command::FinishRestore);

@@ -98,6 +98,7 @@ impl Recovery {
             .apply(Command::BeginRestore {
                 lost_servers,
                 grace,
+                checks_copies: true,
                 at,
             })
             .map_err(io::Error::other)?;

@@ -112,6 +112,7 @@ pub fn restore(
         .apply(Command::BeginRestore {
             lost_servers,
             grace,
+            checks_copies: true,
             at,
         })
         .map_err(io::Error::other)?;

@@ -42,7 +42,7 @@ use open::Session;
 
 use super::agent_volumes::{self, VolumeKeys};
 use roadstead_proto::agent::{
-    GetVolumeJobRequest, RenewLeasesRequest, RenewLeasesResponse, VolumeJobSpec,
+    CopyRecord, GetVolumeJobRequest, RenewLeasesRequest, RenewLeasesResponse, VolumeJobSpec,
 };
 
 /// Instructions on their way to one agent.
@@ -153,7 +153,10 @@ impl<L: Log> Agents<L> {
                 ));
             }
         };
-        let report = register.network.take();
+        let (report, copies) = (
+            register.network.take(),
+            std::mem::take(&mut register.volume_copies),
+        );
         let withholds_features = self.log.has_member_before_format(12) && {
             let has_snapshots = register
                 .attributes
@@ -168,7 +171,7 @@ impl<L: Log> Agents<L> {
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Present before it is registered, or it could be found missing in between.
         let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
-        let register = Box::pin(self.register(instance, report.as_ref()));
+        let register = Box::pin(self.register(instance, report.as_ref(), copies));
         if let Err(refused) = reign.presence.write(&id, register).await {
             reign.presence.agent_left(&id, &instructions);
             return Err(refused);
@@ -253,7 +256,9 @@ impl<L: Log> Agents<L> {
         &self,
         instance: InstanceRegistration,
         report: Option<&NetworkReport>,
+        copies: Vec<CopyRecord>,
     ) -> Result<(), Status> {
+        let id = instance.id.clone();
         let joins = network::report::of_host(&self.log.newest(), &instance.id, report);
         let register = Command::RegisterContainerInstance {
             instance,
@@ -265,7 +270,12 @@ impl<L: Log> Agents<L> {
             .await?;
         outcomes
             .into_iter()
-            .try_for_each(|one| one.map_err(|rejection| error::rejected(&rejection)))
+            .try_for_each(|one| one.map_err(|rejection| error::rejected(&rejection)))?;
+        let Some(check) = agent_volumes::copy_check(&self.log.newest(), &id, copies) else {
+            return Ok(());
+        };
+        let outcome = self.log.write(check.at(clock::now())).await?;
+        outcome.map_err(|rejection| error::rejected(&rejection))
     }
 }
 
@@ -369,6 +379,12 @@ impl AgentSession for Agents {
         // The delay of a failover starts when the host is marked as disconnected, which is after this read.
         if !state.is_connected(&host) {
             return Err(Status::failed_precondition("the agent has no session"));
+        }
+        // A task that was paused before a failover must not resume because a restore has forgotten that failover.
+        if state.awaits_copies() {
+            return Err(Status::failed_precondition(
+                "the hosts have not reported their volumes yet",
+            ));
         }
         Ok(Response::new(RenewLeasesResponse {
             leases: agent_volumes::leases(&state, &host),

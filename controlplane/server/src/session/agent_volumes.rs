@@ -4,14 +4,17 @@ mod spec;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::id::{ClusterName, ContainerInstanceId};
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::TaskDefinition;
-use roadstead_core::state::volume::{Cause, Job, Listing, Outcome, Phase, Snapshot, VolumeChange};
+use roadstead_core::state::volume::{
+    Cause, HostCopy, Job, Listing, Outcome, Phase, Snapshot, VolumeChange,
+};
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::agent::volume_job_report::State;
 use roadstead_proto::agent::{
-    AssignedJob, DesiredTask, DesiredVolumes, RepositoryListing, TaskReport, VolumeJobReport,
+    AssignedJob, CopyRecord, DesiredTask, DesiredVolumes, RepositoryListing, TaskReport,
+    VolumeJobReport,
 };
 
 pub(crate) use spec::{BUCKET_PREFIX, VolumeKeys, bucket_prefix, repository_password};
@@ -19,6 +22,8 @@ pub(crate) use spec::{BUCKET_PREFIX, VolumeKeys, bucket_prefix, repository_passw
 /// Above what the retention settings allow.
 const MAX_LISTED_SNAPSHOTS: usize = 2000;
 const MAX_WARNINGS: usize = 20;
+/// Keeps the command within one log entry.
+const MAX_DISPUTED_COPIES: usize = 1000;
 
 pub(super) fn desired(state: &ClusterState, host: &ContainerInstanceId) -> DesiredVolumes {
     let jobs = state
@@ -40,7 +45,53 @@ pub(super) fn desired(state: &ClusterState, host: &ContainerInstanceId) -> Desir
             .map(|(task, _)| task.to_string())
             .collect(),
         leases: leases(state, host),
+        copies: state
+            .copies_on(host)
+            .map(|(id, generation, is_current)| CopyRecord {
+                name: id.name.clone(),
+                generation,
+                cluster: id.cluster.to_string(),
+                is_current,
+                version: state.version,
+            })
+            .collect(),
+        disputed_copies: state
+            .disputed_copies()
+            .filter(|(files, _)| files.container_instance == *host)
+            .map(|(files, _)| CopyRecord {
+                name: files.name.clone(),
+                generation: files.generation,
+                ..CopyRecord::default()
+            })
+            .collect(),
     }
+}
+
+/// Returns what a restored state must learn about a host's copies before that host gets its tasks.
+pub(super) fn copy_check(
+    state: &ClusterState,
+    host: &ContainerInstanceId,
+    records: Vec<CopyRecord>,
+) -> Option<VolumeChange> {
+    let copies = Vec::from_iter(records.into_iter().map(|record| {
+        HostCopy {
+            cluster: (1..=255)
+                .contains(&record.cluster.len())
+                .then(|| ClusterName::new(&record.cluster)),
+            name: record.name,
+            generation: record.generation,
+            is_current: record.is_current,
+            version: record.version,
+        }
+    }));
+    let contradicting = state.contradicting_copies(host, &copies).into_iter();
+    let contradicting = Vec::from_iter(
+        contradicting
+            .take(MAX_DISPUTED_COPIES)
+            .map(|(_, copy)| copy.clone()),
+    );
+    (state.awaits_copies_of(host) || !contradicting.is_empty())
+        .then(|| VolumeChange::CheckCopies(host.clone(), contradicting))
 }
 
 pub(super) fn leases(state: &ClusterState, host: &ContainerInstanceId) -> BTreeMap<String, u64> {

@@ -193,6 +193,7 @@ fn scattered_id(agent: usize) -> String {
 fn register(agent: usize, tasks: u32) -> Register {
     Register {
         network: None,
+        volume_copies: Vec::new(),
         cluster: "default".to_owned(),
         container_instance_id: scattered_id(agent),
         agent_version: "bench".to_owned(),

@@ -171,6 +171,9 @@ impl ClusterState {
         definition: &TaskDefinition,
         volumes: &[VolumeId],
     ) -> Result<(), Rejection> {
+        if let Some(obstacle) = volumes.iter().find_map(|id| self.restore_obstacle(id)) {
+            return Err(Rejection::client(obstacle));
+        }
         if let Some(volume) = self.locked_volume(volumes) {
             return Err(Rejection::client(format!(
                 "Volume {} is being moved or restored. Try again when that has finished.",

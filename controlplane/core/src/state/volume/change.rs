@@ -10,7 +10,7 @@ use super::job::{Job, Phase};
 use super::outcome::{Fence, Outcome};
 use super::policy::{self, Protection};
 use super::repository::{Repository, RepositoryId, Store};
-use super::{DeletedVolume, VolumeFiles};
+use super::{CopyCheck, DeletedVolume, HostCopy, VolumeFiles};
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::registry::Bucket;
 use crate::{ClusterState, Event, Rejection, Timestamp};
@@ -27,6 +27,11 @@ pub struct Storage {
     pub fences: OrdMap<TaskId, Fence>,
     #[serde(skip_serializing_if = "OrdMap::is_empty")]
     pub deleted: OrdMap<VolumeFiles, Arc<DeletedVolume>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy_check: Option<CopyCheck>,
+    /// The copies that have changed their role since the backup that was restored, each with its volume.
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
+    pub disputed: OrdMap<VolumeFiles, VolumeId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +49,12 @@ pub enum VolumeChange {
     Delete(VolumeId),
     /// Destroys the data of a deleted volume.
     Purge(VolumeId, VolumeFiles),
+    /// Ends the report of what automatic failovers have lost.
+    AcknowledgeLosses(VolumeId),
+    /// After a restore of the control plane, a host reports the copies that contradict the state.
+    CheckCopies(ContainerInstanceId, Vec<HostCopy>),
+    /// Keeps a volume's current copy, although a host has a newer one.
+    KeepCurrentCopy(VolumeId),
 }
 
 impl VolumeChange {
@@ -99,6 +110,17 @@ impl ClusterState {
             }
             VolumeChange::Delete(id) => self.delete_volume(id, at)?,
             VolumeChange::Purge(id, files) => self.purge_volume(id, &files, at)?,
+            VolumeChange::AcknowledgeLosses(id) => {
+                self.volume(&id)?;
+                self.change_protection(&id, |protection| protection.losses.clear());
+                vec![Event::VolumeConfigured(id)]
+            }
+            VolumeChange::CheckCopies(host, copies) => self.check_copies(host, &copies, at),
+            VolumeChange::KeepCurrentCopy(id) => {
+                self.volume(&id)?;
+                self.settle_dispute(&id);
+                vec![Event::VolumeConfigured(id)]
+            }
             VolumeChange::LiftFence(task) => Vec::from_iter(
                 Arc::make_mut(&mut self.storage)
                     .fences

@@ -119,6 +119,7 @@ impl ClusterState {
         // Its host may be gone. It can then fail over to its snapshots.
         if self.is_recoverable(&id, &files) && !self.volumes.contains_key(&id) {
             self.recover_volume(&id, &files);
+            self.settle_dispute(&id);
             return Ok(vec![Event::VolumeRestored(id)]);
         }
         self.check_volume_host(&id, &container_instance)?;
@@ -137,7 +138,16 @@ impl ClusterState {
         self.touch_instance(&container_instance);
         let previous = self.files_of(&id);
         self.change_protection(&id, |protection| protection.kept_copies.extend(previous));
+        if self.dispute(&id).is_some() {
+            let message = format!(
+                "has volume {} on host {} after a restore of the control plane.",
+                id.name,
+                self.host_name(&container_instance)
+            );
+            self.move_services(&id, &container_instance, &message, at);
+        }
         self.replace_files(&id, container_instance, generation, at);
+        self.settle_dispute(&id);
         events.push(Event::VolumeRestored(id));
         Ok(events)
     }
@@ -186,6 +196,7 @@ impl ClusterState {
         if let Some(instance) = self.container_instances.get_mut(&volume.container_instance) {
             Arc::make_mut(instance).desired_version = self.version;
         }
+        self.end_dispute_of(&volume);
         self.removed_volumes.insert(volume, at);
     }
 

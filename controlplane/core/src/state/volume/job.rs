@@ -39,6 +39,9 @@ pub struct Job {
     pub phase: Phase,
     pub started_at: Timestamp,
     pub warnings: Vec<String>,
+    /// Whether an automatic job may record a loss and correct the times of snapshots, which an older server would not do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_format_13: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,10 +173,11 @@ impl ClusterState {
     #[must_use]
     pub fn locked_volume<'a>(&self, volumes: &'a [VolumeId]) -> Option<&'a VolumeId> {
         volumes.iter().find(|id| {
-            self.job_of(id).is_some_and(|job| {
-                matches!(job.phase, Phase::Stopping | Phase::Finishing)
-                    || !self.volumes.contains_key(*id)
-            })
+            self.awaits_copies()
+                || self.job_of(id).is_some_and(|job| {
+                    matches!(job.phase, Phase::Stopping | Phase::Finishing)
+                        || !self.volumes.contains_key(*id)
+                })
         })
     }
 
@@ -191,6 +195,11 @@ impl ClusterState {
 
     /// Explains why a job must not change its volumes any more.
     pub(crate) fn job_obstacle(&self, job: &Job) -> Option<String> {
+        // A snapshot of outdated files would become the newest one, and expire those that have the newer data.
+        let mut parts = job.parts.iter().filter(|part| job.concerns(&part.volume));
+        if let Some(dispute) = parts.find_map(|part| self.dispute(&part.volume)) {
+            return Some(dispute);
+        }
         if let JobKind::Failover { from } = &job.kind
             && self.container_instances.get(from).is_some_and(|host| {
                 host.agent_connected

@@ -7,14 +7,15 @@ use serde::{Deserialize, Serialize};
 
 use super::VolumeFiles;
 use super::job::{Job, JobKind, Part, Phase};
-use super::policy::Failure;
+use super::policy::{Failure, Loss};
 use super::repository::Snapshot;
-use crate::id::{ContainerInstanceId, TaskId};
+use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::task::StopCode;
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
 /// Clients poll for the result of the job that they started.
 const KEPT_RESULTS: usize = 100;
+const KEPT_LOSSES: usize = 10;
 const MISSING_REPOSITORY: &str =
     "the repository is missing; check that its disk is mounted, or delete its snapshots";
 
@@ -126,6 +127,9 @@ impl ClusterState {
         match job.kind.clone() {
             JobKind::Snapshot(_) => {
                 for (part, mut listing) in job.parts.iter_mut().zip(listings) {
+                    if job.has_format_13 {
+                        self.correct_future_times(&part.volume, job.started_at);
+                    }
                     if let Some(created) = listing
                         .snapshots
                         .iter_mut()
@@ -257,6 +261,7 @@ impl ClusterState {
         }));
         for part in &job.parts {
             self.announce_switch(job, part, host, at);
+            self.record_loss(job, part, at);
             let (created_at, restored_at) =
                 self.volumes.get(&part.volume).map_or((at, None), |volume| {
                     (volume.created_at, volume.protection.restored_at)
@@ -282,6 +287,35 @@ impl ClusterState {
         events
     }
 
+    fn record_loss(&mut self, job: &Job, part: &Part, at: Timestamp) {
+        let is_reported = job.has_format_13 && matches!(job.kind, JobKind::Failover { .. });
+        let (true, Some(kept), Some(snapshot)) =
+            (is_reported, part.files.clone(), self.snapshot_of(part))
+        else {
+            return;
+        };
+        let loss = Loss {
+            from: snapshot.taken_at,
+            // A host that is only cut off keeps writing until its lease ends, which is before the job starts.
+            to: job.started_at.min(at),
+            host_name: self.host_name(&kept.container_instance).to_string(),
+            kept,
+        };
+        self.change_protection(&part.volume, |protection| {
+            let losses = &mut protection.losses;
+            losses.push(loss);
+            losses.drain(..losses.len().saturating_sub(KEPT_LOSSES));
+        });
+    }
+
+    fn snapshot_of(&self, part: &Part) -> Option<&Snapshot> {
+        let mut snapshots = self
+            .snapshots_of(&part.volume)
+            .into_iter()
+            .map(|(_, snapshot)| snapshot);
+        snapshots.find(|snapshot| Some(&snapshot.id) == part.snapshot.as_ref())
+    }
+
     /// Fences the tasks with volumes on a disconnected host that is being deregistered. A later failover would no longer find them.
     pub(in crate::state) fn fence_lost_writers(&mut self, host: &ContainerInstanceId) {
         // Without the capability, an older server may be applying this command, and must reach the same state.
@@ -296,7 +330,7 @@ impl ClusterState {
         }
     }
 
-    fn fence(&mut self, id: &TaskId) {
+    pub(super) fn fence(&mut self, id: &TaskId) {
         let task = &self.tasks[id];
         let bound = task
             .containers
@@ -316,7 +350,6 @@ impl ClusterState {
             .insert(id.clone(), fence);
     }
 
-    /// Adds an event to the volume's services, and moves their `sameInstance` pins.
     fn announce_switch(
         &mut self,
         job: &Job,
@@ -324,11 +357,7 @@ impl ClusterState {
         host: &ContainerInstanceId,
         at: Timestamp,
     ) {
-        let snapshot = self
-            .snapshots_of(&part.volume)
-            .into_iter()
-            .find(|(_, snapshot)| Some(&snapshot.id) == part.snapshot.as_ref());
-        let origin = snapshot.map(|(_, snapshot)| {
+        let origin = self.snapshot_of(part).map(|snapshot| {
             format!(
                 " from snapshot {:.8}, which is {} old",
                 snapshot.id,
@@ -342,13 +371,24 @@ impl ClusterState {
             job.kind.name(),
             origin.unwrap_or_default()
         );
-        let users = crate::volumes::users(self, &part.volume.cluster)
+        self.move_services(&part.volume, host, &message, at);
+    }
+
+    /// Adds an event to the volume's services, and moves their `sameInstance` pins.
+    pub(super) fn move_services(
+        &mut self,
+        volume: &VolumeId,
+        host: &ContainerInstanceId,
+        message: &str,
+        at: Timestamp,
+    ) {
+        let users = crate::volumes::users(self, &volume.cluster)
             .into_iter()
-            .filter(|user| user.volumes.contains(&part.volume));
+            .filter(|user| user.volumes.contains(volume));
         for id in std::collections::BTreeSet::from_iter(
             users.filter_map(|user| Some(user.service?.id.clone())),
         ) {
-            self.tell(&id, &message, at);
+            self.tell(&id, message, at);
             let service = Arc::make_mut(&mut self.services[&id]);
             service.pinned_to = service.pinned_to.take().map(|_| host.clone());
         }

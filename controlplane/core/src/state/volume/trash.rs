@@ -65,7 +65,9 @@ impl ClusterState {
     pub fn purge_expired_volumes(&self, now: Timestamp) -> Vec<Command> {
         let expired = self
             .deleted_volumes()
-            .filter(|deleted| deleted.expires_at() <= now);
+            .filter(|deleted| deleted.expires_at() <= now)
+            // It may have been recovered after the backup from which this state was restored.
+            .filter(|deleted| self.restore_obstacle(&deleted.id).is_none());
         let purge = |deleted: &DeletedVolume| {
             VolumeChange::Purge(deleted.id.clone(), deleted.files()).at(now)
         };
@@ -94,6 +96,7 @@ impl ClusterState {
         self.change_repositories(&id, |repository| {
             (repository.is_deleted, repository.is_recoverable) = (true, true);
         });
+        self.end_dispute_of(&volume.clone().removed(&id));
         self.volumes.remove(&id);
         self.touch_instance(&volume.container_instance);
         let deleted = DeletedVolume {

@@ -21,6 +21,7 @@ impl Planner<'_> {
     ) -> Result<Job, Rejection> {
         let state = self.state;
         let from = state.volume(id)?.container_instance.clone();
+        state.restore_obstacle(id).map_or(Ok(()), reject)?;
         if state.is_connected(&from) {
             return reject(format!(
                 "Host {} is connected, so a failover would lose data needlessly. Run `ctl volume move {}` instead. If you have just powered the host off, try again in 15 seconds.",
@@ -59,6 +60,12 @@ impl Planner<'_> {
                 state.store_name(&other.store)
             ))?);
         }
+        warnings.extend(
+            snapshot
+                .is_none()
+                .then(|| crate::volumes::bucket_fallback(state, id))
+                .flatten(),
+        );
         let mut parts = vec![self.part(id, Some((repository, chosen)))];
         for other in &group.volumes[1..] {
             let usable = state

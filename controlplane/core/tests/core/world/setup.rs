@@ -306,6 +306,7 @@ impl World {
         }
         self.must(&Command::BeginRestore {
             lost_servers: vec![3],
+            checks_copies: false,
             grace: Duration::from_secs(300),
             at,
         });

@@ -6,7 +6,8 @@ use roadstead_core::state::registry::Bucket;
 use roadstead_core::state::task::{NewTask, TaskSettings};
 use roadstead_core::state::task_definition::{DockerVolume, Volume, VolumeSource};
 use roadstead_core::state::volume::{
-    Cause, Job, JobKind, Listing, Outcome, Part, Phase, RepositoryId, Snapshot, Store, VolumeChange,
+    Cause, HostCopy, Job, JobKind, Listing, Outcome, Part, Phase, RepositoryId, Snapshot, Store,
+    VolumeChange,
 };
 use roadstead_core::{Command, volumes};
 
@@ -59,6 +60,54 @@ impl World {
         self.change_volumes(VolumeChange::LiftFence(TaskId::new("other")));
         self.change_volumes(VolumeChange::SetBucket(Some(bucket.clone())));
         self.start_job(JobKind::Snapshot(Store::Bucket(bucket)), &spare);
+    }
+
+    pub(crate) fn keep_a_loss_and_a_dispute(&mut self) {
+        let running = self
+            .state
+            .job_of(&volume())
+            .expect("a snapshot runs")
+            .clone();
+        self.must(&Command::BeginRestore {
+            lost_servers: Vec::new(),
+            grace: std::time::Duration::ZERO,
+            checks_copies: true,
+            at: self.now,
+        });
+        self.must(&Command::FinishRestore);
+        let host = self.register_peer(4);
+        self.must(&Command::SetAgentConnected {
+            id: running.host.clone(),
+            connected: false,
+            at: self.now,
+        });
+        self.change_volumes(VolumeChange::AcknowledgeLosses(volume()));
+        self.change_volumes(VolumeChange::KeepCurrentCopy(volume()));
+        let failover = Job {
+            kind: JobKind::Failover {
+                from: running.host.clone(),
+            },
+            host: host.clone(),
+            is_automatic: true,
+            has_format_13: true,
+            ..running
+        };
+        self.change_volumes(VolumeChange::StartJob(Box::new(failover.clone())));
+        let (listings, warnings) = (Vec::new(), Vec::new());
+        self.change_volumes(VolumeChange::EndJob(
+            failover.id,
+            Outcome::Succeeded { listings, warnings },
+        ));
+        assert_eq!(self.state.volumes[&volume()].protection.losses.len(), 1);
+        self.start_job(JobKind::Drill, &host);
+        let copy = HostCopy {
+            name: "newer".to_owned(),
+            generation: 9,
+            cluster: Some(cluster()),
+            is_current: true,
+            version: 1,
+        };
+        self.change_volumes(VolumeChange::CheckCopies(host, vec![copy]));
     }
 
     fn register_peer(&mut self, number: u8) -> ContainerInstanceId {
@@ -121,6 +170,7 @@ impl World {
         let number = u64::from(self.state.storage.bucket.is_some());
         let job = Job {
             skips_host_check: false,
+            has_format_13: false,
             id: u64::MAX - self.next_id,
             kind,
             host: host.clone(),

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
 use roadstead_core::principal::Principal;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
-use roadstead_core::state::volume::VolumeFiles;
+use roadstead_core::state::volume::{VolumeChange, VolumeFiles};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
     ListVolumeCopiesRequest, ListVolumeCopiesResponse, VolumeCopy, VolumeCopyRequest,
@@ -113,17 +113,21 @@ pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<Vo
         Some(found) => found,
         None => find(api, &request).await?,
     };
+    let id = VolumeId {
+        cluster: name::cluster(request.cluster.as_deref()),
+        name: files.name,
+    };
     if !copy.current() {
         let command = Command::UseVolumeCopy {
-            id: VolumeId {
-                cluster: name::cluster(request.cluster.as_deref()),
-                name: files.name,
-            },
+            id,
             container_instance: files.container_instance,
             generation: files.generation,
             at: clock::now(),
         };
         api.write(command).await?;
+    } else if api.read().await?.dispute(&id).is_some() {
+        api.write(VolumeChange::KeepCurrentCopy(id).at(clock::now()))
+            .await?;
     }
     Ok(VolumeCopy {
         current: Some(true),

@@ -1,0 +1,243 @@
+//! Keeps a restored control plane from returning a volume to older data.
+//!
+//! Each host stores, for each of its copies, the version of the state in which the copy became current or stopped being so. A version
+//! that the restore has lost shows a change that the state does not know. The volume is then disputed: no task starts with it and no job
+//! touches it until an operator chooses a copy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::VolumeFiles;
+use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
+use crate::state::container_instance::InstanceStatus;
+use crate::state::task::StopCode;
+use crate::{ClusterState, Event, Timestamp};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyCheck {
+    lost_versions: Range<u64>,
+    /// The hosts that have not reported their copies since the restore.
+    unchecked: BTreeSet<ContainerInstanceId>,
+}
+
+/// A copy as its host knows it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostCopy {
+    pub name: String,
+    pub generation: u64,
+    /// `None` if the host has no record of the copy, because an older agent wrote it.
+    pub cluster: Option<ClusterName>,
+    pub is_current: bool,
+    /// When `is_current` got its value. 0 without a record.
+    pub version: u64,
+}
+
+impl HostCopy {
+    fn files(&self, host: &ContainerInstanceId) -> VolumeFiles {
+        VolumeFiles {
+            container_instance: host.clone(),
+            name: self.name.clone(),
+            generation: self.generation,
+        }
+    }
+}
+
+impl ClusterState {
+    pub(in crate::state) fn begin_copy_check(&mut self, backup_version: u64) {
+        Arc::make_mut(&mut self.storage).copy_check = Some(CopyCheck {
+            lost_versions: backup_version + 1..self.version,
+            unchecked: self.container_instances.keys().cloned().collect(),
+        });
+    }
+
+    /// Returns the copies that the state has on a host, each with its volume and whether it is the current one.
+    pub fn copies_on<'a>(
+        &'a self,
+        host: &'a ContainerInstanceId,
+    ) -> impl Iterator<Item = (&'a VolumeId, u64, bool)> {
+        let volumes = self.volumes.iter().map(|(id, volume)| (id, volume, true));
+        let deleted = self
+            .deleted_volumes()
+            .map(|deleted| (&deleted.id, &deleted.volume, false));
+        volumes
+            .chain(deleted)
+            .flat_map(move |(id, volume, exists)| {
+                let own =
+                    (volume.container_instance == *host).then_some((id, volume.generation, exists));
+                let kept = volume
+                    .protection
+                    .kept_copies
+                    .iter()
+                    .filter(move |files| files.container_instance == *host);
+                own.into_iter()
+                    .chain(kept.map(move |files| (id, files.generation, false)))
+            })
+    }
+
+    /// Returns the copies of a host that contradict a restored state and are not disputed yet, each with its volume.
+    #[must_use]
+    pub fn contradicting_copies<'a>(
+        &self,
+        host: &ContainerInstanceId,
+        copies: &'a [HostCopy],
+    ) -> Vec<(VolumeId, &'a HostCopy)> {
+        let (Some(check), Some(instance)) =
+            (&self.storage.copy_check, self.container_instances.get(host))
+        else {
+            return Vec::new();
+        };
+        let known =
+            BTreeMap::from_iter(self.copies_on(host).map(|(id, generation, is_current)| {
+                ((id.name.as_str(), generation), (id, is_current))
+            }));
+        let contradiction = |copy: &'a HostCopy| {
+            let files = copy.files(host);
+            if self.removed_volumes.contains_key(&files)
+                || self.storage.disputed.contains_key(&files)
+                || self.storage.jobs.contains_key(&copy.generation)
+            {
+                return None;
+            }
+            if let Some((id, is_current)) = known.get(&(copy.name.as_str(), copy.generation)) {
+                let has_changed =
+                    *is_current != copy.is_current && check.lost_versions.contains(&copy.version);
+                return has_changed.then(|| (VolumeId::clone(id), copy));
+            }
+            // A host must not dispute the volumes of a cluster that it does not serve.
+            let cluster = copy.cluster.as_ref().filter(|cluster| {
+                !self.clusters.contains_key(*cluster)
+                    || self.may_use_hosts(cluster, &instance.cluster)
+            });
+            let id = VolumeId {
+                cluster: cluster.unwrap_or(&instance.cluster).clone(),
+                name: copy.name.clone(),
+            };
+            (copy.version < check.lost_versions.end && id.check().is_ok()).then_some((id, copy))
+        };
+        copies.iter().filter_map(contradiction).collect()
+    }
+
+    #[must_use]
+    pub fn awaits_copies_of(&self, host: &ContainerInstanceId) -> bool {
+        self.storage
+            .copy_check
+            .as_ref()
+            .is_some_and(|check| check.unchecked.contains(host))
+    }
+
+    /// Returns whether a host may still report a newer copy. The wait for a silent host ends when it is marked as disconnected.
+    #[must_use]
+    pub fn awaits_copies(&self) -> bool {
+        let mut unchecked = self
+            .storage
+            .copy_check
+            .iter()
+            .flat_map(|check| &check.unchecked);
+        unchecked.any(|host| self.is_connected(host))
+    }
+
+    pub(super) fn check_copies(
+        &mut self,
+        host: ContainerInstanceId,
+        copies: &[HostCopy],
+        at: Timestamp,
+    ) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (id, copy) in self.contradicting_copies(&host, copies) {
+            // An old task would keep serving older data, and adding writes to it that conflict with the newer ones.
+            let outdated = self.tasks_with_volume(&id).filter(|_| copy.is_current);
+            let reason = format!(
+                "Host {} has a newer copy of volume {}",
+                self.host_name(&host),
+                id.name
+            );
+            for task in outdated.cloned().collect::<Vec<TaskId>>() {
+                self.fence(&task);
+                events.extend(self.end_task(&task, StopCode::UserInitiated, &reason, at));
+            }
+            Arc::make_mut(&mut self.storage)
+                .disputed
+                .insert(copy.files(&host), id);
+        }
+        if let Some(check) = &mut Arc::make_mut(&mut self.storage).copy_check {
+            check.unchecked.remove(&host);
+        }
+        self.touch_instance(&host);
+        events.push(Event::ContainerInstanceChanged(host));
+        events
+    }
+
+    /// Returns the disputed copies. Those on a deregistered host no longer count.
+    pub fn disputed_copies(&self) -> impl Iterator<Item = (&VolumeFiles, &VolumeId)> {
+        self.storage.disputed.iter().filter(|(files, _)| {
+            let host = self.container_instances.get(&files.container_instance);
+            host.is_some_and(|host| host.status != InstanceStatus::Inactive)
+        })
+    }
+
+    /// Explains why a volume waits for an operator, and what to do.
+    #[must_use]
+    pub fn dispute(&self, id: &VolumeId) -> Option<String> {
+        let current = self.files_of(id);
+        let copies = self.disputed_copies().filter(|(_, other)| *other == id);
+        let (files, _) = copies.min_by_key(|(files, _)| Some(*files) == current.as_ref())?;
+        let (name, copy, host) = (
+            &id.name,
+            files.generation,
+            self.host_name(&files.container_instance),
+        );
+        let flag = id.cluster_flag();
+        Some(match current {
+            None => format!(
+                "Host {host} has data of volume {name}, which is not in the restored backup. Run `ctl volume use {name} {copy}{flag}` to keep it, \
+                 or `ctl volume delete {name} --copy {copy}{flag}`."
+            ),
+            Some(current) if current == *files => format!(
+                "Volume {name} was replaced or deleted after the restored backup, so its copy on host {host} may be outdated. Bring back the host \
+                 with the newer copy, or run `ctl volume use {name} {copy}{flag}` to accept the older data."
+            ),
+            Some(current) => format!(
+                "Host {host} has a copy of volume {name} that is newer than the restored backup. Compare the copies with `ctl volume copies{flag}`. \
+                 Then run `ctl volume use {name} {copy}{flag}`, or `ctl volume use {name} {}{flag}` to accept the older data.",
+                current.generation
+            ),
+        })
+    }
+
+    /// Explains why nothing may use a volume yet after a restore of the control plane.
+    #[must_use]
+    pub fn restore_obstacle(&self, id: &VolumeId) -> Option<String> {
+        self.dispute(id).or_else(|| {
+            self.awaits_copies().then(|| format!("Volume {} waits until the hosts have reported their copies to the restored control plane. Try again in a moment.", id.name))
+        })
+    }
+
+    /// Ends a volume's dispute in favour of its current copy. The others become kept copies.
+    pub(super) fn settle_dispute(&mut self, id: &VolumeId) {
+        let current = self.files_of(id);
+        for (files, _) in self
+            .storage
+            .disputed
+            .clone()
+            .iter()
+            .filter(|(_, other)| *other == id)
+        {
+            self.end_dispute_of(files);
+            if Some(files) != current.as_ref() && !self.storage.deleted.contains_key(files) {
+                self.change_protection(id, |protection| {
+                    protection.kept_copies.insert(files.clone());
+                });
+            }
+        }
+    }
+
+    pub(super) fn end_dispute_of(&mut self, files: &VolumeFiles) {
+        if self.storage.disputed.contains_key(files) {
+            Arc::make_mut(&mut self.storage).disputed.remove(files);
+            self.touch_instance(&files.container_instance);
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! A restored control plane does not return a volume to older data by itself.
+
+use std::time::Duration;
+
+use roadstead_core::health::{self, Health, Observed};
+use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::volume::{HostCopy, VolumeChange, VolumeFiles};
+use roadstead_core::{ClusterState, Command};
+
+use crate::fleet::{Fleet, service};
+use crate::volume_fleet::{assert_rejected, data};
+
+/// What the hosts have recorded, by host.
+struct Records(Vec<(ContainerInstanceId, Vec<HostCopy>)>);
+
+impl Fleet {
+    /// Restores a backup while every host knows the newest state.
+    fn restore(&mut self, backup: ClusterState) -> Records {
+        let state = &self.state;
+        let records = state.container_instances.keys().map(|host| {
+            let copies = state
+                .copies_on(host)
+                .map(|(id, generation, is_current)| HostCopy {
+                    name: id.name.clone(),
+                    generation,
+                    cluster: Some(id.cluster.clone()),
+                    is_current,
+                    version: state.version,
+                });
+            (host.clone(), copies.collect())
+        });
+        let records = Records(records.collect());
+        self.state = backup;
+        self.apply(Command::BeginRestore {
+            lost_servers: Vec::new(),
+            grace: Duration::ZERO,
+            checks_copies: true,
+            at: self.now,
+        });
+        self.apply(Command::FinishRestore);
+        records
+    }
+
+    fn report_copies(&mut self, records: &Records, hosts: &[&str]) {
+        for (host, copies) in records
+            .0
+            .iter()
+            .filter(|(host, _)| hosts.contains(&host.as_str()))
+        {
+            self.apply(VolumeChange::CheckCopies(host.clone(), copies.clone()).at(self.now));
+        }
+    }
+
+    fn choose_copy(&mut self, files: &VolumeFiles) {
+        self.apply(Command::UseVolumeCopy {
+            id: data(),
+            container_instance: files.container_instance.clone(),
+            generation: files.generation,
+            at: self.now,
+        });
+    }
+
+    fn files(&self) -> VolumeFiles {
+        self.state.files_of(&data()).expect("the volume exists")
+    }
+
+    fn reasons(&self) -> Vec<String> {
+        let rows = health::problems(health::rows(&self.state, &Observed::default(), self.now));
+        rows.into_iter().filter_map(|row| row.reason).collect()
+    }
+}
+
+/// Returns a fleet that was restored from before a failover from `a` to `c`, and the files on `c`.
+fn restored_after_failover() -> (Fleet, Records, VolumeFiles) {
+    let mut fleet = Fleet::with_database(&[("snapshot-every", "10s")]);
+    fleet.run_jobs_for(15);
+    let backup = fleet.state.clone();
+    fleet.set_agent_connected("a", false);
+    fleet.start_job(fleet.planner().failover(&data(), None, None));
+    fleet.run_jobs_for(5);
+    let newer = fleet.files();
+    let records = fleet.restore(backup);
+    (fleet, records, newer)
+}
+
+const ALL: [&str; 3] = ["a", "b", "c"];
+
+#[test]
+fn nothing_uses_the_older_copy_until_the_operator_chooses() {
+    let (mut fleet, records, newer) = restored_after_failover();
+    let older = fleet.files();
+    assert_rejected(fleet.planner().snapshot(&data()), "reported their copies");
+    fleet.report_copies(&records, &ALL);
+    fleet.run_well_for(120);
+    assert_eq!(fleet.wanted("db"), []);
+    assert!(!fleet.schedule_jobs().contains(&"snapshot"));
+    let advice = format!("ctl volume use data {}", newer.generation);
+    fleet.assert_data_health(Health::Down, &advice);
+    assert!(
+        fleet.state.services[&service("db")]
+            .problem
+            .clone()
+            .unwrap()
+            .contains(&advice)
+    );
+    assert_rejected(fleet.planner().relocate(&data(), None), &advice);
+
+    fleet.choose_copy(&newer);
+    fleet.run_well_for(60);
+    assert_eq!(fleet.task_hosts("db"), ["c"]);
+    assert_eq!(
+        Vec::from_iter(&fleet.state.volumes[&data()].protection.kept_copies),
+        [&older]
+    );
+    assert_eq!(fleet.state.disputed_copies().count(), 0);
+}
+
+#[test]
+fn the_operator_can_keep_the_older_copy_and_the_newer_one_stays() {
+    let (mut fleet, records, newer) = restored_after_failover();
+    fleet.report_copies(&records, &ALL);
+    fleet
+        .change_volumes(VolumeChange::KeepCurrentCopy(data()))
+        .unwrap();
+    fleet.run_well_for(60);
+    assert_eq!(fleet.task_hosts("db"), ["a"]);
+    assert!(
+        fleet.state.volumes[&data()]
+            .protection
+            .kept_copies
+            .contains(&newer)
+    );
+    assert!(fleet.state.removed_volumes.is_empty());
+}
+
+#[test]
+fn the_old_host_alone_shows_that_its_copy_was_replaced() {
+    let (mut fleet, records, _) = restored_after_failover();
+    fleet.report_copies(&records, &["a", "b"]);
+    fleet.set_agent_connected("c", false);
+    fleet.assert_data_health(
+        Health::Down,
+        "was replaced or deleted after the restored backup",
+    );
+}
+
+#[test]
+fn a_host_that_returns_late_stops_the_task_on_the_older_copy() {
+    let (mut fleet, mut records, _) = restored_after_failover();
+    // The old host never learned of the failover.
+    records.0[0].1[0].is_current = true;
+    fleet.report_copies(&records, &["a", "b"]);
+    fleet.set_agent_connected("c", false);
+    fleet.run_well_for(60);
+    let [task] = fleet.wanted("db").try_into().unwrap();
+
+    fleet.set_agent_connected("c", true);
+    fleet.report_copies(&records, &["c"]);
+    fleet.run_well_for(60);
+    assert_eq!(fleet.wanted("db"), []);
+    assert!(fleet.state.storage.fences.contains_key(&task.id));
+}
+
+#[test]
+fn a_volume_that_was_created_after_the_backup_does_not_start_empty() {
+    let mut fleet = Fleet::of_peers(&ALL);
+    let backup = fleet.state.clone();
+    fleet.create_writer("db", &["data"], &[], |_| {});
+    let files = fleet.files();
+    let records = fleet.restore(backup);
+    fleet.create_writer("db", &["data"], &[], |_| {});
+    assert_eq!(fleet.wanted("db"), [], "the hosts have not reported yet");
+    fleet.report_copies(&records, &ALL);
+    fleet.run_well_for(60);
+    assert_eq!(fleet.wanted("db"), []);
+    assert!(fleet.reasons().iter().any(|reason| {
+        reason.starts_with("Host a has data of volume data, which is not in the restored backup")
+    }));
+
+    fleet.choose_copy(&files);
+    fleet.run_well_for(60);
+    assert_eq!(
+        (fleet.task_hosts("db"), fleet.files()),
+        (vec!["a".to_owned()], files)
+    );
+}
+
+#[test]
+fn a_volume_that_was_recovered_after_the_backup_is_not_purged() {
+    let mut fleet = Fleet::with_database(&[]);
+    let files = fleet.files();
+    let (id, at) = (service("db"), fleet.now);
+    fleet.apply(Command::DeleteService {
+        id,
+        force: true,
+        at,
+    });
+    fleet.run_well_for(10);
+    fleet.change_volumes(VolumeChange::Delete(data())).unwrap();
+    let backup = fleet.state.clone();
+    fleet.choose_copy(&files);
+    fleet.skip_seconds(30 * 24 * 3600);
+    let records = fleet.restore(backup);
+    assert_eq!(fleet.state.purge_expired_volumes(fleet.now), []);
+    fleet.report_copies(&records, &ALL);
+    assert_eq!(fleet.state.purge_expired_volumes(fleet.now), []);
+    fleet.choose_copy(&files);
+    assert_eq!((fleet.files(), fleet.state.dispute(&data())), (files, None));
+}
+
+#[test]
+fn an_unchanged_volume_is_not_disputed() {
+    let mut fleet = Fleet::with_database(&[]);
+    let backup = fleet.state.clone();
+    fleet.run_jobs_for(90);
+    let records = fleet.restore(backup);
+    fleet.report_copies(&records, &ALL);
+    assert_eq!(
+        (fleet.state.restore_obstacle(&data()), fleet.reasons()),
+        (None, Vec::new())
+    );
+    assert_eq!(fleet.task_hosts("db"), ["a"]);
+}
