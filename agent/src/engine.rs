@@ -11,6 +11,7 @@ mod effect;
 mod names;
 mod outcome;
 mod restore;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -62,6 +63,9 @@ pub(crate) struct Engine<R> {
     /// Tasks that run, but whose records cannot be read. They are not reported, so the control plane goes on with
     /// what it heard last.
     left_alone: BTreeMap<TaskId, Unreadable>,
+    /// Tasks that are not in the desired set. They stop, unless they use a disputed copy of a volume.
+    unknown: BTreeSet<TaskId>,
+    evictions: waits::Evictions,
     /// Tasks whose record is older than they are.
     dirty: BTreeSet<TaskId>,
     /// The host is being shut down, and no task runs any more.
@@ -114,6 +118,8 @@ impl<R: Runtime> Engine<R> {
             dirty: dirty.map(|(id, _)| id.clone()).collect(),
             tasks,
             left_alone: restore::left_alone(unreadable, &found),
+            unknown: BTreeSet::new(),
+            evictions: waits::Evictions::default(),
             leaving: false,
             is_synchronised: false,
             busy: BTreeSet::new(),
@@ -235,13 +241,15 @@ impl<R: Runtime> Engine<R> {
                 Err(error) => warn!(error = with_causes(&error), "a task is refused"),
             }
         }
-        for id in gone {
-            if let Some(task) = self.tasks.get_mut(&id)
+        for id in &gone {
+            if let Some(task) = self.tasks.get_mut(id)
+                && (task.has_stopped() || !self.volumes.has_disputed_copy(task))
                 && task.want(Wanted::Gone, now)
             {
-                self.dirty.insert(id);
+                self.dirty.insert(id.clone());
             }
         }
+        self.unknown = gone;
     }
 
     fn evict(&mut self, Eviction { task, reason }: Eviction) {
@@ -251,6 +259,8 @@ impl<R: Runtime> Engine<R> {
             .is_some_and(|one| one.evict(&reason, now()))
         {
             warn!(%task, reason, "evicting a task");
+            self.evictions
+                .record(&self.tasks[&task].definition, now().monotonic);
             self.dirty.insert(task);
         }
     }

@@ -14,7 +14,7 @@ use roadstead_client::with_causes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
 
-use super::{Engine, now};
+use super::{Engine, now, waits};
 use crate::allocation::{AllocationError, Taken};
 use crate::firelens;
 use crate::health::ProbeResult;
@@ -148,6 +148,26 @@ impl<R: Runtime> Engine<R> {
         })
     }
 
+    /// Explains why a task's containers must not start yet.
+    fn obstacle(&self, task: &Task) -> Option<String> {
+        let is_new = task
+            .containers
+            .iter()
+            .all(|container| container.started_at == 0);
+        let mut unknown = self.unknown.iter().filter_map(|id| self.tasks.get(id));
+        self.volumes.conflict(task).or_else(|| {
+            let other = unknown.find_map(|other| {
+                waits::for_unknown_task(task, other)
+                    .filter(|_| is_new && other.definition.id != task.definition.id)
+            });
+            other.or_else(|| {
+                self.evictions
+                    .wait(&task.definition, now().monotonic)
+                    .filter(|_| is_new)
+            })
+        })
+    }
+
     /// Chooses a container's place in the network, and writes it down before anything exists.
     fn prepare(&mut self, action: &Action, container: usize) -> Option<Launch> {
         let id = action.task();
@@ -157,6 +177,7 @@ impl<R: Runtime> Engine<R> {
             .flat_map(|task| task.places.values());
         let taken = Taken::by(self.tasks.values()).and(places);
         let names = Names::of(&self.tasks);
+        let obstacle = self.obstacle(self.tasks.get(id)?);
         let task = self.tasks.get_mut(id)?;
         // The task's volumes may have failed over while this host was down.
         if !self.is_synchronised
@@ -166,7 +187,7 @@ impl<R: Runtime> Engine<R> {
             self.pause(action.clone());
             return None;
         }
-        if let Some(reason) = self.volumes.conflict(task) {
+        if let Some(reason) = obstacle {
             if task.containers[container].reason != reason {
                 warn!(task = %id, reason, "a task is waiting");
                 task.containers[container].reason = reason;
