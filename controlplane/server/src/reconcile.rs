@@ -8,6 +8,7 @@ mod idle;
 mod leadership;
 mod liveness;
 mod network;
+mod outages;
 mod reaper;
 mod scaling;
 mod schedules;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::network::links::Judge;
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::{ClusterState, Command, deployment, volumes};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
@@ -31,6 +32,7 @@ use crate::raft::in_entries;
 use crate::raft::log::Log;
 use crate::{Config, sealed_url};
 pub(crate) use leadership::follow;
+pub(crate) use outages::Outages;
 
 /// A pass without a wake-up: for what only time changes.
 const TICK: Duration = Duration::from_millis(250);
@@ -50,6 +52,7 @@ const MOST_COMMANDS: usize = 256;
 pub(crate) struct Dependencies {
     pub(crate) metrics: Reader,
     pub(crate) webhooks: sealed_url::Client,
+    pub(crate) outages: Outages,
 }
 
 /// Starts every loop; they end with `reign`.
@@ -147,21 +150,23 @@ fn spawn<L: Log>(
         Wakes::Seldom,
         Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
     );
+    let (members, outages) = (Arc::clone(log), dependencies.outages.clone());
     start(
         "volume-schedule",
         Wakes::Seldom,
-        Box::new(|state, _| {
-            roadstead_core::volumes::start_due_jobs(
-                state,
-                crate::clock::now(),
-                &mut crate::id::volume_generation,
-            )
+        Box::new(move |state, _| {
+            let conditions = volumes::Conditions {
+                now: crate::clock::now(),
+                outage: &|host| outages.length(host),
+                has_format_13: !members.has_member_before_format(13),
+            };
+            volumes::start_due_jobs(state, &conditions, &mut crate::id::volume_generation)
         }),
     );
     start(
         "volume-jobs",
         Wakes::WithChanges,
-        Box::new(|state, _| roadstead_core::volumes::advance_jobs(state, crate::clock::now())),
+        Box::new(|state, _| volumes::advance_jobs(state, crate::clock::now())),
     );
     let mut links = Judge::default();
     start(

@@ -7,10 +7,12 @@ use super::group::Group;
 use super::placement;
 use super::plan::Planner;
 use crate::id::VolumeId;
-use crate::state::container_instance::InstanceStatus;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::Task;
 use crate::state::volume::policy::Failure;
-use crate::state::volume::{Cause, Job, JobKind, Outcome, Phase, Repository, Volume, VolumeChange};
+use crate::state::volume::{
+    Cause, Job, JobKind, Outcome, Part, Phase, Repository, Volume, VolumeChange,
+};
 use crate::{ClusterState, Command, Rejection, Timestamp};
 
 /// Lets a database initialise or recover before its first snapshot.
@@ -19,6 +21,7 @@ const FIRST_SNAPSHOT_DELAY: Duration = Duration::from_mins(1);
 const HOST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A volume counts as unprotected when the host of its snapshots has been disconnected for this long.
 const STORE_TIMEOUT: Duration = Duration::from_mins(5);
+const MAX_CLOCK_SKEW: Duration = Duration::from_mins(5);
 
 /// Returns how often a volume is snapshotted. The default schedule applies only where snapshots can leave the host.
 #[must_use]
@@ -31,12 +34,51 @@ pub fn interval(state: &ClusterState, id: &VolumeId) -> Option<Duration> {
     })
 }
 
+/// What the leader knows besides the state.
+pub struct Conditions<'a> {
+    pub now: Timestamp,
+    /// Returns how long a host has been disconnected, by a monotonic clock. A step of `now` must not start a failover before the lease ends.
+    pub outage: &'a dyn Fn(&ContainerInstance) -> Duration,
+    pub has_format_13: bool,
+}
+
+impl std::fmt::Debug for Conditions<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("Conditions")
+            .field("now", &self.now)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Conditions<'_> {
+    fn has_waited_for(&self, state: &ClusterState, job: &Job) -> bool {
+        let JobKind::Failover { from } = &job.kind else {
+            return true;
+        };
+        let outage = state
+            .container_instances
+            .get(from)
+            .map(|host| (self.outage)(host));
+        let delay = |part: &Part| {
+            state.volumes[&part.volume]
+                .protection
+                .policy()
+                .failover_after
+        };
+        job.parts.iter().all(|part| outage >= delay(part))
+    }
+}
+
 /// Returns the commands that start due jobs. A host runs one snapshot or prune at a time.
 pub fn start_due_jobs(
     state: &ClusterState,
-    now: Timestamp,
+    conditions: &Conditions<'_>,
     new_id: &mut dyn FnMut() -> u64,
 ) -> Vec<Command> {
+    let Conditions {
+        now, has_format_13, ..
+    } = *conditions;
     let mut planner = || Planner {
         state,
         now,
@@ -45,9 +87,9 @@ pub fn start_due_jobs(
         is_forced: false,
     };
     let is_waiting = |failure: &Option<Failure>| {
-        failure
-            .as_ref()
-            .is_some_and(|failure| now < failure.at.after(failure.backoff()))
+        failure.as_ref().is_some_and(|failure| {
+            now.since(failure.at).max(failure.at.since(now)) < failure.backoff()
+        })
     };
     let mut queue = Queue {
         state,
@@ -58,7 +100,8 @@ pub fn start_due_jobs(
             && !is_waiting(&volume.protection.move_failure)
             && state.job_of(id).is_none()
         {
-            queue.offer(evacuation(&planner(), id).and_then(Result::ok));
+            let planned = evacuation(&planner(), id).and_then(Result::ok);
+            queue.offer(planned.filter(|job| conditions.has_waited_for(state, job)));
         }
     }
     for repository in state.storage.repositories.values() {
@@ -70,10 +113,10 @@ pub fn start_due_jobs(
         }
     }
     let due = BTreeSet::from_iter(state.volumes.keys().filter_map(|id| {
-        Some((
-            snapshot_due_at(state, id, now).filter(|due| *due <= now)?,
-            id,
-        ))
+        let due = snapshot_due_at(state, id, now)?;
+        // Only a clock that was ahead leaves such a time. The end of the snapshot corrects it.
+        let is_too_late = has_format_13 && due.since(now) > interval(state, id)? + MAX_CLOCK_SKEW;
+        (due <= now || is_too_late).then_some((due, id))
     }));
     for (_, id) in due {
         let volume = &state.volumes[id];
@@ -88,7 +131,16 @@ pub fn start_due_jobs(
     queue
         .jobs
         .into_iter()
-        .map(|job| VolumeChange::StartJob(job.into()).at(now))
+        .map(|job| {
+            VolumeChange::StartJob(
+                Job {
+                    has_format_13,
+                    ..job
+                }
+                .into(),
+            )
+            .at(now)
+        })
         .collect()
 }
 
@@ -117,7 +169,10 @@ impl Queue<'_> {
                 other.host == job.host
             }
         };
-        if self.state.job_blocking(&job).is_none() && !self.all().any(competes) {
+        if self.state.job_blocking(&job).is_none()
+            && self.state.job_obstacle(&job).is_none()
+            && !self.all().any(competes)
+        {
             self.jobs.push(job);
         }
     }

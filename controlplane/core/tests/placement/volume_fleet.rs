@@ -189,12 +189,27 @@ impl Fleet {
 
     /// Runs the leader's volume loops once, and returns the kinds of the running jobs.
     pub(crate) fn schedule_jobs(&mut self) -> Vec<&'static str> {
+        self.schedule_jobs_after_step(Duration::ZERO)
+    }
+
+    /// Like [`Self::schedule_jobs`], but this much of each host's outage was only a step of the clock.
+    pub(crate) fn schedule_jobs_after_step(&mut self, step: Duration) -> Vec<&'static str> {
+        let now = self.now;
+        let conditions = volumes::Conditions {
+            now,
+            outage: &|host| now.since(host.connection_changed_at).saturating_sub(step),
+            has_format_13: true,
+        };
         let mut id = self.planner().id;
         let mut commands = volumes::advance_jobs(&self.state, self.now);
-        commands.extend(volumes::start_due_jobs(&self.state, self.now, &mut || {
-            id += 16;
-            id
-        }));
+        commands.extend(volumes::start_due_jobs(
+            &self.state,
+            &conditions,
+            &mut || {
+                id += 16;
+                id
+            },
+        ));
         for command in commands {
             self.apply(command);
         }

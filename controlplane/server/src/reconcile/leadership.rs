@@ -34,6 +34,8 @@ pub(crate) fn follow<L: Log>(
     let (sender, current) = watch::channel(None);
     let (log, config) = (Arc::clone(log), Arc::clone(config));
     let reigns = Reigns::new(&log, current);
+    let outages = dependencies.outages.clone().observe(Arc::clone(&log));
+    tasks.spawn(stop.clone().run_until_cancelled_owned(outages));
     tasks.spawn(async move {
         let mut leadership = log.leadership();
         let mut unrest = Unrest::default();

@@ -33,6 +33,7 @@ pub(crate) fn start(
     let metrics = Arc::new(Metrics::new(node, config));
     let sealing = Arc::new(Sealing::new(node, sealing_keys));
     let dependencies = reconcile::Dependencies {
+        outages: reconcile::Outages::default(),
         metrics: metrics.reader(),
         webhooks: sealed_url::Client::new(&sealing),
     };

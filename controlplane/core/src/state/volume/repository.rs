@@ -242,6 +242,34 @@ impl ClusterState {
         }
     }
 
+    /// Moves the snapshots that a wrong clock has put after `now` to just before it. They keep their order and their distances.
+    pub(super) fn correct_future_times(&mut self, id: &VolumeId, now: Timestamp) {
+        let newest = self
+            .snapshots_of(id)
+            .first()
+            .map(|(_, snapshot)| snapshot.taken_at);
+        if let Some(newest) = newest.filter(|newest| *newest > now) {
+            self.change_repositories(id, |repository| {
+                for snapshot in repository
+                    .snapshots
+                    .iter_mut()
+                    .filter(|snapshot| snapshot.taken_at > now)
+                {
+                    snapshot.taken_at.0 -= newest.0 - now.0 + 1;
+                }
+            });
+        }
+        self.change_protection(id, |protection| {
+            for time in [
+                &mut protection.changed_at,
+                &mut protection.restored_at,
+                &mut protection.lease_changed_at,
+            ] {
+                *time = (*time).min(Some(now));
+            }
+        });
+    }
+
     /// Keeps the newest scheduled snapshots, the last one of each recent day in UTC, and the newest one on another host.
     pub(super) fn apply_retention(&mut self, id: &VolumeId) {
         let Some(volume) = self.volumes.get(id) else {
