@@ -108,6 +108,17 @@ pub struct Row {
     /// The project of a service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// Tells apart the problems of one volume that each need their own message.
+    #[serde(skip)]
+    pub topic: Option<Topic>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Topic {
+    /// An automatic failover lost the writes up to this time.
+    Loss(i64),
+    FailedFailover,
+    Dispute,
 }
 
 impl Row {
@@ -123,6 +134,7 @@ impl Row {
             failed_task: None,
             risk: None,
             project: None,
+            topic: None,
         }
     }
 
@@ -139,8 +151,12 @@ impl Row {
     }
 
     pub(crate) fn key(&self) -> String {
+        let topic = self
+            .topic
+            .map(|topic| format!("/{topic:?}"))
+            .unwrap_or_default();
         format!(
-            "{:?}/{}/{}",
+            "{:?}/{}/{}{topic}",
             self.kind,
             self.cluster.as_ref().map_or("", ClusterName::as_str),
             self.id
@@ -209,12 +225,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
             .iter()
             .map(|(automation, reason)| jobs::refused(automation, reason)),
     );
-    rows.extend(
-        state
-            .volumes
-            .iter()
-            .map(|(id, stored)| volume(state, id, stored, now)),
-    );
+    rows.extend(volume::rows(state, now));
     for one in state.tasks.values() {
         let failed_at = task::failed_at(one);
         if one.service.is_none() {

@@ -69,6 +69,7 @@ pub(super) async fn run(connection: &Connection, arguments: Configure) -> Result
             .filter_map(|(name, value)| Some((name.to_owned(), value?)))
             .collect(),
         reset: Some(arguments.reset),
+        acknowledge_losses: None,
     };
     let description = if request.settings.is_empty() && !arguments.reset {
         snapshot::describe(connection, &arguments.volume).await?

@@ -1,6 +1,8 @@
 //! `ctl volume move` and `ctl volume failover`
 
-use roadstead_client::proto::console::StartVolumeJobRequest;
+use roadstead_client::proto::console::{
+    ConfigureVolumeRequest, StartVolumeJobRequest, volumes_rpc,
+};
 
 use super::{Name, job};
 use crate::command::confirm;
@@ -64,6 +66,9 @@ pub(crate) struct Failover {
     /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
+    /// Instead of failing over, acknowledge the writes that an automatic failover has lost. The kept copy stays.
+    #[arg(long, conflicts_with_all = ["to", "dry_run", "snapshot", "skip_host_check", "force"])]
+    acknowledge: bool,
 }
 
 pub(super) async fn move_volume(connection: &Connection, arguments: Move) -> Result<(), Error> {
@@ -75,6 +80,9 @@ pub(super) async fn move_volume(connection: &Connection, arguments: Move) -> Res
 }
 
 pub(super) async fn fail_over(connection: &Connection, arguments: Failover) -> Result<(), Error> {
+    if arguments.acknowledge {
+        return acknowledge(connection, arguments.volume.name).await;
+    }
     let request = StartVolumeJobRequest {
         force: Some(arguments.force),
         snapshot: arguments.snapshot,
@@ -82,6 +90,21 @@ pub(super) async fn fail_over(connection: &Connection, arguments: Failover) -> R
         ..job::request(connection, &arguments.volume.name, "failover")
     };
     run(connection, request, arguments.destination, arguments.yes).await
+}
+
+async fn acknowledge(connection: &Connection, name: String) -> Result<(), Error> {
+    let request = ConfigureVolumeRequest {
+        cluster: connection.cluster.clone(),
+        name: Some(name),
+        acknowledge_losses: Some(true),
+        ..ConfigureVolumeRequest::default()
+    };
+    let volume = connection
+        .call(volumes_rpc::ConfigureVolume, &request)
+        .await?;
+    connection.show(&volume, |volume| {
+        format!("volume {} has no unacknowledged loss", volume.name())
+    })
 }
 
 async fn run(

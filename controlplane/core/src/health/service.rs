@@ -1,11 +1,13 @@
 //! The health of a service. Only tasks that pass their checks count, and what clients get counts more than that.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::action::why::Subject;
 use crate::deployment::passes_checks;
 use crate::state::service::{Failure, Service, ServiceStatus};
 use crate::state::task::LastStatus;
+use crate::state::volume::Phase;
 use crate::wording;
 use crate::{ClusterState, Timestamp};
 
@@ -15,13 +17,15 @@ use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
 const FEWEST_ERRORS: f64 = 5.0;
 const DEGRADED_FROM_PERCENT: f64 = 1.0;
 const DOWN_FROM_PERCENT: f64 = 90.0;
+const MAX_MOVE: Duration = Duration::from_mins(30);
+const MAX_START_AFTER_MOVE: Duration = Duration::from_mins(5);
 
 /// All that the health of a service depends on.
 #[derive(Debug, Clone, Copy, Default)]
 struct Facts {
     desired: usize,
     serving: usize,
-    /// Whether its first deployment is under way.
+    /// Whether it is expected to have no task yet, as during its first deployment or the move of its volume.
     is_new: bool,
     /// Whether it is being deployed or deleted.
     is_changing: bool,
@@ -116,7 +120,9 @@ pub(super) fn row(
         desired: (spec.desired_count + service.dormancy.failed) as usize,
         serving,
         // A service that is waking up holds its requests.
-        is_new: (deploys && service.completed.is_empty()) || state.idle_timeout(service).is_some(),
+        is_new: (deploys && service.completed.is_empty())
+            || state.idle_timeout(service).is_some()
+            || serving == 0 && restarts_with_volume(state, service, now),
         is_changing: deploys || service.status == ServiceStatus::Draining,
         has_trouble: !sentences.is_empty()
             || has_failed_task
@@ -169,6 +175,28 @@ pub(super) fn row(
             id.service.as_str(),
             detail,
         )
+    })
+}
+
+/// Returns whether a move or a restore has stopped the service's tasks, and is not overdue.
+fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+    let volumes = state
+        .task_definitions
+        .get(&service.spec.task_definition)
+        .map(|definition| definition.shared_volumes(&service.id.cluster, None));
+    volumes.unwrap_or_default().iter().any(|id| {
+        let is_stopped = state.job_of(id).is_some_and(|job| {
+            matches!(job.phase, Phase::Stopping | Phase::Finishing)
+                && now.since(job.started_at) < MAX_MOVE
+        });
+        let is_starting = state.volumes.get(id).is_some_and(|volume| {
+            let protection = &volume.protection;
+            (protection.restored_at.is_some() || !protection.former_hosts.is_empty())
+                && protection
+                    .changed_at
+                    .is_some_and(|at| now.since(at) < MAX_START_AFTER_MOVE)
+        });
+        is_stopped || is_starting
     })
 }
 

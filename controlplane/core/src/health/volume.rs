@@ -1,19 +1,81 @@
 //! The health of a volume: whether it is available, and whether it would survive the loss of its host.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Health, Kind, Row, sentence};
+use super::{Health, Kind, Row, Topic, sentence};
 use crate::id::VolumeId;
 use crate::state::volume::{JobKind, Volume};
-use crate::volumes::{self, Planner};
+use crate::volumes::{self, Planner, time};
 use crate::{ClusterState, Timestamp};
 
 /// For waiting behind other volumes, and for the snapshot itself.
 const GRACE: Duration = Duration::from_mins(10);
 
-/// Reasons give times instead of ages, so that a row changes only when the volume does.
+/// Returns a row for each volume and each unacknowledged loss, and for each volume that only its host knows.
+pub(super) fn rows(state: &ClusterState, now: Timestamp) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for (id, volume) in &state.volumes {
+        rows.push(availability(state, id, volume, now));
+        rows.extend(losses(id, volume));
+    }
+    let disputed = BTreeSet::from_iter(state.disputed_copies().map(|(_, id)| id));
+    let unknown = disputed
+        .into_iter()
+        .filter(|id| !state.volumes.contains_key(*id));
+    rows.extend(unknown.filter_map(|id| dispute(state, id)));
+    rows
+}
+
+/// Returns the worst problem of a volume.
 #[must_use]
 pub fn row(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Timestamp) -> Row {
+    let row = availability(state, id, volume, now);
+    let loss = losses(id, volume)
+        .last()
+        .filter(|_| row.health > Health::Degraded);
+    loss.unwrap_or(row)
+}
+
+fn problem(id: &VolumeId, topic: Topic, health: Health, detail: &str, reason: String) -> Row {
+    let row = Row::healthy(Kind::Volume, Some(&id.cluster), &id.name, detail.to_owned());
+    Row {
+        topic: Some(topic),
+        ..row.unless(health, Some(reason))
+    }
+}
+
+fn losses(id: &VolumeId, volume: &Volume) -> impl Iterator<Item = Row> {
+    volume.protection.losses.iter().map(move |loss| {
+        let reason = format!(
+            "An automatic failover lost the writes from {} to {}. They are only in copy {} on host {}. \
+             To acknowledge the loss, run `ctl volume failover {} --acknowledge{}`.",
+            time(loss.from),
+            time(loss.to),
+            loss.kept.generation,
+            loss.host_name,
+            id.name,
+            id.cluster_flag()
+        );
+        problem(id, Topic::Loss(loss.to.0), Health::Degraded, "lost writes", reason)
+    })
+}
+
+fn dispute(state: &ClusterState, id: &VolumeId) -> Option<Row> {
+    Some(problem(
+        id,
+        Topic::Dispute,
+        Health::Down,
+        "waiting for the choice of a copy",
+        state.dispute(id)?,
+    ))
+}
+
+/// Reasons give times instead of ages, so that a row changes only when the volume does.
+fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Timestamp) -> Row {
+    if let Some(row) = dispute(state, id) {
+        return row;
+    }
     let job = state.job_of(id).filter(|job| job.destination().is_some());
     let is_unprotected =
         volumes::interval(state, id).is_none() && !volume.protection.has_explicit_schedule();
@@ -42,12 +104,23 @@ pub fn row(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Timestamp)
             _ if job.is_some_and(|job| matches!(job.kind, JobKind::Failover { .. })) => {
                 "A failover is in progress.".to_owned()
             }
-            Some((_, snapshot)) => format!(
-                "If the host is lost, `ctl volume failover {}` restores the snapshot from {}.",
-                id.name,
-                time(snapshot.taken_at)
-            ),
+            Some((_, snapshot)) => {
+                format!(
+                    "If the host is lost, `ctl volume failover {}` restores the snapshot from {}.",
+                    id.name,
+                    time(snapshot.taken_at)
+                ) + &volumes::bucket_fallback(state, id)
+                    .map(|text| format!(" {text}"))
+                    .unwrap_or_default()
+            }
             None => "It has no snapshot on another host.".to_owned(),
+        };
+        // A retry keeps the topic, or the incident would be resolved during each attempt.
+        let is_retry =
+            job.is_some_and(|job| job.is_automatic) && volume.protection.move_failure.is_some();
+        let row = Row {
+            topic: (obstacle.is_some() || is_retry).then_some(Topic::FailedFailover),
+            ..row
         };
         let obstacle = obstacle
             .map(|obstacle| format!(" Automatic failover is not possible: {obstacle}"))
@@ -159,9 +232,4 @@ fn staleness(
             (None, Some(_)) => problem,
         },
     )
-}
-
-fn time(at: Timestamp) -> String {
-    jiff::Timestamp::from_second(at.0 / 1000)
-        .map_or_else(|_| "an unknown time".to_owned(), |time| time.to_string())
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::wording;
 use crate::document::notification::{Alert, HostImpact, Incident, Phase};
 use crate::health::{Kind, RECENT, Row, Server};
-use crate::id::{ContainerInstanceId, ServiceId, ServiceName};
+use crate::id::{ContainerInstanceId, ServiceId, ServiceName, VolumeId};
 use crate::state::container_instance::InstanceStatus;
-use crate::state::task::LastStatus;
+use crate::state::task::{LastStatus, StopCode, Task};
 use crate::{ClusterState, Timestamp};
 
 /// A task that failed with its host degrades its service for this long.
@@ -142,14 +142,7 @@ fn services_on(
         .values()
         .take_while(|_| !instances.is_empty())
         .filter(|task| instances.contains(&task.container_instance));
-    for task in tasks.filter(|task| {
-        !task.stopped()
-            || task
-                .times
-                .stopped
-                .or(task.stopping_at)
-                .is_some_and(|at| now.since(at) < Duration::from_mins(2))
-    }) {
+    for task in tasks.filter(|task| is_affected(state, task, now)) {
         let Some(id) = task.service_id() else {
             continue;
         };
@@ -170,6 +163,24 @@ fn services_on(
             });
     }
     services
+}
+
+/// A task that a deployment, a move or a user stopped before its host was lost says nothing about that loss.
+fn is_affected(state: &ClusterState, task: &Task, now: Timestamp) -> bool {
+    if !task.stopped() {
+        return true;
+    }
+    let Some(at) = task.times.stopped.or(task.stopping_at) else {
+        return false;
+    };
+    let is_planned = matches!(
+        task.stop_code,
+        Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated)
+    );
+    let host = state.container_instances.get(&task.container_instance);
+    let is_earlier =
+        host.is_some_and(|host| !host.agent_connected && at < host.connection_changed_at);
+    now.since(at) < Duration::from_mins(2) && !(is_planned && is_earlier)
 }
 
 fn impact(rows: &[Row], services: &Services) -> HostImpact {
@@ -202,6 +213,9 @@ impl Cause<'_> {
         if row.kind == Kind::Service {
             return self.explains_service(state, row, is_recent) == Some(true);
         }
+        if row.kind == Kind::Volume {
+            return self.ended.is_none() && self.explains_volume(state, row) == Some(true);
+        }
         let is_spread = row.kind == Kind::LoadBalancer
             || row.kind == Kind::ControlPlane && SPREAD_PARTS.contains(&row.id.as_str());
         let is_named = || {
@@ -216,6 +230,20 @@ impl Cause<'_> {
             && self.severity == Phase::Down
             && self.ended.is_none()
             && (is_recent || is_named())
+    }
+
+    fn explains_volume(&self, state: &ClusterState, row: &Row) -> Option<bool> {
+        let id = VolumeId {
+            cluster: row.cluster.clone()?,
+            name: row.id.clone(),
+        };
+        let host = &state.volumes.get(&id)?.container_instance;
+        Some(
+            row.topic.is_none()
+                && self.severity == Phase::Down
+                && self.impact.instances.contains(host)
+                && !state.is_connected(host),
+        )
     }
 
     fn explains_service(&self, state: &ClusterState, row: &Row, is_recent: bool) -> Option<bool> {

@@ -2,7 +2,7 @@
 
 use crate::ClusterState;
 use crate::document::notification::{Alert, HostImpact, Phase};
-use crate::health::{Health, Kind, Row};
+use crate::health::{Health, Kind, Row, Topic};
 
 const MAX_LISTED: usize = 10;
 
@@ -48,7 +48,12 @@ fn alert(row: &Row) -> Alert {
         Kind::Service => (format!("Service {name}{place} is {health}"), format!("Run `ctl why {name}{flag}` and `ctl logs {name}{flag} --since 15m`.")),
         Kind::Schedule => (format!("Scheduled job {name}{place} failed"), format!("Fix the cause, then repeat the job with `ctl schedule run {name}{flag}`.")),
         Kind::Backup => ("The scheduled backup failed".to_owned(), "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned()),
-        Kind::Volume => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
+        Kind::Volume => match row.topic {
+            Some(Topic::Loss(_)) => (format!("Volume {name}{place} lost writes in a failover"), format!("Recover what you need from the kept copy, then run `ctl volume failover {name} --acknowledge{flag}`.")),
+            Some(Topic::FailedFailover) => (format!("Volume {name}{place} cannot fail over"), format!("Choose a snapshot with `ctl volume snapshots {name}{flag}`, and pass it to `ctl volume failover`.")),
+            Some(Topic::Dispute) => (format!("Volume {name}{place} has changed since the restored backup"), format!("Run `ctl volume copies{flag}`, and choose a copy with `ctl volume use`.")),
+            None => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
+        },
         Kind::Alarm => (format!("Alarm {name} is firing"), "Run `ctl alarm list`.".to_owned()),
         Kind::Certificate => (format!("The certificate for {name} needs attention ({})", row.detail), "Run `ctl certificate list`.".to_owned()),
         Kind::Instance if row.health == Health::Down => (format!("Host {name} is down"), format!("Check its power, network and agent. If it is lost, run `ctl instance deregister --force {:.8}{flag}`.", row.id)),
@@ -121,11 +126,27 @@ pub(super) fn host(state: &ClusterState, address: &str, rows: &[Row], impact: Ho
         };
         (!listed.is_empty()).then(|| format!("{heading}: {}{more}.", listed.join(", ")))
     });
+    let volumes = state.volumes.iter().filter(|(_, volume)| {
+        first.severity == Phase::Down && impact.instances.contains(&volume.container_instance)
+    });
+    let volumes =
+        volumes
+            .take(MAX_LISTED)
+            .map(|(id, _)| match state.newest_off_host_snapshot(id) {
+                Some((_, snapshot)) => format!(
+                    "Its volume {} has a snapshot from {}.",
+                    id.name,
+                    crate::volumes::time(snapshot.taken_at)
+                ),
+                None => format!("Its volume {} has no snapshot on another host.", id.name),
+            });
+    let volumes = Vec::from_iter(volumes);
     let sentences = Vec::from_iter(
         [first.cause]
             .into_iter()
             .chain(others)
-            .chain(services.into_iter().flatten()),
+            .chain(services.into_iter().flatten())
+            .chain(volumes),
     );
     Alert {
         key: format!("{}{address}", super::HOST_KEY),

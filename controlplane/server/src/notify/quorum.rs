@@ -96,7 +96,7 @@ impl Notifier {
             name: format!("server {own}"),
             severity: Phase::Down,
             title: format!("Server {own} has lost the control plane's quorum"),
-            cause: String::from_iter(lost) + "Without a majority, containers and load balancers keep running, but no task is replaced and no other problem is reported.",
+            cause: String::from_iter(lost) + "Containers and load balancers keep running. If a majority of the servers still reach each other, they continue to manage the cluster. Otherwise no task is replaced and no other problem is reported.",
             next_step: "Run `ctl status` on each server, and bring a majority of them back.".to_owned(),
             ..Alert::default()
         })

@@ -51,6 +51,20 @@ pub struct Protection {
     pub former_hosts: BTreeSet<ContainerInstanceId>,
     /// The files that a restore or a failover replaced. They are deleted with the volume.
     pub kept_copies: BTreeSet<VolumeFiles>,
+    /// What automatic failovers have lost, until someone acknowledges it. Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
+}
+
+/// The interval whose writes an automatic failover did not have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    pub from: Timestamp,
+    pub to: Timestamp,
+    /// The copy that still has them.
+    pub kept: VolumeFiles,
+    /// The host may be forgotten before the loss is acknowledged.
+    pub host_name: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

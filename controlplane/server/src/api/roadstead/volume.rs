@@ -66,6 +66,9 @@ async fn configure(
         .keys()
         .filter(|_| request.reset())
         .map(|name| (name.clone(), None));
+    let acknowledgement = request
+        .acknowledge_losses()
+        .then(|| VolumeChange::AcknowledgeLosses(id.clone()));
     let mut settings = BTreeMap::from_iter(removed);
     settings.extend(
         request
@@ -73,10 +76,11 @@ async fn configure(
             .into_iter()
             .map(|(name, value)| (name, Some(value))),
     );
+    let configuration = (acknowledgement.is_none() || !settings.is_empty())
+        .then(|| VolumeChange::Configure(id.clone(), settings));
+    let changes = configuration.into_iter().chain(acknowledgement);
     let state = api
-        .write_all(vec![
-            VolumeChange::Configure(id.clone(), settings).at(clock::now()),
-        ])
+        .write_all(changes.map(|change| change.at(clock::now())).collect())
         .await?;
     Ok(convert::volume::description(&state, &id)?)
 }
