@@ -183,6 +183,7 @@ fn register(world: &World, number: usize) -> Register {
         address: machine.address.clone(),
         cpu_units: machine.cpu_units,
         memory_mib: machine.memory_mib,
+        volume_copies: machine.volumes.roles(),
         ..Register::default()
     }
 }

@@ -5,7 +5,7 @@ mod bugs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::plan::{FIRST_VOLUME_SEED, Plan};
+use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, Plan};
 use crate::run::{Outcome, run};
 use crate::world::Violation;
 
@@ -141,6 +141,11 @@ fn a_volume_has_one_writer_through_moves_and_failovers() {
             "no trace contains '{event}'"
         );
     }
+}
+
+#[test]
+fn a_volume_survives_clock_steps_restores_and_renames() {
+    runs(FIRST_SCENARIO_SEED..=FIRST_SCENARIO_SEED + 11);
 }
 
 #[test]

@@ -17,6 +17,7 @@ mod planted;
 mod random;
 mod run;
 mod scaling;
+mod scenarios;
 mod server;
 mod trace;
 mod user;

@@ -17,6 +17,16 @@ pub(crate) enum Failover {
     Automatic,
 }
 
+/// From this seed on, the database goes through one scripted scenario.
+pub(crate) const FIRST_SCENARIO_SEED: u64 = 200_001;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scenario {
+    ClockStep,
+    RestoreAfterFailover,
+    Rename,
+}
+
 /// How much goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
@@ -39,6 +49,7 @@ pub(crate) struct Plan {
     pub(crate) stateful: bool,
     /// How the database's volume fails over, if the run has one.
     pub(crate) volume: Option<Failover>,
+    pub(crate) scenario: Option<Scenario>,
     /// For so long there are faults.
     pub(crate) faults: Duration,
     /// Afterwards everything has to be at rest within this.
@@ -52,13 +63,19 @@ impl Plan {
     /// Returns what a seed stands for.
     pub(crate) fn of(seed: u64) -> Self {
         let has_volume = seed >= FIRST_VOLUME_SEED;
-        let failover = if seed.is_multiple_of(2) {
+        let scenario = (seed >= FIRST_SCENARIO_SEED).then_some(match seed % 3 {
+            0 => Scenario::ClockStep,
+            1 => Scenario::RestoreAfterFailover,
+            _ => Scenario::Rename,
+        });
+        let failover = if seed.is_multiple_of(2) && scenario.is_none() {
             Failover::Manual
         } else {
             Failover::Automatic
         };
         Self {
             trouble: match seed % 4 {
+                _ if scenario.is_some() => Trouble::Servers,
                 _ if has_volume => Trouble::Everything,
                 0 => Trouble::Servers,
                 1 => Trouble::Balancers,
@@ -67,6 +84,7 @@ impl Plan {
             canary: seed.is_multiple_of(3),
             stateful: seed % 8 == 7,
             volume: has_volume.then_some(failover),
+            scenario,
             faults: Duration::from_secs(if has_volume { 120 } else { 30 }),
             rest: Duration::from_secs(90),
             plant: Plant::Nothing,

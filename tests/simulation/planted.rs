@@ -39,6 +39,12 @@ pub(crate) enum Plant {
     MoveSkipsLastWrites,
     /// An agent deletes the files of a fenced task.
     DeletesFencedCopy,
+    /// The delay of a failover is measured on the wall clock.
+    FailsOverByWallClock,
+    /// A restored control plane does not compare its state with the hosts' copies.
+    RestoreTrustsBackup,
+    /// A project does not record the writers of its volume.
+    ForgetsWriters,
 }
 
 impl Plant {

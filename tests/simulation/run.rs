@@ -11,7 +11,7 @@ use crate::invariants::{everything_converges, nothing_lost, replicas_agree, sing
 use crate::plan::Plan;
 use crate::trace::digest;
 use crate::world::{BALANCERS, HOSTS, SERVERS, Violation, World};
-use crate::{agent, balancer, faults, host, user};
+use crate::{agent, balancer, faults, host, scenarios, user};
 
 /// What a run came to.
 pub(crate) struct Outcome {
@@ -57,21 +57,33 @@ pub(crate) fn run(seed: u64, plan: Plan) -> Outcome {
 
 async fn story(world: &Arc<World>) -> Option<Duration> {
     begin(world);
-    let user = user::begin(world).await;
+    let mut user = user::begin(world).await;
     if world.plan.volume.is_some() {
         tokio::spawn(single_writer::run_client(Arc::clone(world)));
+    }
+    if let Some(scenario) = world.plan.scenario {
+        let trouble = tokio::spawn(faults::run(Arc::clone(world)));
+        Box::pin(scenarios::run(world, scenario, &mut user)).await;
+        end_faults(world, &trouble);
+        return rest(world).await;
+    }
+    if world.plan.volume.is_some() {
         tokio::spawn(faults::partition_volume_host(Arc::clone(world)));
     }
     let trouble = tokio::spawn(faults::run(Arc::clone(world)));
     let busy = tokio::spawn(user::run(Arc::clone(world), user));
     sleep(world.plan.faults).await;
+    end_faults(world, &trouble);
+    let user = busy.await.expect("the user ends with the faults");
+    user::settle(world, user).await;
+    rest(world).await
+}
+
+fn end_faults(world: &Arc<World>, trouble: &tokio::task::JoinHandle<()>) {
     trouble.abort();
     world.note(format_args!("the faults are over"));
     world.healed.cancel();
     faults::heal(world);
-    let user = busy.await.expect("the user ends with the faults");
-    user::settle(world, user).await;
-    rest(world).await
 }
 
 fn begin(world: &Arc<World>) {

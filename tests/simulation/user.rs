@@ -159,7 +159,7 @@ impl User {
     }
 
     /// Writes until it is acknowledged.
-    async fn insist(&mut self, world: &Arc<World>, command: &Command) {
+    pub(crate) async fn insist(&mut self, world: &Arc<World>, command: &Command) {
         while self.write(world, command).await.is_none() {
             sleep(Duration::from_millis(100)).await;
         }

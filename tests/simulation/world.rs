@@ -82,6 +82,11 @@ impl World {
         self.edge.now()
     }
 
+    pub(crate) fn step_clock(&self, step: Duration) {
+        self.note(format_args!("the clock steps ahead by {step:?}"));
+        self.edge.step_clock(step);
+    }
+
     /// Returns for how long the run has gone on.
     pub(crate) fn elapsed(&self) -> Duration {
         self.begin.elapsed()

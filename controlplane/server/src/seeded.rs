@@ -18,12 +18,14 @@ thread_local! {
 #[derive(Debug)]
 struct Source {
     begin: Instant,
+    stepped: Duration,
     random: StdRng,
 }
 
 pub(crate) fn begin(seed: u64) {
     let source = Source {
         begin: Instant::now(),
+        stepped: Duration::ZERO,
         random: StdRng::seed_from_u64(seed),
     };
     SOURCE.set(Some(source));
@@ -36,9 +38,13 @@ pub(crate) fn end() {
 /// Returns the simulated time of day, in a simulation.
 pub(crate) fn now() -> Option<Timestamp> {
     SOURCE.with_borrow(|source| {
-        let elapsed: Duration = source.as_ref()?.begin.elapsed();
-        Some(BEGIN.after(elapsed))
+        let source = source.as_ref()?;
+        Some(BEGIN.after(source.begin.elapsed() + source.stepped))
     })
+}
+
+pub(crate) fn step_clock(step: Duration) {
+    SOURCE.with_borrow_mut(|source| source.iter_mut().for_each(|source| source.stepped += step));
 }
 
 /// Returns 128 bits from the seed, in a simulation.

@@ -110,6 +110,11 @@ impl Edge {
     pub fn now(&self) -> Timestamp {
         clock::now()
     }
+
+    /// Steps the time of day ahead. The monotonic clock is not affected.
+    pub fn step_clock(&self, step: Duration) {
+        seeded::step_clock(step);
+    }
 }
 
 impl Drop for Edge {

@@ -1,7 +1,7 @@
 //! Invariants that cannot fail prove nothing: each finds the bug that is planted for it, within a few seeds.
 
 use crate::invariants::Name;
-use crate::plan::{FIRST_VOLUME_SEED, Plan};
+use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, Plan, Scenario};
 use crate::planted::Plant;
 use crate::run::run;
 
@@ -14,7 +14,19 @@ fn finds(plant: Plant, finder: Name) {
     } else {
         0
     };
-    let mut seeds = SEEDS.map(|seed| seed + offset);
+    finds_in(SEEDS.map(|seed| seed + offset), plant, finder);
+}
+
+fn scenario_finds(scenario: Scenario, plant: Plant) {
+    let seeds = SEEDS.map(|seed| seed + FIRST_SCENARIO_SEED - 1);
+    finds_in(
+        seeds.filter(|seed| Plan::of(*seed).scenario == Some(scenario)),
+        plant,
+        Name::SingleWriter,
+    );
+}
+
+fn finds_in(mut seeds: impl Iterator<Item = u64>, plant: Plant, finder: Name) {
     let found = seeds.find_map(|seed| {
         let outcome = run(seed, Plan::of(seed).with(plant, finder));
         Some((seed, outcome.violation?))
@@ -97,4 +109,19 @@ fn a_failover_that_deletes_the_old_copy_is_found() {
 #[test]
 fn a_task_that_never_stops_is_found() {
     finds(Plant::AgentNeverStops, Name::EverythingConverges);
+}
+
+#[test]
+fn a_failover_that_follows_a_clock_step_is_found() {
+    scenario_finds(Scenario::ClockStep, Plant::FailsOverByWallClock);
+}
+
+#[test]
+fn a_restore_that_returns_to_older_data_is_found() {
+    scenario_finds(Scenario::RestoreAfterFailover, Plant::RestoreTrustsBackup);
+}
+
+#[test]
+fn a_rename_that_starts_a_second_writer_is_found() {
+    scenario_finds(Scenario::Rename, Plant::ForgetsWriters);
 }

@@ -166,7 +166,13 @@ impl Machine {
             }
         }
         for task in gone {
-            if let Some(record) = self.records.get_mut(&task) {
+            let generation = self
+                .containers
+                .get(&task)
+                .and_then(|container| container.generation);
+            let is_disputed =
+                generation.is_some_and(|generation| self.volumes.disputed.contains(&generation));
+            if let Some(record) = self.records.get_mut(&task).filter(|_| !is_disputed) {
                 record.wanted = Wanted::Gone;
             }
         }
@@ -265,12 +271,18 @@ impl Machine {
     }
 
     fn launch(&mut self, world: &World, task: &str, now: Instant) {
+        let unknown = self.containers.iter().filter(|(other, _)| {
+            self.records
+                .get(*other)
+                .is_some_and(|record| record.wanted == Wanted::Gone)
+        });
+        let held = Vec::from_iter(unknown.map(|(_, container)| container.generation));
         let Some(record) = self.records.get_mut(task) else {
             return;
         };
         let generation = record.definition.volume_generations.get(VOLUME).copied();
-        // A restarted agent mounts no volume before its first desired set.
-        if generation.is_some() && self.revision == 0 {
+        // A restarted agent mounts no volume before its first desired set, and no agent mounts one that an unknown task still has.
+        if generation.is_some() && (self.revision == 0 || held.contains(&generation)) {
             record.phase = Phase::Pending { due: now + AGAIN };
             return;
         }

@@ -11,7 +11,8 @@ use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
 use roadstead_core::state::volume::{Job, JobKind, VolumeFiles};
 use roadstead_proto::agent::volume_job_report::State;
 use roadstead_proto::agent::{
-    AssignedJob, DesiredTasks, ListedSnapshot, RepositoryListing, VolumeJobReport, VolumeJobReports,
+    AssignedJob, CopyRecord, DesiredTasks, ListedSnapshot, RepositoryListing, VolumeJobReport,
+    VolumeJobReports,
 };
 use roadstead_server::simulation::Log;
 use tokio::time::{Instant, sleep};
@@ -32,6 +33,10 @@ pub(crate) struct Volumes {
     pub(crate) paused: BTreeSet<String>,
     /// Snapshots with their contents, by repository number.
     repositories: BTreeMap<u64, Vec<(ListedSnapshot, u64)>>,
+    /// By generation.
+    roles: BTreeMap<u64, CopyRecord>,
+    /// The generations whose tasks keep running, although the control plane does not know them.
+    pub(super) disputed: BTreeSet<u64>,
     leases: BTreeMap<String, Instant>,
     /// Survives a restart of the agent, unlike `assigned` and `reports`.
     started: BTreeSet<u64>,
@@ -64,6 +69,13 @@ impl Volumes {
         }
     }
 
+    pub(crate) fn roles(&self) -> Vec<CopyRecord> {
+        self.files
+            .keys()
+            .filter_map(|generation| self.roles.get(generation).cloned())
+            .collect()
+    }
+
     pub(super) fn forget_jobs(&mut self) {
         self.assigned.clear();
         self.reports.clear();
@@ -83,6 +95,20 @@ impl Machine {
         }
         for removed in &set.removed_volumes {
             volumes.files.remove(&removed.generation);
+        }
+        volumes.disputed = desired
+            .disputed_copies
+            .iter()
+            .map(|copy| copy.generation)
+            .collect();
+        for copy in desired.copies {
+            if volumes
+                .roles
+                .get(&copy.generation)
+                .is_none_or(|old| old.is_current != copy.is_current)
+            {
+                volumes.roles.insert(copy.generation, copy);
+            }
         }
         // The set may have been delayed, so it extends no lease.
         volumes
@@ -157,7 +183,8 @@ async fn renew_leases(world: &World, host: &Host) {
             .volumes
             .get(&volume_id())
             .and_then(|volume| volume.protection.policy().lease());
-        let Some(lease) = lease.filter(|_| state.is_connected(&id)) else {
+        let Some(lease) = lease.filter(|_| state.is_connected(&id) && !state.awaits_copies())
+        else {
             continue;
         };
         for task in state.live_tasks_on(&id) {

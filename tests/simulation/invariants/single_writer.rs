@@ -93,7 +93,10 @@ pub(crate) fn check_switch(world: &World, before: &ClusterState, after: &Cluster
     else {
         return;
     };
-    let job = before.job_of(&id).expect("only jobs replace the files");
+    // Without a job, the user has chosen the copy with the newest data, so the next writer must continue from it.
+    let Some(job) = before.job_of(&id) else {
+        return world.note(format_args!("completed: choice of a copy"));
+    };
     let trigger = if job.is_automatic {
         "automatic"
     } else {

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use roadstead_core::ClusterState;
-use roadstead_core::msgpack;
+use roadstead_core::{ClusterState, Command, msgpack};
 use tokio::time::sleep;
 
 use super::Ensemble;
@@ -16,6 +15,31 @@ impl Ensemble {
     pub(crate) fn compact(&self) {
         let mut inner = self.inner();
         inner.compacted = inner.entries.len();
+    }
+
+    /// Replaces the state of all servers, which must be down, with a backup.
+    pub(crate) fn restore(&self, world: &World, backup: &ClusterState) {
+        world.note(format_args!("the control plane is restored from a backup"));
+        let mut state = backup.clone();
+        let begin = Command::BeginRestore {
+            lost_servers: Vec::new(),
+            grace: std::time::Duration::ZERO,
+            checks_copies: world.plan.plant != Plant::RestoreTrustsBackup,
+            at: world.now(),
+        };
+        for command in [begin, Command::FinishRestore] {
+            state.apply(command).expect("a restore is never rejected");
+        }
+        let inner = &mut *self.inner();
+        (inner.canonical, inner.compacted) = (Arc::new(state), inner.entries.len());
+        inner.pending.clear();
+        for member in &mut inner.members {
+            (member.state, member.applied, member.purged) = (
+                Arc::clone(&inner.canonical),
+                inner.compacted,
+                inner.compacted,
+            );
+        }
     }
 
     pub(super) fn needs_snapshot(&self, server: usize) -> bool {

@@ -2,20 +2,24 @@
 
 use std::sync::Arc;
 
-use roadstead_core::Command;
+use roadstead_core::document::project::{self, Project, Writers};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
 use roadstead_core::state::task_definition::{DockerVolume, MountPoint, Volume, VolumeSource};
 use roadstead_core::state::volume::{Cause, Outcome, VolumeChange};
-use roadstead_core::volumes::Planner;
+use roadstead_core::volumes::{Planner, writers};
+use roadstead_core::{Command, document};
 use roadstead_server::simulation::{Log, deployment_id};
+use tokio::time::sleep;
 
-use super::{GOOD, User, service_id, setup};
+use super::{GOOD, User, cluster, service_id, setup};
 use crate::host::volumes::{VOLUME, volume_id};
 use crate::plan::{Failover, Plan};
+use crate::planted::Plant;
 use crate::world::{SERVERS, World};
 
 const NAME: &str = "db";
+const PROJECT: &str = "shop";
 
 impl User {
     pub(super) async fn create_database(&mut self, world: &Arc<World>) {
@@ -51,6 +55,10 @@ impl User {
         let at = world.now();
         self.insist(world, &Command::RegisterTaskDefinition { definition, at })
             .await;
+        self.create_writer(world, NAME).await;
+    }
+
+    async fn create_writer(&mut self, world: &Arc<World>, name: &str) {
         let revision = super::definition(&world.state(), NAME, GOOD[0]).expect("it was registered");
         let stop_first = Plan {
             stateful: true,
@@ -63,13 +71,52 @@ impl User {
         if self.random.chance(50) {
             spec.settings.placement_constraints.clear();
         }
+        spec.settings.tags = vec![(project::TAG.to_owned(), PROJECT.to_owned())];
         let command = Command::CreateService {
-            id: service_id(NAME),
+            id: service_id(name),
             spec,
             deployment: deployment_id(),
-            at,
+            at: world.now(),
         };
         self.insist(world, &command).await;
+    }
+
+    /// Does what `ctl up --prune` does after the service was renamed in its file, twice.
+    pub(crate) async fn rename_database(&mut self, world: &Arc<World>) {
+        for (old, new) in [(NAME, "postgres"), ("postgres", "primary")] {
+            world.note(format_args!("the user renames {old} to {new}"));
+            let (state, key) = (world.state(), project::key(&cluster(), PROJECT));
+            let mut record: Project = document::find(&state, &key)
+                .expect("it is readable")
+                .unwrap_or_default();
+            PROJECT.clone_into(&mut record.name);
+            record.known_writers = writers::known(&state, &cluster(), &record);
+            record.writers = [Writers {
+                data: VOLUME.to_owned(),
+                services: [new.to_owned()].into(),
+            }]
+            .into();
+            if world.plan.plant != Plant::ForgetsWriters {
+                self.insist(
+                    world,
+                    &document::replacement(&state, &key, &record).expect("it is small"),
+                )
+                .await;
+            }
+            self.create_writer(world, new).await;
+            sleep(self.random.milliseconds(0, 3_000)).await;
+            let (id, at) = (service_id(old), world.now());
+            self.insist(
+                world,
+                &Command::DeleteService {
+                    id,
+                    force: true,
+                    at,
+                },
+            )
+            .await;
+            sleep(self.random.milliseconds(0, 20_000)).await;
+        }
     }
 
     pub(super) async fn redeploy_database(&mut self, world: &Arc<World>) -> bool {
