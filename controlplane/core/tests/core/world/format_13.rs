@@ -24,6 +24,7 @@ impl World {
             true,
         )));
         self.must(&Command::ChangeSetting(SettingChange::EnforceLimits));
+        self.must(&Command::ChangeSetting(SettingChange::RestartSources));
         self.keep_authors();
         let dashboard = Command::ChangeDocument {
             id: DocumentId {
@@ -39,6 +40,7 @@ impl World {
         parts.push(dashboard);
         self.must(&Command::Atomic(parts));
         self.keep_a_deleted_volume();
+        self.keep_a_loss_and_a_dispute();
         let definition = &self.state.task_definitions[&self.service(0).spec.task_definition];
         self.must(&Command::RegisterForClusters {
             definition: definition.content.clone(),
