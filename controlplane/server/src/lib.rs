@@ -18,8 +18,8 @@
 //! raft                                        the replicated log
 //! actions  config  pki  presence  issuer      the action log; settings; certificates; heartbeats; OpenID Connect tokens
 //! certificate  webhook  own_socket  disk      imported certificates; outgoing HTTP; a client of this server; free space
-//! clock  id  blocking                         the time of day; random ids; work on other threads
-//! seeded                                      time and randomness for the simulation
+//! clock  id                                   the time of day; random ids
+//! seeded  blocking                            time and randomness for the simulation; work on other threads
 //! ```
 
 mod access;
