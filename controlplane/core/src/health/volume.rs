@@ -49,7 +49,7 @@ fn losses(id: &VolumeId, volume: &Volume) -> impl Iterator<Item = Row> {
     volume.protection.losses.iter().map(move |loss| {
         let reason = format!(
             "An automatic failover lost the writes from {} to {}. They are only in copy {} on host {}. \
-             To acknowledge the loss, run `ctl volume failover {} --acknowledge{}`.",
+             To acknowledge the loss, run `ctl volume failover {}{} --acknowledge`.",
             time(loss.from),
             time(loss.to),
             loss.kept.generation,

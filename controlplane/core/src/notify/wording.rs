@@ -49,7 +49,7 @@ fn alert(row: &Row) -> Alert {
         Kind::Schedule => (format!("Scheduled job {name}{place} failed"), format!("Fix the cause, then repeat the job with `ctl schedule run {name}{flag}`.")),
         Kind::Backup => ("The scheduled backup failed".to_owned(), "Fix the cause, or change the destination with `ctl backup schedule`. The backup is retried within 5 minutes.".to_owned()),
         Kind::Volume => match row.topic {
-            Some(Topic::Loss(_)) => (format!("Volume {name}{place} lost writes in a failover"), format!("Recover what you need from the kept copy, then run `ctl volume failover {name} --acknowledge{flag}`.")),
+            Some(Topic::Loss(_)) => (format!("Volume {name}{place} lost writes in a failover"), format!("Recover what you need from the kept copy, then run `ctl volume failover {name}{flag} --acknowledge`.")),
             Some(Topic::FailedFailover) => (format!("Volume {name}{place} cannot fail over"), format!("Choose a snapshot with `ctl volume snapshots {name}{flag}`, and pass it to `ctl volume failover`.")),
             Some(Topic::Dispute) => (format!("Volume {name}{place} has changed since the restored backup"), format!("Run `ctl volume copies{flag}`, and choose a copy with `ctl volume use`.")),
             None => (format!("Volume {name}{place} is {health}"), format!("Run `ctl volume snapshots {name}{flag}`.")),
