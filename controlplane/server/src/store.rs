@@ -18,6 +18,9 @@ use scratch::Scratch;
 /// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
 pub(crate) const MOST_DECISIONS: usize = 100;
 
+/// Shorter than the timeout of `ctl`'s requests.
+const COPY_REPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(8);
+
 /// Checks each command of a user's request, and may replace it with one that records the user.
 pub(crate) trait Guard: std::fmt::Debug + Send + Sync {
     fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal>;
@@ -124,6 +127,19 @@ impl Store {
     /// Returns a state that holds every acknowledged write.
     pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, Refusal>> {
         Box::pin(async move { Ok(self.view(self.read_stored().await?)) })
+    }
+
+    /// Like [`Self::read`], for a request that uses volumes. After a restore, it waits until the hosts have reported their copies.
+    pub(crate) async fn read_with_volumes(&self) -> Result<Arc<ClusterState>, Refusal> {
+        let state = self.read().await?;
+        if !state.awaits_copies() {
+            return Ok(state);
+        }
+        let mut states = self.node.watch();
+        // After the timeout, the state rejects the request and explains why.
+        let reported = states.wait_for(|state| !state.awaits_copies());
+        drop(tokio::time::timeout(COPY_REPORT_TIMEOUT, reported).await);
+        self.read().await
     }
 
     /// Like [`Self::read`], but not as a client in some region sees it.

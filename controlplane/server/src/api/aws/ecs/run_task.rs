@@ -49,7 +49,7 @@ impl<E: Into<Refusal>> From<E> for Attempt {
 }
 
 async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Attempt> {
-    let state = api.read().await?;
+    let state = api.read_with_volumes().await?;
     state.active_cluster(&wanted.cluster)?;
     if let Some(response) = wanted.repeated(&state)? {
         return Ok(response);

@@ -29,7 +29,7 @@ pub(super) fn planner(state: &ClusterState, is_forced: bool) -> Planner<'_> {
 pub(super) async fn start(api: &Api, request: StartVolumeJobRequest) -> Result<VolumeJob, Refusal> {
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
-        api.read().await?,
+        api.read_with_volumes().await?,
     );
     let job = plan(&state, &id, &request)?;
     if matches!(job.kind, JobKind::Snapshot(_)) {
