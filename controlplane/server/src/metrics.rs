@@ -170,6 +170,7 @@ impl Metrics {
     async fn settle(&self) {
         loop {
             let at = next_multiple(BETWEEN_SETTLINGS).await;
+            let at = at.min(clock::now_for_expiry().0.unsigned_abs() / 1000);
             // Between two samples, so that neither waits.
             sleep(Duration::from_secs(INTERVAL / 2)).await;
             if let Err(error) = self.write(move |store| store.settle(at)).await {
