@@ -97,6 +97,7 @@ ifneq ($(ARCH),$(native))
 	$(MAKE) build ARCH=$(native)
 endif
 	$(MAKE) build-optimised
+	! grep --quiet ROADSTEAD_TEST_FAULTS "$(optimised)/ctl"
 	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) vagrant/package.sh "$(optimised)" target/packages
 
 # One test of `make test` alone: the provisioning script on three hosts that run systemd.

@@ -15,7 +15,7 @@ mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use roadstead_client::proto::agent::{DesiredTask, TaskReport};
 use roadstead_client::{Backoff, with_causes};
@@ -300,7 +300,7 @@ async fn sleep_until(wake: Option<Instant>) {
 
 /// Reads both clocks.
 fn now() -> Now {
-    let wall = SystemTime::now().duration_since(UNIX_EPOCH);
+    let wall = roadstead_client::faults::system_time().duration_since(UNIX_EPOCH);
     let wall = wall.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(0));
     Now {
         wall,

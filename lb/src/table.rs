@@ -15,7 +15,7 @@ mod udp_listener;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use roadstead_proto::lb;
 use sha2::{Digest, Sha256};
@@ -275,7 +275,7 @@ impl Draft {
 pub(crate) fn instant_of(epoch_milliseconds: i64) -> Instant {
     let milliseconds = u64::try_from(epoch_milliseconds).unwrap_or(0);
     let moment = UNIX_EPOCH + Duration::from_millis(milliseconds);
-    let left = moment.duration_since(SystemTime::now());
+    let left = moment.duration_since(roadstead_client::faults::system_time());
     // An error means that it has passed.
     Instant::now() + left.unwrap_or(Duration::ZERO)
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use roadstead_client::faults;
 use roadstead_client::proto::agent::VolumeJobSpec;
 use roadstead_snapshots::{Mirror, Source};
 
@@ -41,11 +42,13 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
     }
 
     job.stop_tasks()?;
+    faults::crash_point("move-tasks-stopped");
     job.step("sending the last changes");
     for (part, peer, mirror) in copies {
         if let Some(directory) = job.directory(part)? {
             mirror.finish(&Source::open(&directory)?, &peer, &job.progress)?;
             peer.commit()?;
+            faults::crash_point("move-committed");
             // A control plane that is restored from an earlier backup looks for the volume here.
             let marked = roadstead_client::durable::replace(
                 &job.host.volumes.move_marker(&part.name, part.generation),

@@ -38,6 +38,7 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
             job.host.volumes.shared(&part.name, job.id)
         })?;
     }
+    roadstead_client::faults::crash_point("restore-committed");
     check_lost_host(job, spec)?;
     if spec.stops_tasks {
         job.stop_tasks()

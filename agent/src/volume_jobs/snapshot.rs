@@ -4,6 +4,7 @@ use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
+use roadstead_client::faults;
 use roadstead_client::proto::agent::{DesiredTask, VolumeJobPart, VolumeJobSpec};
 use roadstead_snapshots::{Capture, Origin, Repository};
 use tracing::warn;
@@ -59,6 +60,7 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
                 })
             })
             .transpose()?;
+        faults::crash_point("snapshot-stored");
         repository::report(job, &repository.checked_snapshots()?, created);
     }
     Ok(())
@@ -105,7 +107,10 @@ fn freeze(job: &Job, spec: &VolumeJobSpec, captures: &mut [&mut Capture<'_>]) ->
         Instant::now(),
     );
     let pause = job.host.containerd.freezer.pause(&tasks, limit)?;
-    let taken_at = UNIX_EPOCH.elapsed().map_err(io::Error::other)?;
+    faults::crash_point("snapshot-tasks-paused");
+    let taken_at = faults::system_time()
+        .duration_since(UNIX_EPOCH)
+        .map_err(io::Error::other)?;
     let (sender, receiver) = mpsc::channel();
     // The work has its own thread, so that the tasks resume on time even if the disk hangs.
     let (result, paused_for) = std::thread::scope(|scope| {

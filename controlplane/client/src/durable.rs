@@ -45,6 +45,7 @@ pub fn replace_with(
         drop(fs::remove_file(&draft));
         return Err(error);
     }
+    crate::faults::crash_point("file-drafted");
     fs::rename(&draft, path)?;
     // The new name is on the disk only with its directory.
     File::open(directory)?.sync_all()

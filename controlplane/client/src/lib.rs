@@ -16,6 +16,7 @@ mod credentials;
 pub mod delivery;
 pub mod durable;
 mod endpoint;
+pub mod faults;
 pub mod http;
 pub mod join;
 mod network_namespace;

@@ -34,7 +34,7 @@ pub(crate) fn now() -> Timestamp {
 
 /// Returns the time now, for what people and other programs compare it with.
 pub(crate) fn system_time() -> SystemTime {
-    SystemTime::now()
+    roadstead_client::faults::system_time()
 }
 
 /// Returns the time for decisions that destroy data. It does not follow a forward jump of more than a day.

@@ -226,6 +226,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn purge(&mut self, log_id: LogId<MemberId>) -> Result<(), StorageError<MemberId>> {
         let stored = self.wait_for_snapshot(log_id.index).await;
         stored.map_err(|error| StorageIOError::write_logs(&error))?;
+        roadstead_client::faults::crash_point("log-before-purge");
         let value = encode(&log_id).map_err(|error| StorageIOError::write_logs(&error))?;
         let mark = Change::Set {
             cell: PURGED,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use openraft::error::{ClientWriteError, Fatal, RaftError as OpenraftError};
 use openraft::{BasicNode, ChangeMembers, LogId, Membership, RaftMetrics};
+use roadstead_client::faults::crash_point;
 use roadstead_client::{Backoff, Endpoint, EndpointError};
 use roadstead_proto::raft::{AddMemberRequest, ProgressRequest};
 use tokio::sync::watch;
@@ -53,6 +54,7 @@ impl Node {
                 let node = BasicNode::new(&endpoint);
                 self.raft.add_learner(id, node, false).await?;
             }
+            crash_point("learner-added");
             self.until_caught_up(id, &endpoint).await;
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
             self.change_membership(vec![voter]).await
@@ -105,6 +107,7 @@ impl Node {
         let task = roadstead_client::spawn(async move {
             for change in changes {
                 raft.change_membership(change, false).await?;
+                crash_point("membership-changed");
             }
             Ok(())
         });

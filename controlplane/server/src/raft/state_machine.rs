@@ -10,6 +10,7 @@ use openraft::{
     SnapshotMeta, StorageError, StorageIOError, StoredMembership,
 };
 use parking_lot::Mutex;
+use roadstead_client::faults;
 use roadstead_core::action::{self, Action};
 use roadstead_core::msgpack;
 use roadstead_core::state::trust::Trust;
@@ -221,6 +222,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         let (directory, newest) = (self.directory.clone(), Arc::clone(&self.stored));
         let state = blocking(move || {
+            faults::crash_point("raft-snapshot-received");
             store_newest(&directory, &newest, &stored)?;
             decode_state(&stored)
         });
@@ -286,6 +288,7 @@ fn store_newest(
     let on_disk = *newest.borrow();
     if snapshot.meta.last_log_id >= on_disk {
         snapshot::store(directory, snapshot)?;
+        faults::crash_point("raft-snapshot-stored");
         newest.send_replace(snapshot.meta.last_log_id);
     }
     Ok(())
