@@ -1,6 +1,7 @@
 //! Several hosts on one machine: network namespaces joined by a bridge, each with `ctl` processes and a containerd of
 //! its own. A test says what happens to them; every process keeps a log, which is shown when a test fails.
 
+mod disk;
 mod faults;
 mod host;
 mod inside;
@@ -90,6 +91,15 @@ impl Hosts {
     /// Panics when there is none of this number.
     pub fn host(&mut self, number: usize) -> &mut Host {
         &mut self.hosts[number]
+    }
+
+    /// Removes the hosts, so that threads can use them separately. Return them with [`Self::take_back`].
+    pub fn lend(&mut self) -> Vec<Host> {
+        std::mem::take(&mut self.hosts)
+    }
+
+    pub fn take_back(&mut self, hosts: Vec<Host>) {
+        self.hosts = hosts;
     }
 
     /// Makes the first of these hosts the first server, and lets the others join.

@@ -27,6 +27,7 @@ pub struct Process {
     name: String,
     program: PathBuf,
     arguments: Vec<OsString>,
+    environment: Vec<(&'static str, PathBuf)>,
     log: PathBuf,
     life: Option<Life>,
 }
@@ -42,15 +43,50 @@ impl Process {
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
         log: PathBuf,
     ) -> anyhow::Result<Self> {
+        let arguments = arguments.into_iter().map(Into::into).collect();
+        Self::start_with_environment(name, program, arguments, Vec::new(), log)
+    }
+
+    pub(crate) fn start_with_environment(
+        name: &str,
+        program: &Path,
+        arguments: Vec<OsString>,
+        environment: Vec<(&'static str, PathBuf)>,
+        log: PathBuf,
+    ) -> anyhow::Result<Self> {
         let mut process = Self {
             name: name.to_owned(),
             program: program.to_owned(),
-            arguments: arguments.into_iter().map(Into::into).collect(),
+            arguments,
+            environment,
             log,
             life: None,
         };
         process.start_again()?;
         Ok(process)
+    }
+
+    /// Starts the role unless it is running, as systemd would. Returns its exit status if it had exited by itself.
+    ///
+    /// # Errors
+    /// Fails if it cannot be started.
+    pub fn supervise(&mut self) -> anyhow::Result<Option<ExitStatus>> {
+        let Some(life) = &mut self.life else {
+            return self.start_again().map(|()| None);
+        };
+        let status = life.try_wait()?;
+        if status.is_some() {
+            // The next call restarts it.
+            self.life = None;
+        }
+        Ok(status)
+    }
+
+    /// Kills the role with SIGKILL, unless it has exited already.
+    pub fn kill_if_running(&mut self) {
+        if let Some(mut life) = self.life.take() {
+            life.kill().ok();
+        }
     }
 
     /// Starts the role once more, with the same arguments, after it was killed or has ended.
@@ -66,6 +102,7 @@ impl Process {
             .with_context(|| format!("cannot open {}", self.log.display()))?;
         let child = Command::new(&self.program)
             .args(&self.arguments)
+            .envs(self.environment.iter().cloned())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -212,10 +249,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        if let Some(life) = &mut self.life {
-            // It fails only when it has ended already, which is what is wanted.
-            life.kill().ok();
-        }
+        self.kill_if_running();
     }
 }
 

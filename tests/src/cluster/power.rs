@@ -24,13 +24,18 @@ pub(crate) async fn kill_everything(name: &str) -> anyhow::Result<()> {
             // It fails only for one that has just ended.
             kill(Pid::from_raw(*pid), Signal::SIGKILL).ok();
         }
+        // Under cgroup v1, a frozen process dies only when it is thawed.
+        let frozen = fs::read_dir(format!("/sys/fs/cgroup/freezer/{name}"));
+        for group in frozen.into_iter().flatten().flatten() {
+            fs::write(group.path().join("freezer.state"), "THAWED").ok();
+        }
         Ok(running.is_empty().then_some(()))
     })
     .await
 }
 
 /// Removes what the agent of this name has in `/run` and in the kernel's memory.
-pub(super) fn forget_memory(name: &str) -> anyhow::Result<()> {
+pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
     let mounts = fs::read_to_string("/proc/self/mounts").context("cannot read the mounts")?;
     let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
     // What was mounted last lies above the others.

@@ -99,6 +99,18 @@ impl Host {
         &self.directory
     }
 
+    /// Returns the directory for `roadstead_client::faults`. If it exists when a role starts, the role uses it, logs to it, and
+    /// has the namespace as its host name.
+    #[must_use]
+    pub fn fault_directory(&self) -> PathBuf {
+        self.directory.with_extension("faults")
+    }
+
+    /// Returns the processes of all its roles.
+    pub fn processes(&mut self) -> impl Iterator<Item = &mut Process> {
+        self.roles.values_mut()
+    }
+
     pub(super) fn has(&self, role: Role) -> bool {
         self.roles.contains_key(&role)
     }
@@ -128,7 +140,11 @@ impl Host {
         Ok(fs::remove_dir_all(self.data_directory("controlplane"))?)
     }
 
-    pub(super) fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
+    /// Joins the control plane with an empty data directory, and starts the server.
+    ///
+    /// # Errors
+    /// Fails if `ctl server join` does.
+    pub fn join_as_server(&mut self, to: &Endpoint, token: &Token) -> anyhow::Result<()> {
         let address = self.address.to_string();
         self.join("controlplane", to, token, &["--address", &address])?;
         self.start_server()
@@ -291,6 +307,14 @@ impl Host {
     /// # Errors
     /// Fails when it does not run.
     pub fn kill_containerd(&self) -> anyhow::Result<()> {
+        self.signal_containerd(Signal::SIGKILL)
+    }
+
+    /// Sends a signal to the agent's own containerd.
+    ///
+    /// # Errors
+    /// Fails if it does not run.
+    pub fn signal_containerd(&self, signal: Signal) -> anyhow::Result<()> {
         let ours = processes(&self.namespace)?.into_iter();
         let pids: Vec<i32> = ours
             .filter(|process| process.runs("containerd"))
@@ -298,7 +322,7 @@ impl Host {
             .collect();
         ensure!(!pids.is_empty(), "no containerd on {}", self.namespace);
         for pid in pids {
-            kill(Pid::from_raw(pid), Signal::SIGKILL)?;
+            kill(Pid::from_raw(pid), signal)?;
         }
         Ok(())
     }
@@ -319,12 +343,37 @@ impl Host {
     fn start(&mut self, role: Role, command: &str, more: &[&str]) -> anyhow::Result<()> {
         let [nsenter, into, ctl] = self.entering();
         let data = self.data(command);
-        let mut arguments = vec![into, ctl];
+        let faults = Some(self.fault_directory()).filter(|directory| directory.exists());
+        let mut arguments = vec![into];
+        if faults.is_some() {
+            let rename = [
+                "unshare",
+                "--uts",
+                "sh",
+                "-c",
+                r#"hostname "$0" && exec "$@""#,
+                &self.namespace,
+            ];
+            arguments.extend(rename.map(str::to_owned));
+        }
+        arguments.push(ctl);
         arguments.extend([command, "--data-dir", &data].map(str::to_owned));
         arguments.extend(more.iter().map(|&flag| flag.to_owned()));
-        let log = self.directory.join(format!("{command}.log"));
+        let log = faults
+            .as_ref()
+            .unwrap_or(&self.directory)
+            .join(format!("{command}.log"));
+        let environment =
+            Vec::from_iter(faults.map(|directory| ("ROADSTEAD_TEST_FAULTS", directory)));
+        let arguments = arguments.into_iter().map(Into::into).collect();
         let name = format!("{command} of {}", self.namespace);
-        let process = Process::start(&name, Path::new(&nsenter), arguments, log)?;
+        let process = Process::start_with_environment(
+            &name,
+            Path::new(&nsenter),
+            arguments,
+            environment,
+            log,
+        )?;
         self.roles.insert(role, process);
         Ok(())
     }

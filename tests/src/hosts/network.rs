@@ -22,7 +22,15 @@ impl Network {
             name: name.to_owned(),
             prefix: [100 + x % 100, y],
         };
-        ip(&["link", "add", name, "type", "bridge"])?;
+        ip(&[
+            "link",
+            "add",
+            name,
+            "address",
+            &mac(network.address(1)),
+            "type",
+            "bridge",
+        ])?;
         let address = format!("{}/24", network.address(1));
         ip(&["address", "add", &address, "dev", name])?;
         ip(&["link", "set", name, "up"])?;
@@ -41,18 +49,7 @@ impl Network {
     pub(super) fn add_host(&self, number: u8) -> anyhow::Result<(String, Ipv4Addr)> {
         let namespace = format!("{}h{number}", self.name);
         let address = self.address(10 + number);
-        let inside =
-            |arguments: &[&str]| ip(&[&["-netns", namespace.as_str()], arguments].concat());
-        ip(&["netns", "add", &namespace])?;
-        ip(&[
-            "link", "add", &namespace, "type", "veth", "peer", "name", "eth0", "netns", &namespace,
-        ])?;
-        ip(&["link", "set", &namespace, "master", &self.name, "up"])?;
-        inside(&["link", "set", "lo", "up"])?;
-        inside(&["address", "add", &format!("{address}/24"), "dev", "eth0"])?;
-        inside(&["link", "set", "eth0", "up"])?;
-        let gateway = self.address(1).to_string();
-        inside(&["route", "add", "default", "via", &gateway])?;
+        create_namespace(&namespace, address)?;
         Ok((namespace, address))
     }
 
@@ -60,6 +57,51 @@ impl Network {
         let [x, y] = self.prefix;
         Ipv4Addr::new(10, x, y, last)
     }
+}
+
+/// Creates a host's namespace, and connects it to the bridge whose name it extends.
+pub(super) fn create_namespace(namespace: &str, address: Ipv4Addr) -> anyhow::Result<()> {
+    let (bridge, _) = namespace.rsplit_once('h').context("not a host's name")?;
+    let [a, b, c, _] = address.octets();
+    let inside = |arguments: &[&str]| ip(&[&["-netns", namespace], arguments].concat());
+    ip(&["netns", "add", namespace])?;
+    ip(&[
+        "link",
+        "add",
+        namespace,
+        "type",
+        "veth",
+        "peer",
+        "name",
+        "eth0",
+        "address",
+        &mac(address),
+        "netns",
+        namespace,
+    ])?;
+    ip(&["link", "set", namespace, "master", bridge, "up"])?;
+    inside(&["link", "set", "lo", "up"])?;
+    inside(&["address", "add", &format!("{address}/24"), "dev", "eth0"])?;
+    inside(&["link", "set", "eth0", "up"])?;
+    inside(&[
+        "route",
+        "add",
+        "default",
+        "via",
+        &Ipv4Addr::new(a, b, c, 1).to_string(),
+    ])
+}
+
+pub(super) fn delete_namespace(namespace: &str) -> anyhow::Result<()> {
+    // Deleting the namespace would delete the cable too, but asynchronously.
+    ip(&["link", "delete", namespace])?;
+    ip(&["netns", "delete", namespace])
+}
+
+/// A hardware address must survive a reboot, or the neighbours' ARP caches would be wrong.
+fn mac(address: Ipv4Addr) -> String {
+    let [a, b, c, d] = address.octets();
+    format!("02:72:{a:02x}:{b:02x}:{c:02x}:{d:02x}")
 }
 
 impl Drop for Network {
