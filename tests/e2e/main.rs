@@ -49,6 +49,7 @@ mod rollouts_judge_and_undo;
 mod rollouts_lose_no_request;
 mod rollouts_survive_the_server;
 mod secrets_reach_containers_alone;
+mod servers_compare_their_state;
 mod services_scale;
 mod stopped_tasks_say_why;
 mod tasks_are_reached_behind_firewalls;

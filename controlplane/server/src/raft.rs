@@ -3,6 +3,7 @@
 //! openraft stays inside this module; a later version of it changes nothing outside.
 
 mod compaction;
+mod consistency;
 mod election;
 mod error;
 mod formats;

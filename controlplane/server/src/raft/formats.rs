@@ -12,7 +12,7 @@ use openraft::{BasicNode, Raft};
 use parking_lot::Mutex;
 use roadstead_core::format::{FORMAT, unknown_to};
 use roadstead_core::{Command, Rejection};
-use roadstead_proto::raft::ProgressRequest;
+use roadstead_proto::raft::{ProgressRequest, ProgressResponse};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -42,7 +42,14 @@ impl Formats {
                     (metrics.id, Arc::clone(&metrics.membership_config))
                 };
                 let others = members.nodes().filter(|(id, _)| **id != own);
-                let asked = others.map(|(id, node)| async { (*id, ask(&peers, node).await) });
+                let asked = others.map(|(id, node)| async {
+                    (
+                        *id,
+                        ask(&peers, node)
+                            .await
+                            .map(|progress| progress.format.max(1)),
+                    )
+                });
                 let answers = join_all(asked).await;
                 {
                     let mut known = shared.lock();
@@ -86,9 +93,9 @@ impl Formats {
     }
 }
 
-async fn ask(peers: &Peers, node: &BasicNode) -> Option<u32> {
+pub(super) async fn ask(peers: &Peers, node: &BasicNode) -> Option<ProgressResponse> {
     let endpoint: roadstead_client::Endpoint = node.addr.parse().ok()?;
     let mut client = peers.client(&endpoint).ok()?;
     let answer = timeout(BETWEEN_QUESTIONS, client.progress(ProgressRequest {})).await;
-    Some(answer.ok()?.ok()?.into_inner().format.max(1))
+    Some(answer.ok()?.ok()?.into_inner())
 }

@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Status};
 
+use super::consistency::Consistency;
 use super::election::{Elections, quorum_silence};
 use super::formats::Formats;
 use super::log_store::{LogError, LogStore};
@@ -60,6 +61,7 @@ pub(crate) struct Node {
     pub(super) elections: Elections,
     pub(super) peers: Peers,
     formats: Formats,
+    pub(crate) consistency: Consistency,
     trust: watch::Receiver<Arc<Trust>>,
     newest: watch::Receiver<Arc<ClusterState>>,
     servers: watch::Receiver<Endpoints>,
@@ -91,6 +93,7 @@ impl Node {
         let log = log.with_snapshot(machine.snapshot_end());
         let log = log.map_err(|error| log_error(directory, error))?;
         let trust = machine.trust();
+        let consistency = machine.consistency();
         let applied_membership = machine.membership();
         let settings = Arc::new(settings::of(config)?);
         let thread = Thread::start().map_err(|error| RaftError::Start(error.into()))?;
@@ -108,6 +111,7 @@ impl Node {
             let proposer = Proposer::start(raft.clone());
             let servers = membership::follow(raft.metrics());
             roadstead_client::spawn(membership::finish_changes(raft.clone()));
+            roadstead_client::spawn(consistency.clone().check(raft.metrics(), peers.clone()));
             let formats = Formats::start(&raft, peers.clone(), servers.clone());
             let elections = Elections::start(
                 config.id,
@@ -129,6 +133,7 @@ impl Node {
             elections,
             peers,
             formats,
+            consistency,
             trust,
             newest,
             servers,

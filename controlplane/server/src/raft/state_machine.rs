@@ -18,6 +18,7 @@ use roadstead_core::{ClusterState, Command, Event};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
+use super::consistency::Consistency;
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
 use super::{MemberId, Outcome, Proposal, TypeConfig};
 use crate::actions::ActionLog;
@@ -37,6 +38,7 @@ pub(crate) struct StateMachine {
     trust: watch::Sender<Arc<Trust>>,
     actions: ActionLog,
     stored: Arc<SnapshotEnd>,
+    consistency: Consistency,
 }
 
 impl StateMachine {
@@ -54,6 +56,7 @@ impl StateMachine {
             trust: watch::Sender::default(),
             actions,
             stored: Arc::default(),
+            consistency: Consistency::default(),
             directory,
         };
         if let Some(stored) = snapshot::load(&machine.directory)? {
@@ -84,8 +87,16 @@ impl StateMachine {
         self.stored.lock().subscribe()
     }
 
+    pub(super) fn consistency(&self) -> Consistency {
+        self.consistency.clone()
+    }
+
     fn publish(&self) {
-        self.published.send_replace(Arc::new(self.state.clone()));
+        let state = Arc::new(self.state.clone());
+        if let Some(applied) = self.applied {
+            self.consistency.note_newest(applied.index, &state);
+        }
+        self.published.send_replace(state);
         if !Arc::ptr_eq(&self.trust.borrow(), &self.state.trust) {
             self.trust.send_replace(Arc::clone(&self.state.trust));
         }
@@ -173,13 +184,21 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             }
         }
         let (mut state, actions) = (self.state.clone(), self.actions.clone());
+        let consistency = self.consistency();
         // An entry may start thousands of tasks, and heartbeats must not wait for that.
         let applied = blocking(move || {
-            let apply = |entry: Entry<TypeConfig>| match entry.payload {
-                EntryPayload::Normal(proposal) => {
-                    apply_proposal(&mut state, &actions, entry.log_id.index, proposal)
-                }
-                EntryPayload::Blank | EntryPayload::Membership(_) => Outcome::default(),
+            if faults::is_triggered("state-corrupted") {
+                state.routing_version += 1;
+            }
+            let apply = |entry: Entry<TypeConfig>| {
+                let outcome = match entry.payload {
+                    EntryPayload::Normal(proposal) => {
+                        apply_proposal(&mut state, &actions, entry.log_id.index, proposal)
+                    }
+                    EntryPayload::Blank | EntryPayload::Membership(_) => Outcome::default(),
+                };
+                consistency.note_entry(entry.log_id.index, &state);
+                outcome
             };
             (entries.into_iter().map(apply).collect(), state)
         });

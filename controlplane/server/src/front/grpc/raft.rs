@@ -59,6 +59,7 @@ impl Raft for RaftService {
         Ok(Response::new(ProgressResponse {
             applied_index,
             format: FORMAT,
+            state_hashes: self.node.consistency.hashes(),
         }))
     }
 
