@@ -180,6 +180,8 @@ pub struct Observed {
     pub alarms: Vec<String>,
     /// The instances whose tasks would not all fit elsewhere, each with the group of such a task.
     pub without_room: BTreeMap<ContainerInstanceId, String>,
+    /// The bytes of deleted volumes on the instances whose disk is nearly full. Only the leader knows them.
+    pub deleted_bytes: BTreeMap<ContainerInstanceId, u64>,
     /// From [`unreadable::Scanner`].
     pub unreadable: Vec<DocumentId>,
     /// The automations that their authors may not run, each with the reason.

@@ -25,3 +25,23 @@ async fn tasks_that_fill_the_disk_are_evicted_and_named() -> anyhow::Result<()> 
     until_told(&hosts, "why web", "1 running").await?;
     hosts.finish().await
 }
+
+#[tokio::test]
+async fn a_filling_disk_names_the_space_of_deleted_volumes() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts[0].share_one_disk(2048)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts.start_agent(0).await?;
+    let disk = hosts[0].data_directory("").display().to_string();
+    hosts[0].shell(&format!(
+        "cd {disk}; head -c 4500000 /dev/urandom >file; tar -cf old.tar file"
+    ))?;
+    until_told(&hosts, &format!("volume restore old {disk}/old.tar"), "").await?;
+    ctl(&hosts, "volume delete old")?;
+    hosts[0].shell(&format!(
+        "cd {disk}; fallocate -l $(($(df --output=avail -m . | tail -1) - 120))M ballast"
+    ))?;
+
+    until_told(&hosts, "status", "It holds 5 MiB of deleted volumes: old.").await?;
+    hosts.finish().await
+}

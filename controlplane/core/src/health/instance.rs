@@ -16,7 +16,7 @@ pub(super) fn row(
     observed: &Observed,
     now: Timestamp,
 ) -> Option<Row> {
-    let conditions = conditions(state, host, now);
+    let conditions = conditions(state, host, observed, now);
     let health = match host.status {
         InstanceStatus::Inactive => return None,
         _ if !host.agent_connected => Health::Down,
@@ -62,12 +62,18 @@ pub(super) fn row(
 }
 
 /// Describes the conditions that were reported for an instance and still hold.
-fn conditions(state: &ClusterState, host: &ContainerInstance, now: Timestamp) -> Vec<String> {
+fn conditions(
+    state: &ClusterState,
+    host: &ContainerInstance,
+    observed: &Observed,
+    now: Timestamp,
+) -> Vec<String> {
     let disk = host.disk_pressure.then(|| {
         let mut text = "Its disk is nearly full, so it gets no new tasks.".to_owned();
         let deleted = Vec::from_iter(state.deleted_volumes_on(&host.id)).join(", ");
         if !deleted.is_empty() {
-            text += &format!(" It holds the data of deleted volumes: {deleted:.200}. See their size with `ctl volume copies`, and free it with `ctl volume delete NAME --purge`.");
+            let size = observed.deleted_bytes.get(&host.id).map_or_else(|| "the data".to_owned(), |bytes| format!("{} MiB", bytes.div_ceil(1 << 20)));
+            text += &format!(" It holds {size} of deleted volumes: {deleted:.200}. List them with `ctl volume copies`, and free the space with `ctl volume delete NAME --purge`.");
         }
         text
     });

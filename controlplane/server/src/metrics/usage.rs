@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use roadstead_core::ClusterState;
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::volume::DeletedVolume;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::{AgentInstruction, ReportUsageRequest, SampleUsage};
 use roadstead_proto::console::{InstanceUsage, VolumeCopy};
@@ -18,10 +20,20 @@ use crate::leader::Reign;
 /// A host that is too busy to say so in this time is left out.
 const DEADLINE: Duration = Duration::from_secs(3);
 
+/// Measuring the copies reads every directory in them.
+const MEASURING_INTERVAL: Duration = Duration::from_mins(5);
+
+#[derive(Debug, Clone)]
+struct MeasuredCopies {
+    at: Instant,
+    copies: Option<Vec<VolumeCopy>>,
+}
+
 /// Who waits for the answer of an agent, by the request's id. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UsageRelay {
     waiting: Arc<Mutex<BTreeMap<String, oneshot::Sender<InstanceUsage>>>>,
+    measured: Arc<Mutex<BTreeMap<ContainerInstanceId, MeasuredCopies>>>,
 }
 
 impl UsageRelay {
@@ -41,6 +53,41 @@ impl UsageRelay {
         instance: &ContainerInstanceId,
     ) -> Result<Vec<VolumeCopy>, &'static str> {
         Ok(self.sample(reign, instance, true).await?.volume_copies)
+    }
+
+    /// Returns the size of the deleted volumes on an instance, or `None` if its agent does not answer.
+    pub(crate) async fn deleted_bytes(
+        &self,
+        reign: &Reign,
+        state: &ClusterState,
+        instance: &ContainerInstanceId,
+    ) -> Option<u64> {
+        let recent = {
+            let mut measured = self.measured.lock();
+            measured.retain(|_, copies| copies.at.elapsed() < MEASURING_INTERVAL);
+            measured.get(instance).cloned()
+        };
+        let copies = if let Some(recent) = recent {
+            recent.copies
+        } else {
+            let copies = self.volume_copies(reign, instance).await.ok();
+            let measured = MeasuredCopies {
+                at: Instant::now(),
+                copies: copies.clone(),
+            };
+            self.measured.lock().insert(instance.clone(), measured);
+            copies
+        }?;
+        let deleted = state.deleted_volumes().flat_map(DeletedVolume::all_files);
+        let sizes = deleted
+            .filter(|files| files.container_instance == *instance)
+            .filter_map(|files| {
+                let generation = files.generation.to_string();
+                copies
+                    .iter()
+                    .find(|copy| copy.name() == files.name && copy.copy() == generation)
+            });
+        Some(sizes.map(|copy| copy.size_bytes().unsigned_abs()).sum()).filter(|bytes| *bytes > 0)
     }
 
     async fn sample(

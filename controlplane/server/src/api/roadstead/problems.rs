@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use roadstead_core::alarm::Action;
 use roadstead_core::health::{self, Health, Observed, Row, Server, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
@@ -133,6 +134,31 @@ async fn observe_clusters(api: &Api, observed: &mut Observed) {
     observed
         .problems
         .insert("task roles", aws_roles::problems(&api.newest()));
+    observed.problems.insert(
+        "replicated state",
+        Vec::from_iter(api.node.consistency.problem()),
+    );
+    Box::pin(observe_deleted_volumes(api, observed)).await;
+}
+
+async fn observe_deleted_volumes(api: &Api, observed: &mut Observed) {
+    let (Ok(reign), state) = (api.services.reigns.current(), api.newest()) else {
+        return;
+    };
+    let full = state
+        .container_instances
+        .values()
+        .filter(|host| host.disk_pressure && !state.deleted_volumes_on(&host.id).is_empty());
+    let measured = full.map(async |host| {
+        let bytes = api
+            .services
+            .metrics
+            .usage
+            .deleted_bytes(&reign, &state, &host.id)
+            .await;
+        Some((host.id.clone(), bytes?))
+    });
+    observed.deleted_bytes = join_all(measured).await.into_iter().flatten().collect();
 }
 
 fn note_failure(observed: &mut Observed, part: &'static str, outcome: Result<(), Refusal>) {
