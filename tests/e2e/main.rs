@@ -31,6 +31,7 @@ mod frames;
 mod handovers_lose_no_request;
 mod hosts_follow_the_load;
 mod hosts_run_on_ec2;
+mod hosts_survive_power_loss;
 mod images_are_kept;
 mod images_come_from_registries;
 mod linearizability;

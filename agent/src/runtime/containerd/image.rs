@@ -97,6 +97,8 @@ pub enum ImageError {
         expected: String,
         found: String,
     },
+    #[error("cannot write a layer to the disk")]
+    Sync(#[source] io::Error),
     #[error("cannot read image archive {path}")]
     Archive {
         path: PathBuf,

@@ -1,5 +1,7 @@
 //! Snapshots: the layers of images, and the writable layer of each container.
 
+use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,6 +13,7 @@ use containerd_client::services::v1::snapshots::{
     StatSnapshotRequest, UsageRequest,
 };
 use containerd_client::types::Mount;
+use nix::unistd::syncfs;
 use oci_spec::image::Descriptor;
 use tonic::{Code, Request};
 
@@ -108,8 +111,12 @@ impl Client {
         let key = format!("unpack-{:016x}-{name}", rand::random::<u64>());
         let prepared = Self::leased(self.request(preparation(&key, parent)), lease);
         let mounts = self.prepare(prepared).await?;
-        let unpacked = self.apply(layer, diff_id, mounts).await;
-        if let Err(error) = unpacked {
+        let directory = layers(&mounts).into_iter().next();
+        let unpacked = async {
+            self.apply(layer, diff_id, mounts).await?;
+            sync(directory.unwrap_or_default()).await
+        };
+        if let Err(error) = unpacked.await {
             self.remove_snapshot(&key).await?;
             return Err(error);
         }
@@ -158,6 +165,16 @@ impl Client {
         let mut snapshots = SnapshotsClient::new(self.channel());
         Ok(answer(snapshots.prepare(request).await)?.mounts)
     }
+}
+
+/// containerd syncs the record of a layer, but not its files. After a loss of power they would be empty, and never unpacked again.
+async fn sync(layer: PathBuf) -> Result<(), ImageError> {
+    let synced = roadstead_client::spawn_blocking(move || Ok(syncfs(File::open(layer)?)?));
+    synced
+        .await
+        .map_err(io::Error::other)
+        .flatten()
+        .map_err(ImageError::Sync)
 }
 
 /// Returns the directories that a root file system consists of, the uppermost first.

@@ -77,6 +77,7 @@ fn may_pass(error: &ImageError) -> bool {
         | ImageError::Platform(_)
         | ImageError::Layers { .. }
         | ImageError::WrongLayer { .. }
+        | ImageError::Sync(_)
         | ImageError::Archive { .. }
         | ImageError::Incomplete { .. }
         | ImageError::Absent(_)

@@ -1,0 +1,41 @@
+//! A host loses power, and with it every write that was not synced.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::ensure;
+use roadstead_tests::{Hosts, Process, eventually};
+
+#[tokio::test]
+async fn an_image_runs_although_the_power_failed_right_after_its_import() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts[0].share_one_disk(2048)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts.start_agent(0).await?;
+    let unsynced = hosts[0].data_directory("unsynced");
+    fs::write(&unsynced, "lost")?;
+
+    hosts.host(0).lose_power().await?;
+    hosts[0].boot().await?;
+    hosts
+        .host(0)
+        .processes()
+        .try_for_each(Process::start_again)?;
+    ensure!(
+        fs::read(&unsynced).unwrap_or_default().is_empty(),
+        "the file system was flushed"
+    );
+
+    let ctl = |line: &str| hosts[0].ctl(&Vec::from_iter(line.split(' ')), "");
+    eventually(Duration::from_secs(60), "the server", async || {
+        ctl("service create web --image sample:v1").map(Some)
+    })
+    .await?;
+    eventually(Duration::from_secs(60), "the task", async || {
+        let logs = ctl("logs web")?;
+        ensure!(logs.contains("v1 serves on port"), "{logs}");
+        Ok(Some(()))
+    })
+    .await?;
+    hosts.finish().await
+}
