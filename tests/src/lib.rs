@@ -15,6 +15,7 @@ pub mod front;
 pub mod hosts;
 pub mod http;
 pub mod image;
+pub mod ledger;
 pub mod leftovers;
 pub mod load;
 pub mod process;

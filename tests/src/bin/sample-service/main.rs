@@ -68,6 +68,8 @@ enum Command {
         #[arg(long)]
         output: PathBuf,
     },
+    /// Acts as the fault test's database, instead of serving HTTP.
+    Ledger { name: String },
 }
 
 fn main() -> anyhow::Result<()> {
@@ -78,10 +80,13 @@ fn main() -> anyhow::Result<()> {
         return std::fs::write(output, archive)
             .with_context(|| format!("cannot write {}", output.display()));
     }
-    tokio::runtime::Builder::new_current_thread()
+    let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
-        .build()?
-        .block_on(serve(args))
+        .build()?;
+    match &args.command {
+        Some(Command::Ledger { name }) => runtime.block_on(roadstead_tests::ledger::run(name)),
+        _ => runtime.block_on(serve(args)),
+    }
 }
 
 /// Answers the datagram `hello`, and nothing else, so that two services cannot answer each other forever.
