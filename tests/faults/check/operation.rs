@@ -1,0 +1,214 @@
+//! The checks beside the numbered guarantees: logs, crashes, leaks, and whether the run has done enough.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Guarantee, Violation};
+use crate::history::{Exit, History, seconds};
+use crate::schedule::Kind;
+
+/// Finds lines that `ctl logs` printed twice, and gaps between two lines that no loss of a disk explains.
+pub(super) fn logs(history: &History) -> Vec<Violation> {
+    let mut found = BTreeMap::new();
+    for (at, entries) in &history.log_reads {
+        let mut sorted = entries.clone();
+        sorted.sort_unstable();
+        for pair in sorted
+            .windows(2)
+            .filter(|pair| pair[0].0 == pair[1].0 && pair[0].1 + 1 != pair[1].1)
+        {
+            let [(writer, first), (_, second)] = [pair[0], pair[1]];
+            let written = history
+                .writers
+                .get(&writer)
+                .and_then(|writer| writer.writes.get(first as usize - 1))
+                .map_or(*at, |write| write.start);
+            let loses_lines = |kind: Kind| {
+                kind.cuts_power() || matches!(kind, Kind::FullDisk | Kind::RestoreBackup)
+            };
+            if first == second {
+                found.entry((writer, true)).or_insert((
+                    *at,
+                    format!("entry {first} of writer {writer} is printed twice"),
+                ));
+            } else if !history
+                .faults_in(&(written..*at), seconds(10))
+                .any(|fault| loses_lines(fault.kind))
+            {
+                found.entry((writer, false)).or_insert((*at, format!("the entries between {first} and {second} of writer {writer}, from {written:.1?}, are missing")));
+            }
+        }
+    }
+    found
+        .into_values()
+        .map(|(at, description)| Guarantee::CompleteLogs.violated(at, description))
+        .collect()
+}
+
+pub(super) fn exits(history: &History) -> Vec<Violation> {
+    let is_expected = |exit: &Exit| {
+        let moment = exit.at..exit.at;
+        let mut faults = history
+            .faults_in(&moment, seconds(5))
+            .filter(|fault| fault.hosts.contains(&exit.host));
+        let has_bad_disk =
+            faults.any(|fault| matches!(fault.kind, Kind::FullDisk | Kind::DamagedFiles));
+        exit.last_lines.contains("crash point")
+            || has_bad_disk && !exit.last_lines.contains("panicked")
+    };
+    let mut hosts = BTreeSet::new();
+    let unexpected = history
+        .exits
+        .iter()
+        .filter(|exit| !is_expected(exit) && hosts.insert(exit.host));
+    unexpected
+        .map(|exit| {
+            Guarantee::NoCrash.violated(
+                exit.at,
+                format!(
+                    "the role of host {} exited with {}:\n{}",
+                    exit.host, exit.status, exit.last_lines
+                ),
+            )
+        })
+        .collect()
+}
+
+/// Compares the medians of the last two thirds of each series. The first third is the warm-up.
+pub(super) fn resources(history: &History) -> Vec<Violation> {
+    let median = |samples: &[u64]| {
+        let mut sorted = samples.to_vec();
+        sorted.sort_unstable();
+        sorted.get(sorted.len() / 2).copied().unwrap_or(0)
+    };
+    let mut found = Vec::new();
+    for ((host, resource), samples) in &history.usage {
+        let third = samples.len() / 3;
+        let (middle, last) = (
+            median(&samples[third..2 * third]),
+            median(&samples[2 * third..]),
+        );
+        if third > 0 && last > middle + middle / 10 + 8 {
+            found.push(Guarantee::BoundedResources.violated(
+                seconds(0),
+                format!("{resource} on host {host} grew from {middle} to {last}"),
+            ));
+        }
+    }
+    found
+}
+
+/// Each group of work must have succeeded in a quarter of its attempts, and some fault must have happened.
+pub(super) fn progress(history: &History) -> Vec<Violation> {
+    let too_little = |group: &str| {
+        let counts = history.counts.iter().filter(|(kind, _)| {
+            kind.starts_with(group) && **kind != "volume: synced write" && **kind != "web: request"
+        });
+        let (tried, succeeded) = counts.fold((0, 0), |sum, (_, counts)| {
+            (sum.0 + counts.0, sum.1 + counts.1)
+        });
+        (succeeded == 0 || succeeded * 4 < tried).then(|| {
+            Guarantee::Progress.violated(
+                seconds(0),
+                format!("{group} {succeeded} of {tried} attempts succeeded"),
+            )
+        })
+    };
+    [
+        "state:", "web:", "volume:", "project:", "on call:", "fault:",
+    ]
+    .into_iter()
+    .filter_map(too_little)
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixture::fault;
+    use super::*;
+
+    #[test]
+    fn doubled_and_missing_lines_are_found() {
+        let violations = |numbers: &[u32], faults| {
+            logs(&History {
+                log_reads: vec![(
+                    seconds(9),
+                    numbers.iter().map(|number| (1, *number)).collect(),
+                )],
+                faults,
+                ..History::default()
+            })
+            .len()
+        };
+        assert_eq!(
+            [
+                violations(&[4, 5, 6], vec![]),
+                violations(&[4, 5, 5], vec![]),
+                violations(&[4, 6], vec![])
+            ],
+            [0, 1, 1]
+        );
+        assert_eq!(violations(&[4, 6], vec![fault(Kind::FullDisk, 3, 1, 8)]), 0);
+    }
+
+    #[test]
+    fn a_bad_disk_explains_an_exit_but_not_a_panic() {
+        let violations = |last_lines: &str, kind| {
+            let exit = Exit {
+                at: seconds(5),
+                host: 1,
+                status: String::new(),
+                last_lines: last_lines.to_owned(),
+            };
+            exits(&History {
+                exits: vec![exit],
+                faults: vec![fault(kind, 1, 1, 8)],
+                ..History::default()
+            })
+            .len()
+        };
+        assert_eq!(
+            [
+                violations("error", Kind::FullDisk),
+                violations("error", Kind::Isolate),
+                violations("panicked", Kind::FullDisk)
+            ],
+            [0, 1, 1]
+        );
+    }
+
+    #[test]
+    fn a_leak_is_found_and_a_warm_up_is_not() {
+        let violations = |samples: Vec<u64>| {
+            resources(&History {
+                usage: [((0, "threads"), samples)].into(),
+                ..History::default()
+            })
+            .len()
+        };
+        assert_eq!(violations((0..90).collect()), 1);
+        assert_eq!(
+            violations((0..90).map(|sample| sample.min(30)).collect()),
+            0
+        );
+    }
+
+    #[test]
+    fn a_run_in_which_little_succeeded_fails() {
+        let kinds = [
+            "state: a",
+            "web: a",
+            "volume: a",
+            "project: a",
+            "on call: a",
+            "fault: a",
+        ];
+        let mut history = History {
+            counts: kinds.map(|kind| (kind, (10, 5))).into(),
+            ..History::default()
+        };
+        assert_eq!(progress(&history).len(), 0);
+        history.counts.insert("volume: a", (10, 2));
+        history.counts.remove("fault: a");
+        assert_eq!(progress(&history).len(), 2);
+    }
+}
