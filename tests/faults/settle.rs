@@ -1,0 +1,174 @@
+//! The end of a run. The cluster must converge, and must leave nothing on its hosts when its services are deleted.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use roadstead_tests::leftovers;
+use serde_json::{Value, json};
+
+use crate::client::{self, Attempt, Failure, items, text};
+use crate::history::seconds;
+use crate::schedule::{AGENTS, BALANCERS, SERVERS};
+use crate::testbed::{Testbed, retry};
+use crate::work::{aws, project, volumes, web};
+
+const TIMEOUT: Duration = Duration::from_mins(4);
+
+fn require(condition: bool, problem: impl FnOnce() -> String) -> Attempt<()> {
+    if condition {
+        Ok(())
+    } else {
+        Err(Failure::unknown(problem()))
+    }
+}
+
+/// Repeats the clients' last wishes, and waits until the cluster has fulfilled them.
+pub(crate) fn converge(testbed: &Testbed, port: u16) -> Attempt<()> {
+    retry(TIMEOUT, || web::repair(testbed))?;
+    retry(TIMEOUT, || {
+        volumes::DATABASES
+            .into_iter()
+            .try_for_each(|name| volumes::repair(testbed, name))
+    })?;
+    retry(TIMEOUT, || project::repair(testbed))?;
+    retry(TIMEOUT, || is_converged(testbed, port))
+}
+
+fn services(testbed: &Testbed) -> Attempt<Vec<Value>> {
+    let listed = aws(testbed, "ecs", "ListServices", &json!({}))?;
+    let described = aws(
+        testbed,
+        "ecs",
+        "DescribeServices",
+        &json!({"services": listed["serviceArns"]}),
+    )?;
+    Ok(items(&described["services"]).to_vec())
+}
+
+fn is_converged(testbed: &Testbed, port: u16) -> Attempt<()> {
+    let members = testbed.members()?;
+    require(
+        members.len() == SERVERS.len() && members.iter().all(|member| member.is_healthy_voter),
+        || format!("the servers are {members:?}"),
+    )?;
+    for service in services(testbed)? {
+        let is_steady = service["runningCount"] == service["desiredCount"]
+            && items(&service["deployments"]).len() == 1;
+        require(is_steady, || {
+            let name = text(&service["serviceName"]);
+            format!(
+                "service {name} is not steady: {}",
+                testbed
+                    .ctl
+                    .run(&format!("why {name}"))
+                    .unwrap_or_else(|failure| failure.message)
+            )
+        })?;
+    }
+    for ledger in volumes::DATABASES.into_iter().chain(["store"]) {
+        let (since, history) = (testbed.now() - seconds(3), testbed.history());
+        let mut writes = history
+            .writers
+            .values()
+            .filter(|writer| writer.ledger == ledger)
+            .filter_map(|writer| writer.writes.last());
+        require(writes.any(|write| write.start > since), || {
+            format!("nothing writes to ledger {ledger}, although its service is steady")
+        })?;
+    }
+    for balancer in BALANCERS {
+        let address = SocketAddr::from((testbed.addresses[balancer], port));
+        (0..10)
+            .try_for_each(|_| client::get(address, web::REQUEST_TIMEOUT))
+            .map_err(|error| Failure::unknown(format!("load balancer {balancer}: {error}")))?;
+    }
+    let status = testbed.ctl.json("status")?;
+    // A service stays degraded for ten minutes after a crash, and lost logs are reported for a while.
+    let is_afterglow = |problem: &&Value| {
+        problem["health"] == "degraded"
+            && (problem["kind"] == "service" || text(&problem["name"]).contains("log"))
+    };
+    let problems = Vec::from_iter(
+        items(&status["problems"])
+            .iter()
+            .filter(|problem| !is_afterglow(problem)),
+    );
+    require(problems.is_empty(), || {
+        format!("`ctl status` reports {}", json!(problems))
+    })
+}
+
+/// Deletes all services, and waits until no trace of their tasks is left.
+pub(crate) fn clean_up(testbed: &Testbed) -> Attempt<()> {
+    let mut addresses = Vec::new();
+    for status in ["RUNNING", "STOPPED"] {
+        let tasks = retry(TIMEOUT, || {
+            testbed
+                .ctl
+                .json(&format!("task list --desired-status {status}"))
+        })?;
+        addresses.extend(task_addresses(&tasks));
+    }
+    require(!addresses.is_empty(), || {
+        "no task has an address".to_owned()
+    })?;
+    for service in retry(TIMEOUT, || services(testbed))? {
+        retry(TIMEOUT, || {
+            aws(
+                testbed,
+                "ecs",
+                "DeleteService",
+                &json!({"service": service["serviceArn"], "force": true}),
+            )
+        })?;
+    }
+    retry(seconds(90), || {
+        let found = AGENTS
+            .map(|host| traces(testbed, host, &addresses))
+            .collect::<anyhow::Result<Vec<_>>>()
+            .map_err(Failure::unknown)?
+            .concat();
+        require(found.is_empty(), || found.join("\n"))
+    })
+}
+
+fn task_addresses(value: &Value) -> Vec<String> {
+    match value {
+        Value::Array(items) => items.iter().flat_map(task_addresses).collect(),
+        Value::Object(fields) => match fields.get("privateIpv4Address") {
+            Some(address) => vec![text(address).to_owned()],
+            None => fields.values().flat_map(task_addresses).collect(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+fn traces(testbed: &Testbed, number: usize, addresses: &[String]) -> anyhow::Result<Vec<String>> {
+    let host = testbed.host(number);
+    let name = host.namespace();
+    let processes = leftovers::processes(name)?
+        .into_iter()
+        .filter(|process| process.command.contains("containerd-shim"));
+    let mounts = fs::read_to_string("/proc/self/mounts")?;
+    let mounts = mounts
+        .lines()
+        .filter_map(|line| line.split(' ').nth(1))
+        .filter(|point| point.contains(&format!("{name}/")));
+    let network = host.shell(
+        "ip -oneline link show type veth | grep -v ' eth0@' || true; ip route; nft list ruleset",
+    )?;
+    let mentions_task = |line: &&str| {
+        line.split(|letter: char| letter != '.' && !letter.is_ascii_digit())
+            .any(|word| addresses.iter().any(|address| address == word))
+    };
+    let network = network
+        .lines()
+        .filter(|line| line.contains("link/ether") || mentions_task(line));
+    let found = processes
+        .map(|process| process.command)
+        .chain(mounts.chain(network).map(str::to_owned));
+    Ok(found
+        .map(|trace| format!("host {number}: {}", trace.trim()))
+        .collect())
+}
