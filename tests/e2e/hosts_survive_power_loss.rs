@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
+use roadstead_tests::proto::console::WatchServiceRequest;
 use roadstead_tests::{Hosts, Process, eventually};
 
 #[tokio::test]
@@ -37,5 +38,31 @@ async fn an_image_runs_although_the_power_failed_right_after_its_import() -> any
         Ok(Some(()))
     })
     .await?;
+    hosts.finish().await
+}
+
+#[tokio::test]
+async fn a_stream_ends_when_its_server_loses_power() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts[0].ctl(&["service", "create", "web", "--image", "sample:v1"], "")?;
+    let request = WatchServiceRequest {
+        service: Some("web".to_owned()),
+        cluster: None,
+    };
+    // Like `ctl`, this drops the client and keeps only the stream.
+    let mut views = hosts
+        .client()?
+        .console()
+        .await?
+        .watch_service(request)
+        .await?
+        .into_inner();
+
+    hosts[0].cut_off()?;
+    let end = async { while let Ok(Some(_)) = views.message().await {} };
+    tokio::time::timeout(Duration::from_secs(30), end)
+        .await
+        .context("the stream still waits")?;
     hosts.finish().await
 }

@@ -136,6 +136,8 @@ pub(crate) fn settings(uri: &str) -> Result<transport::Endpoint, transport::Erro
         .tcp_nodelay(true)
         .initial_stream_window_size(STREAM_WINDOW)
         .http2_keep_alive_interval(KEEPALIVE)
+        // hyper also counts a connection as idle if it has one stream whose client was dropped.
+        .keep_alive_while_idle(true)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT))
 }
 
