@@ -81,7 +81,11 @@ impl Connection {
     }
 
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
-        self.with_channel(async |channel| {
+        let method = path.rsplit('/').next().unwrap_or_default();
+        let is_read_only = ["Describe", "Get", "List"]
+            .iter()
+            .any(|verb| method.starts_with(verb));
+        self.retry(is_read_only, async |channel| {
             let transport = Transport::new(channel).max_decoding_message_size(MOST_BYTES);
             transport.call(path, request.clone()).await
         })
@@ -104,7 +108,16 @@ impl Connection {
         &self,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
-        let mut attempts = Attempts::new(self);
+        self.retry(false, operation).await
+    }
+
+    /// A read-only operation is also repeated if its server fails in the middle of it.
+    async fn retry<T>(
+        &self,
+        is_read_only: bool,
+        operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
+    ) -> Result<T, Error> {
+        let mut attempts = Attempts::new(self, is_read_only);
         loop {
             let channel = attempts.connect().await?;
             let mut response = None;
@@ -198,6 +211,32 @@ pub(crate) async fn every_page<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn only_a_read_is_repeated_after_its_connection_broke() {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("socket");
+        let _listener = tokio::net::UnixListener::bind(&socket).unwrap();
+        let connection = Connection {
+            control_plane: ControlPlane::new(vec![roadstead_client::Endpoint::Unix(socket)]),
+            cluster: None,
+            format: Format::Table,
+            host: None,
+        };
+        let call = async |is_read_only| {
+            let has_failed = std::cell::Cell::new(false);
+            let fails_once = async |_| {
+                if has_failed.replace(true) {
+                    return Ok(Response::new(()));
+                }
+                Err(Status::from_error("transport error".into()))
+            };
+            connection.retry(is_read_only, fails_once).await
+        };
+        call(true).await.unwrap();
+        let report = call(false).await.unwrap_err().report().unwrap();
+        assert!(report.contains("may have taken effect"), "{report}");
+    }
 
     #[tokio::test]
     async fn pages_are_followed_to_the_end() {

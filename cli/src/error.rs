@@ -32,6 +32,10 @@ pub(crate) enum Error {
     NotReady(String),
     #[error("the control plane gave no answer within {}", humantime::format_duration(*.0))]
     Deadline(Duration),
+    #[error(
+        "the connection to the server broke before it answered, so the request may have taken effect"
+    )]
+    ConnectionLost,
     #[error("{message} ({exception})")]
     Refused { message: String, exception: String },
     /// The items of a request that were refused while others may have been done.
@@ -96,6 +100,7 @@ impl Error {
             | Self::BrokeOff(_)
             | Self::LogBrokeOff { .. } => 3,
             Self::Deadline(_)
+            | Self::ConnectionLost
             | Self::Join(_)
             | Self::Refused { .. }
             | Self::Failures(_)
@@ -169,6 +174,7 @@ impl Error {
                     .to_owned(),
             ),
             Self::WrongCluster { clusters, .. } => Some(format!("another cluster has this service; use `--cluster {}`", clusters.join("` or `--cluster "))),
+            Self::ConnectionLost => Some("check the servers with `ctl status`, and the result before you repeat the command".to_owned()),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
             Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
                 "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),

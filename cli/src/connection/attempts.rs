@@ -1,30 +1,33 @@
 //! The retries and the deadline of one call. Nothing here is generic, so it is compiled once for all calls.
 
+use std::error::Error as _;
 use std::pin::Pin;
 use std::time::Duration;
 
 use roadstead_client::{Backoff, did_nothing};
 use tokio::time::{Instant, sleep, timeout_at};
-use tonic::Status;
 use tonic::transport::Channel;
+use tonic::{Code, Status};
 
-use super::{Connection, PATIENCE};
+use super::{Connection, PATIENCE, is_final};
 use crate::error::Error;
 
 pub(super) struct Attempts<'a> {
     connection: &'a Connection,
     deadline: Instant,
     backoff: Backoff,
+    is_read_only: bool,
     /// The latest error after which the call could be retried.
     last_error: Option<Status>,
 }
 
 impl<'a> Attempts<'a> {
-    pub(super) fn new(connection: &'a Connection) -> Self {
+    pub(super) fn new(connection: &'a Connection, is_read_only: bool) -> Self {
         Self {
             connection,
             deadline: Instant::now() + PATIENCE,
             backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1)),
+            is_read_only,
             last_error: None,
         }
     }
@@ -44,11 +47,16 @@ impl<'a> Attempts<'a> {
     ) -> Result<(), Error> {
         match timeout_at(self.deadline, call).await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(status)) if did_nothing(&status) => {
+            Ok(Err(status))
+                if did_nothing(&status) || self.is_read_only && has_broken_off(&status) =>
+            {
                 self.connection.control_plane.learn(&status);
                 self.last_error = Some(status);
                 let pause = timeout_at(self.deadline, sleep(self.backoff.pause())).await;
                 pause.map_err(|_| self.timed_out())
+            }
+            Ok(Err(status)) if has_broken_off(&status) && status.code() != Code::Unavailable => {
+                Err(Error::ConnectionLost)
             }
             Ok(Err(status)) => Err(self.connection.with_cluster(status.into())),
             Err(_) => Err(self.timed_out()),
@@ -60,4 +68,9 @@ impl<'a> Attempts<'a> {
             .take()
             .map_or(Error::Deadline(PATIENCE), Error::from)
     }
+}
+
+/// Only a status that was made on this side has a source.
+fn has_broken_off(status: &Status) -> bool {
+    status.source().is_some() && !is_final(status)
 }
