@@ -13,6 +13,7 @@ use rand::{RngExt, SeedableRng};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::hosts::FaultyDisk;
 use roadstead_tests::load::{Load, Options};
+use roadstead_tests::proto::secretsmanager::{CreateSecretRequest, DescribeSecretRequest, Tag};
 use roadstead_tests::web::Web;
 use roadstead_tests::{Hosts, eventually};
 
@@ -124,6 +125,55 @@ async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> any
     let report = load.stop();
     eprintln!("{report:?}");
     assert_eq!(report.failed, 0);
+    hosts.finish().await
+}
+
+/// The restarted server cannot ask the missing one which format it reads.
+#[tokio::test]
+async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(3)?;
+    hosts.start_control_plane(&SERVERS).await?;
+    let secrets = hosts.client_of(0)?;
+    let create = async |name: &str, tag: &str| {
+        let request = CreateSecretRequest {
+            name: Some(name.to_owned()),
+            secret_string: Some("value".to_owned()),
+            tags: vec![Tag {
+                key: Some(tag.to_owned()),
+                value: None,
+            }],
+            ..CreateSecretRequest::default()
+        };
+        anyhow::Ok(
+            secrets
+                .secrets_manager()
+                .await?
+                .create_secret(request)
+                .await?,
+        )
+    };
+    // The first server has asked each of the others when it joined.
+    create("first", "a").await?;
+    hosts.host(2).lose_server()?;
+    hosts.host(0).role(Role::Server)?.kill()?;
+    hosts.host(0).role(Role::Server)?.start_again()?;
+    eventually(DEADLINE, "a quorum", async || {
+        secrets.clusters().await.map(Some)
+    })
+    .await?;
+
+    for name in (0..20).map(|round| format!("secret-{round}")) {
+        futures_util::future::join_all(["a", "b", "c"].map(|tag| create(&name, tag))).await;
+        let request = DescribeSecretRequest {
+            secret_id: Some(name),
+        };
+        let described = secrets
+            .secrets_manager()
+            .await?
+            .describe_secret(request)
+            .await?;
+        assert_eq!(described.into_inner().tags.len(), 1);
+    }
     hosts.finish().await
 }
 

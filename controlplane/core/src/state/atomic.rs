@@ -13,6 +13,7 @@ impl ClusterState {
         for part in parts {
             events.extend(after.apply(part)?);
         }
+        after.settings.has_atomic_writes = true;
         *self = after;
         Ok(events)
     }

@@ -33,6 +33,9 @@ pub struct Settings {
     /// Set by the leader. See [`crate::deployment::source_activation`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restarts_sources: bool,
+    /// Set by the first atomic write. It shows that every server reads format 13, even one that cannot be asked.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_atomic_writes: bool,
 }
 
 impl Default for Settings {
@@ -46,6 +49,7 @@ impl Default for Settings {
             efs: std::sync::Arc::default(),
             enforces_limits: false,
             restarts_sources: false,
+            has_atomic_writes: false,
         }
     }
 }

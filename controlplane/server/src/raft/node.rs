@@ -305,7 +305,8 @@ impl Node {
         let is_known =
             |member: &Member| member.id == self.id || self.formats.has_answered(member.id);
         !self.formats.has_before(13)
-            && (!state.authors.is_empty()
+            && (state.settings.has_atomic_writes
+                || !state.authors.is_empty()
                 || state.key_rotation.is_some()
                 || self.members().iter().all(is_known))
     }
