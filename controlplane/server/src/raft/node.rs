@@ -249,7 +249,7 @@ impl Node {
                     .leader_client(&leader)?
                     .propose(request)
                     .await
-                    .map_err(leader_refusal)?;
+                    .map_err(|status| leader_refusal(&status))?;
                 decode(&answer.into_inner().body).map_err(leader_error)
             }
         }
@@ -421,11 +421,11 @@ impl Leader {
 }
 
 /// What has certainly done nothing may be tried again. What any other failure means is unknown.
-pub(super) fn leader_refusal(status: Status) -> RaftError {
-    if roadstead_client::did_nothing(&status) {
+pub(super) fn leader_refusal(status: &Status) -> RaftError {
+    if roadstead_client::did_nothing(status) {
         RaftError::NoLeader
     } else {
-        leader_error(status)
+        RaftError::Leader(status.message().into())
     }
 }
 

@@ -43,7 +43,10 @@ impl Node {
                 let mut request = Request::new(ReadIndexRequest {});
                 request.set_timeout(DEADLINE);
                 let answer = self.leader_client(&leader)?.read_index(request).await;
-                Ok(answer.map_err(leader_refusal)?.into_inner().index)
+                Ok(answer
+                    .map_err(|status| leader_refusal(&status))?
+                    .into_inner()
+                    .index)
             }
         }
     }
