@@ -116,6 +116,44 @@ fn nothing_uses_the_older_copy_until_the_operator_chooses() {
 }
 
 #[test]
+fn the_advice_names_the_last_of_several_newer_copies() {
+    for last in [1001, 1002, 1003] {
+        let (mut fleet, mut records, newer) = restored_after_failover();
+        let (_, copies) = records
+            .0
+            .iter_mut()
+            .find(|(host, _)| *host == newer.container_instance)
+            .unwrap();
+        let template = copies.remove(0);
+        copies.extend((1001..=1003).map(|generation| HostCopy {
+            generation,
+            is_current: generation == last,
+            ..template.clone()
+        }));
+        fleet.report_copies(&records, &ALL);
+        fleet.assert_data_health(
+            Health::Down,
+            &format!("Then run `ctl volume use data {last}`"),
+        );
+    }
+}
+
+#[test]
+fn the_older_copy_cannot_be_deleted_before_the_operator_chooses() {
+    let (mut fleet, records, newer) = restored_after_failover();
+    fleet.report_copies(&records, &ALL);
+    let rejection = fleet
+        .change_volumes(VolumeChange::Delete(data()))
+        .unwrap_err();
+    assert!(
+        rejection
+            .message
+            .contains(&format!("ctl volume use data {}", newer.generation)),
+        "{rejection}"
+    );
+}
+
+#[test]
 fn the_operator_can_keep_the_older_copy_and_the_newer_one_stays() {
     let (mut fleet, records, newer) = restored_after_failover();
     fleet.report_copies(&records, &ALL);

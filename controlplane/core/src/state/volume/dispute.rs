@@ -21,6 +21,9 @@ pub struct CopyCheck {
     lost_versions: Range<u64>,
     /// The hosts that have not reported their copies since the restore.
     unchecked: BTreeSet<ContainerInstanceId>,
+    /// The disputed copies that their hosts know as current, by generation, each with the version in which it became so.
+    #[serde(default)]
+    current_since: BTreeMap<u64, u64>,
 }
 
 /// A copy as its host knows it.
@@ -50,6 +53,7 @@ impl ClusterState {
         Arc::make_mut(&mut self.storage).copy_check = Some(CopyCheck {
             lost_versions: backup_version + 1..self.version,
             unchecked: self.container_instances.keys().cloned().collect(),
+            current_since: BTreeMap::new(),
         });
     }
 
@@ -158,9 +162,11 @@ impl ClusterState {
                 self.fence(&task);
                 events.extend(self.end_task(&task, StopCode::UserInitiated, &reason, at));
             }
-            Arc::make_mut(&mut self.storage)
-                .disputed
-                .insert(copy.files(&host), id);
+            let storage = Arc::make_mut(&mut self.storage);
+            storage.disputed.insert(copy.files(&host), id);
+            if let Some(check) = storage.copy_check.as_mut().filter(|_| copy.is_current) {
+                check.current_since.insert(copy.generation, copy.version);
+            }
         }
         if let Some(check) = &mut Arc::make_mut(&mut self.storage).copy_check {
             check.unchecked.remove(&host);
@@ -183,7 +189,16 @@ impl ClusterState {
     pub fn dispute(&self, id: &VolumeId) -> Option<String> {
         let current = self.files_of(id);
         let copies = self.disputed_copies().filter(|(_, other)| *other == id);
-        let (files, _) = copies.min_by_key(|(files, _)| Some(*files) == current.as_ref())?;
+        // The volume may have been replaced several times since the backup. The advice must name the last copy.
+        let since = |files: &VolumeFiles| {
+            self.storage
+                .copy_check
+                .as_ref()?
+                .current_since
+                .get(&files.generation)
+        };
+        let (files, _) =
+            copies.max_by_key(|(files, _)| (Some(*files) != current.as_ref(), since(files)))?;
         let (name, copy, host) = (
             &id.name,
             files.generation,

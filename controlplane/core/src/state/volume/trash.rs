@@ -81,6 +81,16 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         self.unused(&id)?;
         let volume = self.volume(&id)?.clone();
+        // Recovering the deleted copy would choose the older data, without a word about the newer.
+        let has_newer_copy = self
+            .disputed_copies()
+            .any(|(files, other)| *other == id && files.generation != volume.generation);
+        if let Some(obstacle) = self
+            .restore_obstacle(&id)
+            .filter(|_| has_newer_copy || self.awaits_copies())
+        {
+            return Err(Rejection::client(obstacle));
+        }
         if self.storage.deleted.len() >= MAX_VOLUMES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,

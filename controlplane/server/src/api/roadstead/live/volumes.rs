@@ -78,7 +78,7 @@ pub(in crate::api) async fn remove(
         cluster: name::cluster(request.cluster.as_deref()),
         name: given(request.name.as_deref(), "name")?.to_owned(),
     };
-    let (state, at) = (api.read().await?, clock::now());
+    let (state, at) = (api.read_with_volumes().await?, clock::now());
     if let Some(copy) = request.purge_copy {
         let unknown = || {
             Rejection::client(format!(
