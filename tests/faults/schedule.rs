@@ -136,7 +136,7 @@ const OTHER_FAULTS: &[Choice] = &[
     (Kind::PacketLoss, 3..8, 5..25, 3),
     (Kind::ClockStep, BALANCERS, 10..60, 1),
     (Kind::FullDisk, 3..8, 5..25, 3),
-    (Kind::RestoreBackup, 0..1, 1..2, 4),
+    (Kind::RestoreBackup, 0..1, 1..2, 8),
 ];
 
 /// Returns the faults of a run, in order. A longer run with the same seed starts with the same faults.

@@ -104,9 +104,21 @@ pub(crate) fn clean_up(testbed: &Testbed) -> Attempt<()> {
     let mut addresses = Vec::new();
     for status in ["RUNNING", "STOPPED"] {
         let tasks = retry(TIMEOUT, || {
-            testbed
-                .ctl
-                .json(&format!("task list --desired-status {status}"))
+            let listed = aws(
+                testbed,
+                "ecs",
+                "ListTasks",
+                &json!({"desiredStatus": status}),
+            )?;
+            if items(&listed["taskArns"]).is_empty() {
+                return Ok(Value::Null);
+            }
+            aws(
+                testbed,
+                "ecs",
+                "DescribeTasks",
+                &json!({"tasks": listed["taskArns"]}),
+            )
         })?;
         addresses.extend(task_addresses(&tasks));
     }
@@ -156,7 +168,7 @@ fn traces(testbed: &Testbed, number: usize, addresses: &[String]) -> anyhow::Res
         .filter_map(|line| line.split(' ').nth(1))
         .filter(|point| point.contains(&format!("{name}/")));
     let network = host.shell(
-        "ip -oneline link show type veth | grep -v ' eth0@' || true; ip route; nft list ruleset",
+        "ip -oneline link show type veth | grep -v ' eth0@\\|agent@' || true; ip route; nft list ruleset",
     )?;
     let mentions_task = |line: &&str| {
         line.split(|letter: char| letter != '.' && !letter.is_ascii_digit())

@@ -150,6 +150,13 @@ pub(crate) fn repair(testbed: &Testbed, name: &str) -> Attempt<()> {
             testbed.history().unrecoverable.push((now, name.to_owned()));
             return scale(testbed, name, 1);
         };
+        // After a restore, a newer copy than the deleted one may exist. The person on call then chooses it.
+        let status = testbed.ctl.json("status")?.to_string();
+        if status.contains(&format!("ctl volume use {name} "))
+            || testbed.was_restored(&(testbed.now().saturating_sub(seconds(10))..testbed.now()))
+        {
+            return Err(Failure::rejected("a restored backup is being checked"));
+        }
         let line = format!("volume use {name} {}", text(&deleted["copy"]));
         testbed
             .attempt("volume: recover", name, || testbed.ctl.run(&line))
