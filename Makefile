@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -82,6 +82,14 @@ test-long:
 	    $(long) --run-ignored only -E "$$(tests/skipped.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
+
+# Random work and random faults on eight hosts: docs/design/0037-fault-test.md. SEED and MINUTES choose the schedule, CTL tests another
+# binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release.
+test-faults:
+	tests/setup.sh build run test
+	$(build-tests) --test faults
+	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_3_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_3_0="$${released-}" \
+	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
 
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
 test-bootstrap:
