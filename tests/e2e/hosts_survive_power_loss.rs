@@ -8,13 +8,31 @@ use roadstead_tests::proto::console::WatchServiceRequest;
 use roadstead_tests::{Hosts, Process, eventually};
 
 #[tokio::test]
+async fn only_synced_writes_survive() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts[0].share_one_disk(64)?;
+    // The kernel may write a file back at any moment, so one of several must be lost.
+    let mut lost = 0;
+    for round in 0..3 {
+        let [synced, unsynced] =
+            ["synced", "unsynced"].map(|name| hosts[0].data_directory(&format!("{name}-{round}")));
+        roadstead_client::durable::replace(&synced, b"data")?;
+        fs::write(&unsynced, "data")?;
+        hosts.host(0).lose_power().await?;
+        hosts[0].boot().await?;
+        assert_eq!(fs::read(&synced)?, b"data");
+        lost += u32::from(fs::read(&unsynced).unwrap_or_default().is_empty());
+    }
+    assert!(lost > 0);
+    hosts.finish().await
+}
+
+#[tokio::test]
 async fn an_image_runs_although_the_power_failed_right_after_its_import() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;
     hosts[0].share_one_disk(2048)?;
     hosts.start_control_plane(&[0]).await?;
     hosts.start_agent(0).await?;
-    let unsynced = hosts[0].data_directory("unsynced");
-    fs::write(&unsynced, "lost")?;
 
     hosts.host(0).lose_power().await?;
     hosts[0].boot().await?;
@@ -22,10 +40,6 @@ async fn an_image_runs_although_the_power_failed_right_after_its_import() -> any
         .host(0)
         .processes()
         .try_for_each(Process::start_again)?;
-    ensure!(
-        fs::read(&unsynced).unwrap_or_default().is_empty(),
-        "the file system was flushed"
-    );
 
     let ctl = |line: &str| hosts[0].ctl(&Vec::from_iter(line.split(' ')), "");
     eventually(Duration::from_secs(60), "the server", async || {

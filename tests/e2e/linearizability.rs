@@ -15,7 +15,7 @@ use roadstead_tests::hosts::FaultyDisk;
 use roadstead_tests::load::{Load, Options};
 use roadstead_tests::proto::secretsmanager::{CreateSecretRequest, DescribeSecretRequest, Tag};
 use roadstead_tests::web::Web;
-use roadstead_tests::{Hosts, eventually};
+use roadstead_tests::{Client, Hosts, eventually};
 
 use self::clients::Clients;
 
@@ -134,7 +134,7 @@ async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> an
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&SERVERS).await?;
     let secrets = hosts.client_of(0)?;
-    let create = async |name: &str, tag: &str| {
+    let create = async |client: &Client, name: &str, tag: &str| {
         let request = CreateSecretRequest {
             name: Some(name.to_owned()),
             secret_string: Some("value".to_owned()),
@@ -145,15 +145,17 @@ async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> an
             ..CreateSecretRequest::default()
         };
         anyhow::Ok(
-            secrets
+            client
                 .secrets_manager()
                 .await?
                 .create_secret(request)
                 .await?,
         )
     };
-    // The first server has asked each of the others when it joined.
-    create("first", "a").await?;
+    // Any server that has heard from the others by now makes an atomic write.
+    for server in SERVERS {
+        create(&hosts.client_of(server)?, &format!("first-{server}"), "a").await?;
+    }
     hosts.host(2).lose_server()?;
     hosts.host(0).role(Role::Server)?.kill()?;
     hosts.host(0).role(Role::Server)?.start_again()?;
@@ -163,7 +165,8 @@ async fn writes_stay_atomic_after_a_restart_while_another_server_is_down() -> an
     .await?;
 
     for name in (0..20).map(|round| format!("secret-{round}")) {
-        futures_util::future::join_all(["a", "b", "c"].map(|tag| create(&name, tag))).await;
+        futures_util::future::join_all(["a", "b", "c"].map(|tag| create(&secrets, &name, tag)))
+            .await;
         let request = DescribeSecretRequest {
             secret_id: Some(name),
         };
