@@ -21,7 +21,7 @@ use tonic::{Code, Response, Status};
 use crate::context::Context;
 use crate::error::Error;
 use crate::output::{self, Format};
-use attempts::Attempts;
+use attempts::{Attempts, CallKind};
 
 /// A page of a hundred task definitions of 64 KiB, or a report of tens of thousands of targets.
 pub(crate) const MOST_BYTES: usize = 64 * 1024 * 1024;
@@ -82,10 +82,7 @@ impl Connection {
 
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
         let method = path.rsplit('/').next().unwrap_or_default();
-        let is_read_only = ["Describe", "Get", "List"]
-            .iter()
-            .any(|verb| method.starts_with(verb));
-        self.retry(is_read_only, async |channel| {
+        self.retry(CallKind::of(method), async |channel| {
             let transport = Transport::new(channel).max_decoding_message_size(MOST_BYTES);
             transport.call(path, request.clone()).await
         })
@@ -108,16 +105,15 @@ impl Connection {
         &self,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
-        self.retry(false, operation).await
+        self.retry(CallKind::Write, operation).await
     }
 
-    /// A read-only operation is also repeated if its server fails in the middle of it.
     async fn retry<T>(
         &self,
-        is_read_only: bool,
+        kind: CallKind,
         operation: impl AsyncFn(Channel) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
-        let mut attempts = Attempts::new(self, is_read_only);
+        let mut attempts = Attempts::new(self, kind);
         loop {
             let channel = attempts.connect().await?;
             let mut response = None;
@@ -223,7 +219,7 @@ mod tests {
             format: Format::Table,
             host: None,
         };
-        let call = async |is_read_only| {
+        let call = async |kind| {
             let has_failed = std::cell::Cell::new(false);
             let fails_once = async |_| {
                 if has_failed.replace(true) {
@@ -231,10 +227,10 @@ mod tests {
                 }
                 Err(Status::from_error("transport error".into()))
             };
-            connection.retry(is_read_only, fails_once).await
+            connection.retry(kind, fails_once).await
         };
-        call(true).await.unwrap();
-        let report = call(false).await.unwrap_err().report().unwrap();
+        call(CallKind::Read).await.unwrap();
+        let report = call(CallKind::Write).await.unwrap_err().report().unwrap();
         assert!(report.contains("may have taken effect"), "{report}");
     }
 

@@ -12,22 +12,52 @@ use tonic::{Code, Status};
 use super::{Connection, PATIENCE, is_final};
 use crate::error::Error;
 
+/// What a call needs beyond the usual retries and deadline.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CallKind {
+    /// It is also repeated if its server fails in the middle of it.
+    Read,
+    Write,
+    /// After a restore, the server holds it until every host has reported its volumes or counts as lost.
+    VolumeWrite,
+}
+
+impl CallKind {
+    pub(super) fn of(method: &str) -> Self {
+        let is_read = |verb| method.starts_with(verb);
+        if ["Describe", "Get", "List"].into_iter().any(is_read) {
+            Self::Read
+        } else if ["RunTask", "StartTask"].contains(&method) || method.contains("Volume") {
+            Self::VolumeWrite
+        } else {
+            Self::Write
+        }
+    }
+
+    fn timeout(self) -> Duration {
+        match self {
+            Self::Read | Self::Write => PATIENCE,
+            Self::VolumeWrite => 2 * PATIENCE,
+        }
+    }
+}
+
 pub(super) struct Attempts<'a> {
     connection: &'a Connection,
     deadline: Instant,
     backoff: Backoff,
-    is_read_only: bool,
+    kind: CallKind,
     /// The latest error after which the call could be retried.
     last_error: Option<Status>,
 }
 
 impl<'a> Attempts<'a> {
-    pub(super) fn new(connection: &'a Connection, is_read_only: bool) -> Self {
+    pub(super) fn new(connection: &'a Connection, kind: CallKind) -> Self {
         Self {
             connection,
             deadline: Instant::now() + PATIENCE,
             backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1)),
-            is_read_only,
+            kind,
             last_error: None,
         }
     }
@@ -36,7 +66,7 @@ impl<'a> Attempts<'a> {
         let connect = Box::pin(self.connection.control_plane.connect());
         match timeout_at(self.deadline, connect).await {
             Ok(channel) => Ok(channel?),
-            Err(_) => Err(self.timed_out()),
+            Err(_) => Err(self.timed_out(PATIENCE)),
         }
     }
 
@@ -45,28 +75,30 @@ impl<'a> Attempts<'a> {
         &mut self,
         call: Pin<Box<dyn Future<Output = Result<(), Status>> + '_>>,
     ) -> Result<(), Error> {
-        match timeout_at(self.deadline, call).await {
+        let timeout = self.kind.timeout();
+        match timeout_at(self.deadline - PATIENCE + timeout, call).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(status))
-                if did_nothing(&status) || self.is_read_only && has_broken_off(&status) =>
+                if did_nothing(&status)
+                    || self.kind == CallKind::Read && has_broken_off(&status) =>
             {
                 self.connection.control_plane.learn(&status);
                 self.last_error = Some(status);
                 let pause = timeout_at(self.deadline, sleep(self.backoff.pause())).await;
-                pause.map_err(|_| self.timed_out())
+                pause.map_err(|_| self.timed_out(PATIENCE))
             }
             Ok(Err(status)) if has_broken_off(&status) && status.code() != Code::Unavailable => {
                 Err(Error::ConnectionLost)
             }
             Ok(Err(status)) => Err(self.connection.with_cluster(status.into())),
-            Err(_) => Err(self.timed_out()),
+            Err(_) => Err(self.timed_out(timeout)),
         }
     }
 
-    fn timed_out(&mut self) -> Error {
+    fn timed_out(&mut self, after: Duration) -> Error {
         self.last_error
             .take()
-            .map_or(Error::Deadline(PATIENCE), Error::from)
+            .map_or(Error::Deadline(after), Error::from)
     }
 }
 

@@ -18,8 +18,8 @@ use scratch::Scratch;
 /// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
 pub(crate) const MOST_DECISIONS: usize = 100;
 
-/// Shorter than the timeout of `ctl`'s requests.
-const COPY_REPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(8);
+/// Long enough to mark a lost host as disconnected, and shorter than the timeout of `ctl` for these requests.
+const COPY_REPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(27);
 
 /// Checks each command of a user's request, and may replace it with one that records the user.
 pub(crate) trait Guard: std::fmt::Debug + Send + Sync {

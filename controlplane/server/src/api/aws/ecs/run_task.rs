@@ -49,7 +49,12 @@ impl<E: Into<Refusal>> From<E> for Attempt {
 }
 
 async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Attempt> {
-    let state = api.read_with_volumes().await?;
+    let mut state = api.read().await?;
+    let has_volumes = |id| !state.task_definitions[&id].content.volumes.is_empty();
+    if state.awaits_copies() && resolve(&state, wanted.definition.as_deref()).is_ok_and(has_volumes)
+    {
+        state = api.read_with_volumes().await?;
+    }
     state.active_cluster(&wanted.cluster)?;
     if let Some(response) = wanted.repeated(&state)? {
         return Ok(response);
