@@ -56,6 +56,12 @@ umount --lazy /sys
 mount --rbind "$scratch/sys" /sys
 umount --lazy "$scratch/sys"
 
+# `ctl registry login` writes here, and the registries of different tests have the same address.
+for shared in /etc/docker/certs.d /run/containers; do
+    mkdir -p "$shared"
+    mount -t tmpfs tmpfs "$shared"
+done
+
 ip -batch - <<'IP'
 link set lo up
 link add uplink type veth peer name nowhere
