@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 const NANOSECONDS: u64 = 1_000_000_000;
 /// How long a client that has closed its side may go without a byte of the answer. It may wait for the answer or be gone; nobody can tell.
 const HALF_CLOSED: Duration = Duration::from_secs(5);
+/// How long a closed listener waits for the first request of a connection. Clients do not retry a request that fails on a new connection.
+const FIRST_REQUEST: Duration = Duration::from_secs(2);
 
 /// How long the other side may take.
 #[derive(Debug, Clone, Copy)]
@@ -131,6 +133,11 @@ impl Clock {
     /// Returns the age of the connection when something last moved.
     pub fn age(&self) -> Duration {
         Duration::from_nanos(self.quiet_since.load(Relaxed))
+    }
+
+    /// Returns `None` unless the connection is new, and its first request is probably on its way.
+    pub(crate) fn expects_first_request_until(&self, now: Instant) -> Option<Instant> {
+        Some(self.born + FIRST_REQUEST).filter(|until| self.age().is_zero() && now < *until)
     }
 
     /// Begins a request, whose head is complete; returns the time.

@@ -172,7 +172,11 @@ where
             return Poll::Ready(any.then_some(first));
         }
         if service.listening() == Listening::Closed {
-            return Poll::Ready(None);
+            let clock = &service.progress().clock;
+            match clock.expects_first_request_until(Instant::now()) {
+                Some(moment) => timer.set(moment),
+                None => return Poll::Ready(None),
+            }
         }
         ready!(timer.poll(cx));
         match service.progress().clock.due(Instant::now()) {

@@ -100,6 +100,20 @@ async fn stopping_lets_requests_under_way_end_and_tells_their_clients() {
 }
 
 #[tokio::test]
+async fn a_new_connection_can_send_its_request_after_the_idle_ones_are_closed() {
+    let backend = Backend::http(|_request| async { text("done") }).await;
+    let change = |config: &mut roadstead_lb::Config| config.workers = 1;
+    let lb = Lb::start_with(&[target("b", backend.address)], change).await;
+    let (mut new, mut idle) = (lb.connect().await, lb.connect().await);
+    // Connections are accepted in order.
+    assert_eq!(idle.get("/").await.status, 200);
+    lb.stop.cancel();
+    idle.closed().await;
+    assert_eq!(new.get("/").await.text(), "done");
+    within(lb.task).await.unwrap().unwrap();
+}
+
+#[tokio::test]
 async fn stopping_does_not_wait_for_ever() {
     let backend = Backend::http(|_request| std::future::pending()).await;
     let change = |config: &mut roadstead_lb::Config| {
