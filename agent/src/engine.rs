@@ -139,6 +139,7 @@ impl<R: Runtime> Engine<R> {
     ) {
         loop {
             let wake = self.pass();
+            self.volumes.set_users(self.tasks.values());
             let tasks = report::of(&self.tasks);
             report.send_if_modified(|last| {
                 let changed = *last != tasks;

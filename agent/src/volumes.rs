@@ -13,6 +13,7 @@
 mod copies;
 mod roles;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -79,6 +80,8 @@ pub(crate) struct Volumes {
     /// Volumes of different clusters that have the same name. Clones share the list.
     namesakes: watch::Sender<Vec<VolumeGeneration>>,
     disputed: watch::Sender<Vec<CopyRecord>>,
+    /// The name and generation of each copy that a task on this host may still write to.
+    in_use: watch::Sender<BTreeSet<(String, u64)>>,
 }
 
 impl Volumes {
@@ -88,6 +91,7 @@ impl Volumes {
             directory,
             namesakes: watch::Sender::default(),
             disputed: watch::Sender::default(),
+            in_use: watch::Sender::default(),
         }
     }
 

@@ -13,6 +13,7 @@ struct Bench {
     directory: tempfile::TempDir,
     desired: watch::Sender<Desired>,
     report: watch::Receiver<TaskReport>,
+    volumes: Volumes,
     ending: Ending,
     engine: JoinHandle<()>,
 }
@@ -42,6 +43,7 @@ async fn engine(fake: &Fake, directory: &tempfile::TempDir, retention: Duration)
 impl Bench {
     async fn start(fake: Fake, directory: tempfile::TempDir, retention: Duration) -> Self {
         let engine = engine(&fake, &directory, retention).await;
+        let volumes = engine.volumes.clone();
         let (desired, wanted) = watch::channel(None);
         let (send, report) = watch::channel(TaskReport::default());
         let ending = Ending::default();
@@ -56,6 +58,7 @@ impl Bench {
             directory,
             desired,
             report,
+            volumes,
             ending,
             engine,
         }
@@ -157,6 +160,28 @@ async fn a_container_that_ignores_the_signal_is_killed_after_its_time() {
     let task = bench.status("STOPPED").await;
     assert_eq!(task.containers[0].exit_code, Some(137));
     assert!(asked.elapsed() >= Duration::from_secs(30));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_is_in_use_until_a_task_that_the_control_plane_forgot_has_stopped() {
+    let mut bench = Bench::new().await;
+    let deaf = Behaviour {
+        ignores_stop_signal: true,
+        ..Behaviour::default()
+    };
+    bench.fake.behave("deaf", deaf);
+    bench.desire(vec![DesiredTask {
+        volume_generations: [("data".to_owned(), 7)].into(),
+        ..desired("a1", &["deaf"])
+    }]);
+    bench.status("RUNNING").await;
+    let forgotten = Instant::now();
+    bench.desire(vec![]);
+    for (generation, seconds) in [(8, 0), (7, 30)] {
+        let copy = ("data".to_owned(), generation);
+        bench.volumes.wait_until_unused(&[copy]).await;
+        assert_eq!(forgotten.elapsed().as_secs(), seconds);
+    }
 }
 
 #[tokio::test(start_paused = true)]

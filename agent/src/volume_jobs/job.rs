@@ -7,7 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use roadstead_client::proto::agent::volume_job_report::State;
 use roadstead_client::proto::agent::volume_job_spec::Kind;
-use roadstead_client::proto::agent::{VolumeJobPart, VolumeJobReport};
+use roadstead_client::proto::agent::{VolumeJobPart, VolumeJobReport, VolumeJobSpec};
 use roadstead_client::with_causes;
 use roadstead_snapshots::{Progress, is_damage};
 use tokio::sync::{Notify, oneshot};
@@ -147,21 +147,24 @@ impl Job {
     }
 
     /// Asks the control plane to stop the tasks of the job's volumes, and blocks until they have stopped.
-    pub(super) fn stop_tasks(&self) -> io::Result<()> {
+    pub(super) fn stop_tasks(&self, spec: &VolumeJobSpec) -> io::Result<()> {
         self.step("stopping the tasks");
         self.update(|report| report.set_state(State::Ready));
         let (id, mut desired) = (self.id, self.host.channels.desired.subscribe());
+        let volumes = self.host.volumes.clone();
+        let parts = spec.parts.iter();
+        let copies = Vec::from_iter(parts.map(|part| (part.name.clone(), part.generation)));
         self.wait(async move {
-            desired
-                .wait_for(|desired| {
-                    desired
-                        .iter()
-                        .flat_map(|desired| &desired.jobs)
-                        .any(|job| job.id == id && job.may_finish)
-                })
-                .await
-                .map(drop)
-                .map_err(io::Error::other)
+            let may_finish = desired.wait_for(|desired| {
+                desired
+                    .iter()
+                    .flat_map(|desired| &desired.jobs)
+                    .any(|job| job.id == id && job.may_finish)
+            });
+            may_finish.await.map(drop).map_err(io::Error::other)?;
+            // A control plane that was restored from a backup does not know every task.
+            volumes.wait_until_unused(&copies).await;
+            Ok(())
         })
     }
 

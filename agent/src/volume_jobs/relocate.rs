@@ -41,7 +41,7 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
         }
     }
 
-    job.stop_tasks()?;
+    job.stop_tasks(spec)?;
     faults::crash_point("move-tasks-stopped");
     job.step("sending the last changes");
     for (part, peer, mirror) in copies {

@@ -41,7 +41,7 @@ pub(super) fn run(job: &Arc<Job>, spec: &VolumeJobSpec) -> io::Result<()> {
     roadstead_client::faults::crash_point("restore-committed");
     check_lost_host(job, spec)?;
     if spec.stops_tasks {
-        job.stop_tasks()
+        job.stop_tasks(spec)
     } else {
         Ok(())
     }

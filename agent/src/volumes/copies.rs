@@ -50,6 +50,21 @@ impl Volumes {
         ))
     }
 
+    /// Records which copies are in use, from all tasks of this host.
+    pub(crate) fn set_users<'a>(&self, tasks: impl Iterator<Item = &'a Task>) {
+        let live = tasks.filter(|task| !task.has_stopped());
+        let copies = live.flat_map(|task| task.definition.volume_generations.clone());
+        self.in_use.send_replace(copies.collect());
+    }
+
+    /// Waits until every task that uses one of the copies has stopped.
+    pub(crate) async fn wait_until_unused(&self, copies: &[(String, u64)]) {
+        let mut in_use = self.in_use.subscribe();
+        let unused = in_use.wait_for(|in_use| !copies.iter().any(|copy| in_use.contains(copy)));
+        // This fails only without a sender, and `self` has one.
+        drop(unused.await);
+    }
+
     /// Measures every copy. It reads directories, so it blocks.
     pub(crate) fn copies(&self) -> Vec<VolumeCopy> {
         let names = self.kept();
