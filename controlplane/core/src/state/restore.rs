@@ -13,8 +13,20 @@ use super::ClusterState;
 use super::join::Role;
 use crate::{Event, Timestamp};
 
-/// No control plane has applied so many commands since its backup.
-const LEAST_LEAP: u64 = 1 << 32;
+/// Returns the first version of a restored state. It must exceed every version that a host has seen, because hosts reject older ones.
+///
+/// Earlier restores of this or another backup count too, so the version is the time in microseconds. No cluster applies commands that fast.
+fn version_after_restore(backup_version: u64, at: Timestamp) -> u64 {
+    /// No control plane has applied so many commands since its backup.
+    const LEAP_WITHOUT_CLOCK: u64 = 1 << 32;
+    const ONE_SECOND: u64 = 1_000_000;
+    let microseconds = u64::try_from(at.0).unwrap_or(0).saturating_mul(1000);
+    if microseconds > backup_version + ONE_SECOND {
+        microseconds
+    } else {
+        backup_version + LEAP_WITHOUT_CLOCK
+    }
+}
 
 /// The newest restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,9 +69,7 @@ impl ClusterState {
         at: Timestamp,
     ) -> Vec<Event> {
         let backup_version = self.version;
-        // By the time too: one backup may be restored twice, and hosts refuse a revision below one that they have seen.
-        let microseconds = u64::try_from(at.0).unwrap_or(0).saturating_mul(1000);
-        self.version = microseconds.max(self.version + LEAST_LEAP);
+        self.version = version_after_restore(backup_version, at);
         if checks_copies {
             // This command has already counted itself.
             self.begin_copy_check(backup_version.saturating_sub(1));
@@ -109,12 +119,28 @@ mod tests {
     const GRACE: Duration = Duration::from_secs(300);
 
     #[test]
-    fn a_second_restore_of_one_backup_is_ahead_of_the_first() {
-        let (mut first, mut second) = (ClusterState::default(), ClusterState::default());
-        first.begin_restore(&[1], GRACE, true, NOW);
-        second.begin_restore(&[1], GRACE, true, NOW.after(Duration::from_secs(1)));
-        assert!(second.routing_version > first.version + 100_000);
+    fn each_restore_is_ahead_of_the_earlier_ones() {
+        let restore = |backup: &ClusterState, minutes| {
+            let mut state = backup.clone();
+            state.begin_restore(&[1], GRACE, true, NOW.after(Duration::from_mins(minutes)));
+            state
+        };
+        let original = ClusterState::default();
+        let first = restore(&original, 0);
+        let states = [
+            &first,
+            &restore(&first, 1),
+            &restore(&first, 2),
+            &restore(&original, 3),
+        ];
+        assert!(states.is_sorted_by(|a, b| a.version + 1_000_000 < b.routing_version));
         assert_eq!(first.trust.generation("1.server.roadstead"), 1);
+    }
+
+    #[test]
+    fn a_restore_with_a_slow_clock_is_still_ahead_of_its_backup() {
+        let backup = version_after_restore(7, NOW);
+        assert!(version_after_restore(backup, Timestamp(0)) > backup + 1_000_000_000);
     }
 
     #[test]
