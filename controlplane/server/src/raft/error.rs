@@ -1,10 +1,15 @@
 //! Why the replicated log could not serve, and what a caller may conclude.
 
 use std::error::Error;
+use std::path::Path;
 use std::time::Duration;
 
-use roadstead_client::with_causes;
+use openraft::BasicNode;
+use openraft::error::ForwardToLeader;
+use roadstead_client::{Endpoint, with_causes};
 use tonic::{Code, Status};
+
+use super::MemberId;
 
 /// Why the replicated log could not serve.
 #[derive(Debug, thiserror::Error)]
@@ -58,5 +63,36 @@ impl RaftError {
 impl From<RaftError> for Status {
     fn from(error: RaftError) -> Self {
         Self::new(error.code(), with_causes(&error))
+    }
+}
+
+/// openraft's word on who leads instead of this server.
+#[derive(Debug)]
+pub(crate) struct Leader(pub(super) ForwardToLeader<MemberId, BasicNode>);
+
+impl Leader {
+    /// Returns where the leader listens, when one is known.
+    pub(crate) fn endpoint(&self) -> Option<Endpoint> {
+        self.0.leader_node.as_ref()?.addr.parse().ok()
+    }
+}
+
+/// What has certainly done nothing may be tried again. What any other failure means is unknown.
+pub(super) fn leader_refusal(status: &Status) -> RaftError {
+    if roadstead_client::did_nothing(status) {
+        RaftError::NoLeader
+    } else {
+        RaftError::Leader(status.message().into())
+    }
+}
+
+pub(super) fn leader_error(error: impl Error + Send + Sync + 'static) -> RaftError {
+    RaftError::Leader(error.into())
+}
+
+pub(super) fn log_error(directory: &Path, cause: impl Error + Send + Sync + 'static) -> RaftError {
+    RaftError::Log {
+        directory: directory.display().to_string(),
+        cause: cause.into(),
     }
 }

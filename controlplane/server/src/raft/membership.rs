@@ -16,7 +16,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tracing::{info, warn};
 
-use super::node::{Leader, Member, Node};
+use super::error::Leader;
+use super::node::{Member, Node};
 use super::{MemberId, RaftError, TypeConfig};
 use crate::raft::log::Endpoints;
 

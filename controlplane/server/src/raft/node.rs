@@ -1,14 +1,13 @@
 //! This server's part in the consensus: propose, and know who leads. `read` is how it reads.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use openraft::error::{ForwardToLeader, InitializeError};
 use openraft::{BasicNode, LogId, Raft, StoredMembership};
-use roadstead_client::{Backoff, Endpoint};
+use roadstead_client::Backoff;
 use roadstead_core::msgpack::encode_commands;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -16,11 +15,12 @@ use roadstead_proto::raft::Payload;
 use roadstead_proto::raft::raft_client::RaftClient;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use tonic::Request;
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Status};
 
 use super::consistency::Consistency;
 use super::election::{Elections, quorum_silence};
+use super::error::{Leader, leader_error, leader_refusal, log_error};
 use super::formats::Formats;
 use super::log_store::{LogError, LogStore};
 use super::network::Peers;
@@ -406,39 +406,5 @@ impl Node {
             );
         }
         self.actions.flush().await;
-    }
-}
-
-/// openraft's word on who leads instead of this server.
-#[derive(Debug)]
-pub(crate) struct Leader(pub(super) ForwardToLeader<MemberId, BasicNode>);
-
-impl Leader {
-    /// Returns where the leader listens, when one is known.
-    pub(crate) fn endpoint(&self) -> Option<Endpoint> {
-        self.0.leader_node.as_ref()?.addr.parse().ok()
-    }
-}
-
-/// What has certainly done nothing may be tried again. What any other failure means is unknown.
-pub(super) fn leader_refusal(status: &Status) -> RaftError {
-    if roadstead_client::did_nothing(status) {
-        RaftError::NoLeader
-    } else {
-        RaftError::Leader(status.message().into())
-    }
-}
-
-fn leader_error(error: impl std::error::Error + Send + Sync + 'static) -> RaftError {
-    RaftError::Leader(error.into())
-}
-
-pub(super) fn log_error(
-    directory: &Path,
-    cause: impl std::error::Error + Send + Sync + 'static,
-) -> RaftError {
-    RaftError::Log {
-        directory: directory.display().to_string(),
-        cause: cause.into(),
     }
 }

@@ -10,8 +10,8 @@ use roadstead_client::Endpoint;
 use roadstead_core::msgpack::{decode_state, encode_state};
 use roadstead_core::{ClusterState, Timestamp};
 
+use super::error::log_error;
 use super::log_store::LogStore;
-use super::node::log_error;
 use super::snapshot::{self, StoredSnapshot};
 use super::{MemberId, RaftError};
 

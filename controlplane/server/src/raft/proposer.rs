@@ -8,7 +8,7 @@ use openraft::{BasicNode, Raft};
 use roadstead_core::{Command, Rejection};
 use tokio::sync::{mpsc, oneshot};
 
-use super::node::Leader;
+use super::error::Leader;
 use super::{MemberId, Proposal, RaftError, TypeConfig, size};
 use crate::clock;
 

@@ -11,7 +11,8 @@ use roadstead_proto::raft::ReadIndexRequest;
 use tokio::time::{sleep, timeout};
 use tonic::Request;
 
-use super::node::{DEADLINE, FIRST_PAUSE, LONGEST_PAUSE, Leader, Node, leader_refusal};
+use super::error::{Leader, leader_refusal};
+use super::node::{DEADLINE, FIRST_PAUSE, LONGEST_PAUSE, Node};
 use super::{MemberId, RaftError};
 
 impl Node {
