@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Guarantee, Violation};
-use crate::history::{Exit, History, seconds};
-use crate::schedule::Kind;
+use crate::history::{Exit, History, Time, seconds};
+use crate::schedule::{Kind, SERVERS};
 
 /// Finds lines that `ctl logs` printed twice, and gaps between two lines that no loss of a disk explains.
 pub(super) fn logs(history: &History) -> Vec<Violation> {
@@ -22,18 +22,12 @@ pub(super) fn logs(history: &History) -> Vec<Violation> {
                 .get(&writer)
                 .and_then(|writer| writer.writes.get(first as usize - 1))
                 .map_or(*at, |write| write.start);
-            let loses_lines = |kind: Kind| {
-                kind.cuts_power() || matches!(kind, Kind::FullDisk | Kind::RestoreBackup)
-            };
             if first == second {
                 found.entry((writer, true)).or_insert((
                     *at,
                     format!("entry {first} of writer {writer} is printed twice"),
                 ));
-            } else if !history
-                .faults_in(&(written..*at), seconds(10))
-                .any(|fault| loses_lines(fault.kind))
-            {
+            } else if !may_be_lost(history, written, *at) {
                 found.entry((writer, false)).or_insert((*at, format!("the entries between {first} and {second} of writer {writer}, from {written:.1?}, are missing")));
             }
         }
@@ -42,6 +36,27 @@ pub(super) fn logs(history: &History) -> Vec<Violation> {
         .into_values()
         .map(|(at, description)| Guarantee::CompleteLogs.violated(at, description))
         .collect()
+}
+
+/// A line is stored on two servers if two are reachable, and a replaced server's copy is not rebuilt.
+fn may_be_lost(history: &History, written: Time, read: Time) -> bool {
+    let since = Vec::from_iter(history.faults_in(&(written..read), seconds(10)));
+    let erased_disks = since
+        .iter()
+        .filter(|fault| matches!(fault.kind, Kind::ReplaceServer | Kind::DamagedFiles))
+        .count();
+    let copies = if history
+        .faults_in(&(written..written + seconds(2)), seconds(10))
+        .any(|fault| fault.hosts.iter().any(|host| SERVERS.contains(host)))
+    {
+        1
+    } else {
+        2
+    };
+    erased_disks >= copies
+        || since.iter().any(|fault| {
+            fault.kind.cuts_power() || matches!(fault.kind, Kind::FullDisk | Kind::RestoreBackup)
+        })
 }
 
 pub(super) fn exits(history: &History) -> Vec<Violation> {
@@ -148,6 +163,10 @@ mod tests {
             [0, 1, 1]
         );
         assert_eq!(violations(&[4, 6], vec![fault(Kind::FullDisk, 3, 1, 8)]), 0);
+        let cut_off = fault(Kind::Isolate, 0, 1, 9);
+        assert_eq!(violations(&[4, 6], vec![cut_off.clone()]), 1);
+        let replaced = fault(Kind::ReplaceServer, 1, 7, 8);
+        assert_eq!(violations(&[4, 6], vec![cut_off, replaced]), 0);
     }
 
     #[test]
