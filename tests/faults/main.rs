@@ -107,7 +107,9 @@ fn the_guarantees_hold_under_random_faults() -> anyhow::Result<()> {
         "{} violations. {again}",
         violations.len()
     );
-    Ok(fs::remove_dir_all(logs)?)
+    HOSTS
+        .into_iter()
+        .try_for_each(|host| Ok(fs::remove_file(logs.join(format!("host-{host}.log")))?))
 }
 
 type Worker<'a> = Box<dyn FnOnce() -> anyhow::Result<()> + Send + 'a>;

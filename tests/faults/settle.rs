@@ -32,7 +32,31 @@ pub(crate) fn converge(testbed: &Testbed, port: u16) -> Attempt<()> {
             .try_for_each(|name| volumes::repair(testbed, name))
     })?;
     retry(TIMEOUT, || project::repair(testbed))?;
-    retry(TIMEOUT, || is_converged(testbed, port))
+    retry(TIMEOUT, || is_converged(testbed, port))?;
+    plant_a_stuck_service(testbed, port)
+}
+
+/// Proves that the check can fail.
+fn plant_a_stuck_service(testbed: &Testbed, port: u16) -> Attempt<()> {
+    let nowhere = json!({"type": "memberOf", "expression": "attribute:planted exists"});
+    let service = json!({"serviceName": "planted", "taskDefinition": "planted", "desiredCount": 1, "placementConstraints": [nowhere]});
+    let container = json!({"name": "planted", "image": "sample:v1", "memory": 16});
+    let definition = json!({"family": "planted", "containerDefinitions": [container]});
+    retry(TIMEOUT, || {
+        aws(testbed, "ecs", "RegisterTaskDefinition", &definition)
+    })?;
+    retry(seconds(30), || {
+        // This fails if an earlier attempt has created it.
+        let created =
+            aws(testbed, "ecs", "CreateService", &service).map_err(|failure| failure.message);
+        let found = is_converged(testbed, port).map_err(|failure| failure.message);
+        require(
+            found
+                .as_ref()
+                .is_err_and(|found| found.contains("planted is not steady")),
+            || format!("the check missed a planted violation: {found:?}, after {created:?}"),
+        )
+    })
 }
 
 fn services(testbed: &Testbed) -> Attempt<Vec<Value>> {
@@ -122,9 +146,18 @@ pub(crate) fn clean_up(testbed: &Testbed) -> Attempt<()> {
         })?;
         addresses.extend(task_addresses(&tasks));
     }
-    require(!addresses.is_empty(), || {
-        "no task has an address".to_owned()
-    })?;
+    let all_traces = || {
+        let hosts = AGENTS.map(|host| traces(testbed, host, &addresses));
+        let found = hosts.collect::<anyhow::Result<Vec<_>>>();
+        Ok(found.map_err(Failure::unknown)?.concat())
+    };
+    // The running tasks prove that the check can fail.
+    let planted = all_traces()?.join("\n");
+    for kind in ["containerd-shim", "/rootfs", "link/ether", "route"] {
+        require(planted.contains(kind), || {
+            format!("the check finds no {kind} of the running tasks:\n{planted}")
+        })?;
+    }
     for service in retry(TIMEOUT, || services(testbed))? {
         retry(TIMEOUT, || {
             aws(
@@ -136,11 +169,7 @@ pub(crate) fn clean_up(testbed: &Testbed) -> Attempt<()> {
         })?;
     }
     retry(seconds(90), || {
-        let found = AGENTS
-            .map(|host| traces(testbed, host, &addresses))
-            .collect::<anyhow::Result<Vec<_>>>()
-            .map_err(Failure::unknown)?
-            .concat();
+        let found = all_traces()?;
         require(found.is_empty(), || found.join("\n"))
     })
 }
@@ -168,7 +197,7 @@ fn traces(testbed: &Testbed, number: usize, addresses: &[String]) -> anyhow::Res
         .filter_map(|line| line.split(' ').nth(1))
         .filter(|point| point.contains(&format!("{name}/")));
     let network = host.shell(
-        "ip -oneline link show type veth | grep -v ' eth0@\\|agent@' || true; ip route; nft list ruleset",
+        "ip -oneline link show type veth | grep -v ' eth0@\\|agent@' || true; ip route | sed 's|^|route |'; nft list ruleset",
     )?;
     let mentions_task = |line: &&str| {
         line.split(|letter: char| letter != '.' && !letter.is_ascii_digit())
