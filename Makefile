@@ -149,12 +149,15 @@ screenshots:
 	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
 
-# The load balancer's parsers and rules on this much random input each; `make test` has 256 of each.
+# Each fuzz target whose name contains TEST, for MINUTES under libFuzzer: tests/fuzz/src/lib.rs. Then the load balancer's property
+# tests, with CASES inputs each instead of 256.
 CASES := 200000
+fuzzed := $(addprefix -p roadstead-,agent cli fuzz http1 lb logs scan tests wire) --lib --bin ctl
 fuzz:
-	tests/setup.sh build test
-	PROPTEST_CASES=$(CASES) $(cargo) nextest run --cargo-profile release -p roadstead-lb -p roadstead-http1 --locked --lib --profile fuzz $(slots) \
-	    -E 'test(/::fuzz::/)' --no-fail-fast
+	tests/setup.sh build test fuzz
+	FUZZ_DIRECTORY=$(CURDIR)/target/fuzz FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) PROPTEST_CASES=$(CASES) \
+	    RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/fuzz/rustc.sh $(cargo) nextest run --locked $(fuzzed) --features roadstead-fuzz/libfuzzer \
+	    --profile fuzz $(slots) -E '(test(fuzz_) | test(::fuzz::)) & test(/$(or $(TEST),.)/)'
 
 # A million simulated seconds of faults, in pieces of an hour. Tests unwind; unless the programs do too, everything is compiled twice.
 HOURS := 278

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  aarch64  emulator  nfs  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  fuzz  aarch64  emulator  nfs  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -81,6 +81,11 @@ for_mode() {
             need_command make make "runs the Makefile"
             need_command strip binutils "makes the binaries of a package smaller"
             need_command protoc protobuf-compiler "containerd's API is generated from its protobuf files"
+            ;;
+        fuzz)
+            need_command g++ g++ "has the C++ library that libFuzzer needs"
+            compgen -G '/usr/lib/llvm-*/lib/libFuzzer.a' >/dev/null ||
+                add "$(apt-cache pkgnames libfuzzer- | sort --version-sort | tail -n 1)" "generates the inputs of fuzz targets"
             ;;
         package)
             need_command rpmbuild rpm "builds the rpm"
