@@ -235,7 +235,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use hickory_proto::serialize::binary::BinEncodable as _;
-    use rand::RngExt as _;
     use roadstead_client::proto::agent::{AliasScope, PrivateRecord, PrivateZone};
 
     use super::*;
@@ -411,16 +410,32 @@ mod tests {
         assert!(firsts.collect::<BTreeSet<_>>().len() > 1);
     }
 
+    /// Each input is used as a question, and as the response of the host's name servers.
     #[test]
-    fn a_damaged_question_gets_a_sound_answer_or_none() {
-        let mut random = SmallRng::seed_from_u64(21);
-        for _ in 0..2000 {
-            let mut question = question("db.default.internal.", RecordType::A);
-            let place = random.random_range(0..question.len());
-            question[place] = random.random();
-            if let Some(answer) = ask(&question, 1, Protocol::Udp, 0) {
-                assert_eq!(answer.metadata.id.to_be_bytes(), question[..2]);
+    fn fuzz_resolver_messages() {
+        let (names, client) = (names(), Ipv4Addr::from_bits(5).into());
+        let respond =
+            |question: &[u8], upstream: &[u8]| match to(question, &names, client, Protocol::Udp, 0)
+                .ok()?
+            {
+                Answer::Own(bytes) => Some(bytes),
+                Answer::PassOn { failure } | Answer::PassOnBriefly { failure } => Some(failure),
+                Answer::Follow { draft, .. } => draft.complete(Some(upstream)).ok(),
+            };
+        let followed = question("rds.corp.", RecordType::A);
+        let seeds = [
+            question("db.default.internal.", RecordType::SRV),
+            question("db.", RecordType::A),
+            respond(&question("a.app.corp.", RecordType::A), &[]).unwrap(),
+            question("loop.corp.", RecordType::AAAA),
+        ];
+        roadstead_fuzz::run(&seeds, |input| {
+            for question in [input, &followed] {
+                if let Some(response) = respond(question, input) {
+                    assert_eq!(response[..2], question[..2]);
+                    assert!(response.len() <= LARGEST_DATAGRAM.into());
+                }
             }
-        }
+        });
     }
 }

@@ -14,6 +14,8 @@ mod efs;
 mod encoding;
 pub mod foreign;
 mod form;
+#[cfg(test)]
+mod fuzz;
 pub mod json;
 pub mod protocol;
 pub mod request;

@@ -73,6 +73,14 @@ pub(crate) struct Cut {
 }
 
 impl Cut {
+    /// Cuts a message after every third byte.
+    pub(crate) fn evenly(bytes: &[u8]) -> Self {
+        Self {
+            bytes: bytes.to_vec(),
+            places: (0..bytes.len()).step_by(3).chain([bytes.len()]).collect(),
+        }
+    }
+
     /// Returns its parts; some may be empty.
     pub(crate) fn parts(&self) -> impl Iterator<Item = &[u8]> {
         let places = self.places.windows(2);

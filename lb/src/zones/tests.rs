@@ -133,3 +133,21 @@ fn a_long_text_is_served_whole() {
     let response = ask(&zones, "www.shop.test", RecordType::TXT, Over::Tcp);
     assert_eq!(response.answers[0].data.to_string(), text);
 }
+
+#[test]
+fn fuzz_zone_queries() {
+    let zones = zones(&[
+        json!({"near": ["192.0.2.0/24"]}),
+        json!({"name": "*.apps.shop.test", "type": "TXT", "value": "k".repeat(600)}),
+        json!({"name": "eu.shop.test", "type": "NS", "value": "ns.other.test"}),
+    ]);
+    let seeds = ["www.shop.test", "a.b.apps.shop.test", "a.eu.shop.test"]
+        .map(|name| query(name, RecordType::ANY));
+    roadstead_fuzz::run(&seeds, |input| {
+        if let Some(response) = zones.respond(input, CLIENT.into(), Over::Udp) {
+            assert_eq!(response[..2], input[..2]);
+            assert!(response.len() <= hickory_proto::op::DEFAULT_MAX_PAYLOAD_LEN.into());
+            assert_eq!(zones.respond(&response, CLIENT.into(), Over::Udp), None);
+        }
+    });
+}

@@ -121,3 +121,19 @@ fn the_newest_events_need_few_blocks_and_memory_is_bounded() {
         SearchError::OutOfMemory(32)
     );
 }
+
+#[test]
+fn fuzz_log_queries() {
+    let seeds = [
+        "fields ms * 2 + 1 as x, `user-id` | filter http.status in [500, 503] or not ms < 100 and ispresent(ms) # c\n| limit 2",
+        "filter @message like /(?i)warn/ and @message not like 'cy' | display @logStream, substr(@message, 0, 4)",
+        r"parse @message '[*] user=* took * ms' as part, user, time | parse /user=(?<@user>\w+)/ | sort time desc, toupper(@user)",
+        "stats avg(ms) as a, stddev(ms), pct(ms, 50), count_distinct(level), earliest(ms) by bin(1m), http.path | filter a > 0",
+    ];
+    let folders = [server_with(&stream("web", "1"), LINES)];
+    roadstead_fuzz::run_text(&seeds, |text| {
+        if let Ok(query) = Query::parse(text) {
+            drop(query.run(&search(&folders, query.matcher())));
+        }
+    });
+}

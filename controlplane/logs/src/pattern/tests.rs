@@ -169,3 +169,30 @@ fn other_braces_and_quotes_do_not_hide_a_match() {
             .contains("$.allowed")
     );
 }
+
+/// The input is a pattern, then a line of a log.
+#[test]
+fn fuzz_log_patterns() {
+    let seeds = [
+        r#"ERROR "not found" -timeout %a\.(b|c)+%"#,
+        "?warn ?%(?i)ERR%",
+        r#"{ ($.level = err* || $.tags[1].n >= 2) && $.['a.b'] IS NULL || $.* = %^err% || $.tags[*] NOT EXISTS }"#,
+        "[ip = %^10%, ..., request = *.html*, status = 404 || status = 4*, bytes > 1000]",
+    ]
+    .map(|pattern| [JSON, ACCESS].map(|line| format!("{pattern}\n{line}")));
+    roadstead_fuzz::run(seeds.as_flattened(), |input| {
+        let input = String::from_utf8_lossy(input);
+        let (text, line) = input.split_once('\n').unwrap_or((&input, ""));
+        drop(crate::multiline::check(text));
+        let patterns = [Pattern::parse(text), Pattern::field(text)];
+        for pattern in patterns.into_iter().flatten() {
+            drop((pattern.value(line, "$.ms"), pattern.columns(line)));
+            // A search skips the blocks that the prefilter rules out.
+            let filter = crate::index::build(line.as_bytes(), 1024);
+            assert!(
+                !pattern.matcher.matches(line.as_bytes())
+                    || crate::index::tests::passes(&filter, &pattern.matcher.prefilter())
+            );
+        }
+    });
+}

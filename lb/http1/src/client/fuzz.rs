@@ -122,30 +122,48 @@ fn answer() -> impl Strategy<Value = Cut> {
     ])
 }
 
+fn assert_is_read_in_one_way(answer: &Cut, method: &Method) -> Result<(), TestCaseError> {
+    let (whole, cut) = (read(answer.whole(), method), read(answer.parts(), method));
+    // How much is passed on before an error is found depends on where the answer is cut.
+    if whole.error.is_none() {
+        prop_assert_eq!(&cut, &whole);
+    } else {
+        prop_assert_eq!((cut.status, cut.error), (whole.status, whole.error));
+    }
+    prop_assert!(whole.body.len() <= answer.bytes.len(), "nothing is made up");
+    prop_assert!(*method != Method::HEAD || whole.body.is_empty());
+    let mut lengths = 0;
+    for (name, value) in &whole.headers {
+        let name = HeaderName::from_bytes(name).unwrap();
+        lengths += usize::from(name == CONTENT_LENGTH);
+        prop_assert!(!hop::is_hop_by_hop(&name), "{} stays on its hop", name);
+        HeaderValue::from_bytes(value).unwrap();
+        prop_assert_eq!(value, value.trim_ascii());
+    }
+    prop_assert!(lengths <= 1, "a length has one reading");
+    prop_assert!(
+        whole
+            .trailers
+            .iter()
+            .flat_map(HeaderMap::keys)
+            .all(hop::may_trail)
+    );
+    Ok(())
+}
+
+#[test]
+fn fuzz_http_responses() {
+    roadstead_fuzz::run(&ANSWERS, |input| {
+        assert_is_read_in_one_way(&Cut::evenly(input), &Method::GET).unwrap();
+    });
+}
+
 proptest! {
     #[test]
     fn what_is_read_of_an_answer_does_not_depend_on_how_it_is_cut(
         answer in answer(),
         method in select(vec![Method::GET, Method::HEAD]),
     ) {
-        let (whole, cut) = (read(answer.whole(), &method), read(answer.parts(), &method));
-        // How much is passed on before an error is found depends on where the answer is cut.
-        if whole.error.is_none() {
-            prop_assert_eq!(&cut, &whole);
-        } else {
-            prop_assert_eq!((cut.status, cut.error), (whole.status, whole.error));
-        }
-        prop_assert!(whole.body.len() <= answer.bytes.len(), "nothing is made up");
-        prop_assert!(method != Method::HEAD || whole.body.is_empty());
-        let mut lengths = 0;
-        for (name, value) in &whole.headers {
-            let name = HeaderName::from_bytes(name).unwrap();
-            lengths += usize::from(name == CONTENT_LENGTH);
-            prop_assert!(!hop::is_hop_by_hop(&name), "{} stays on its hop", name);
-            HeaderValue::from_bytes(value).unwrap();
-            prop_assert_eq!(value, value.trim_ascii());
-        }
-        prop_assert!(lengths <= 1, "a length has one reading");
-        prop_assert!(whole.trailers.iter().flat_map(HeaderMap::keys).all(hop::may_trail));
+        assert_is_read_in_one_way(&answer, &method)?;
     }
 }

@@ -89,6 +89,13 @@ fn assert_is_read_in_one_way(request: &Cut) -> Result<(), TestCaseError> {
     Ok(())
 }
 
+#[test]
+fn fuzz_http_requests() {
+    roadstead_fuzz::run(&REQUESTS, |input| {
+        assert_is_read_in_one_way(&Cut::evenly(input)).unwrap();
+    });
+}
+
 proptest! {
     #[test]
     fn a_request_is_read_in_one_way_only(request in cut(any_or_mutated(&REQUESTS))) {
