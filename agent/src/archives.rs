@@ -234,6 +234,22 @@ mod tests {
     }
 
     #[test]
+    fn fuzz_project_archives() {
+        let long = format!("root/{}", "a".repeat(120));
+        let mut seed = Vec::new();
+        let files = archive(&[("root/a/", ""), ("root/a/b", "1"), (&long, "2")]);
+        GzDecoder::new(&files[..]).read_to_end(&mut seed).unwrap();
+        roadstead_fuzz::run(&[seed], |input| {
+            let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::none());
+            io::Write::write_all(&mut gzip, &roadstead_fuzz::with_tar_checksums(input)).unwrap();
+            let entries = read(&gzip.finish().unwrap(), Path::new("conf"));
+            for entry in entries.unwrap_or_default() {
+                assert!(entry.path.starts_with("conf") && is_relative(&entry.path));
+            }
+        });
+    }
+
+    #[test]
     fn nothing_is_added_to_existing_data() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("data");

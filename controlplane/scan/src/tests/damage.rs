@@ -74,3 +74,31 @@ fn damaged_advisories_and_versions_do_not_panic() {
         }
     });
 }
+
+/// The first byte says whether the rest is a layer, or which package database it is.
+#[test]
+fn fuzz_image_layers() {
+    let apk = ("lib/apk/db/installed", &b"P:a\nV:1.0-r1\no:b\n\n"[..]);
+    let links = [("lib -> usr/lib", &b""[..]), ("etc/.wh.a => b", b"")];
+    let seeds = [
+        [&[0][..], &layer(&[DEBIAN, STATUS, links[0], links[1]])].concat(),
+        [
+            &[0][..],
+            &layer(&[("etc/os-release", b"ID=alpine\nVERSION_ID=3.20.1\n"), apk]),
+        ]
+        .concat(),
+        [&[1][..], &DATABASES.sqlite].concat(),
+        [&[2][..], &DATABASES.berkeley].concat(),
+        [&[3][..], &DATABASES.log].concat(),
+    ];
+    roadstead_fuzz::run(&seeds, |input| {
+        let layer = match input {
+            [0, archive @ ..] => roadstead_fuzz::with_tar_checksums(archive),
+            [1, database @ ..] => layer(&[ROCKY, (SQLITE, database)]),
+            [2, database @ ..] => layer(&[ROCKY, (BERKELEY, database)]),
+            [3, log @ ..] => layer(&[ROCKY, (SQLITE, &DATABASES.sqlite), (LOG, log)]),
+            _ => return,
+        };
+        drop(scan(&[layer.clone(), layer]));
+    });
+}

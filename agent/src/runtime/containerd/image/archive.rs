@@ -307,3 +307,61 @@ fn plain(path: &Path) -> String {
 fn blob_path(digest: &str) -> String {
     format!("blobs/{}", digest.replacen(':', "/", 1))
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::manifest::digest;
+    use super::*;
+
+    fn tar(files: &[(&str, &str)]) -> Vec<u8> {
+        let mut builder = tar::Builder::new(Vec::new());
+        for (name, content) in files {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            builder
+                .append_data(&mut header, name, content.as_bytes())
+                .unwrap();
+        }
+        builder.into_inner().unwrap()
+    }
+
+    fn oci_layout() -> Vec<u8> {
+        let path = |blob: &str| blob_path(&digest(blob.as_bytes()));
+        let describe = |kind: &str, blob: &str| {
+            let kind = format!("application/vnd.oci.image.{kind}.v1+json");
+            json!({"mediaType": kind, "digest": digest(blob.as_bytes()), "size": blob.len(), "annotations": {NAMES[1]: "web:v1"}})
+        };
+        let manifest =
+            json!({"schemaVersion": 2, "config": describe("config", "{}"), "layers": []})
+                .to_string();
+        let index =
+            json!({"schemaVersion": 2, "manifests": [describe("manifest", &manifest)]}).to_string();
+        tar(&[
+            (OCI_INDEX, &index),
+            (&path(&manifest), &manifest),
+            (&path("{}"), "{}"),
+        ])
+    }
+
+    #[test]
+    fn fuzz_image_archives() {
+        let saved = r#"[{"Config": "c.json", "RepoTags": ["example.test:5000/web:v1"], "Layers": ["a/layer.tar"]}]"#;
+        let docker = tar(&[
+            ("manifest.json", saved),
+            ("c.json", "{}"),
+            ("./a/layer.tar", "layer"),
+        ]);
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("image.tar");
+        let count_images = |input: &[u8]| -> Result<usize, ImageError> {
+            std::fs::write(&path, roadstead_fuzz::with_tar_checksums(input)).unwrap();
+            let archive = Archive::open(&path, directory.path())?;
+            Ok(archive.by_oci()?.len() + archive.by_docker()?.len())
+        };
+        let seeds = [oci_layout(), docker];
+        assert!(seeds.iter().all(|seed| count_images(seed).unwrap() == 1));
+        roadstead_fuzz::run(&seeds, |input| drop(count_images(input)));
+    }
+}

@@ -395,3 +395,62 @@ fn long_names_stay_distinct() {
         .map(|project| ports::short_name(&format!("{project}-{}-80", "service".repeat(5))));
     assert!(one != other && one.len() == 32, "{one}");
 }
+
+/// Converts a project as a preview does, so that it can read only its own folder.
+fn convert_as_preview(folder: &std::path::Path, files: &[(&str, &[u8])]) -> Option<Project> {
+    for (name, content) in files {
+        fs::write(folder.join(name), content).unwrap();
+    }
+    let options = load::Options {
+        files: vec!["compose.yaml".to_owned()],
+        working_dir: folder.to_owned(),
+        ..Default::default()
+    };
+    let sources = load::find(&options).ok()??;
+    let context = Context {
+        prefix: "shop".to_owned(),
+        boundary: load::Boundary::new(&sources.folder, true),
+        folder: sources.folder.clone(),
+        host_folder: "/srv/shop".into(),
+        builds_images: true,
+        ..Context::default()
+    };
+    let model = sources.load(&Default::default(), &context.boundary).ok()?;
+    Some(super::convert(&model.document, &context).ok()?.0)
+}
+
+#[test]
+fn fuzz_compose_files() {
+    let seeds = [
+        include_str!("tests/compose.yaml").to_owned(),
+        web("ports: ['127.0.0.1:80-81:90-91/udp', {target: 1, published: '2'}], expose: [3], extra_hosts: ['a=1.2.3.4'], networks: {default: {aliases: [b]}}"),
+        web("command: 'a \"b c\" $$d ${TAG:-e}', mem_limit: 1.5g, cpus: 0.5, shm_size: 1m, ulimits: {nofile: 1}, stop_grace_period: 1m3s"),
+        web("volumes: ['./web.env:/a:ro', {type: tmpfs, target: /b, tmpfs: {size: 1k}}], env_file: web.env, tmpfs: ['/c:size=1m'], devices: ['/dev/a:/b:r']"),
+        web("healthcheck: {test: x, interval: 1s, retries: 3}, deploy: {replicas: 2, resources: {limits: {memory: 1G}}, update_config: {parallelism: 1}}"),
+        "services: {a: {image: a, depends_on: {b: {condition: service_started}}, secrets: [s]}, b: {extends: c, profiles: []}, c: {build: .}}\nsecrets: {s: {file: web.env}}".to_owned(),
+    ];
+    let folder = tempfile::tempdir().unwrap();
+    let convert = |text: &[u8]| {
+        let files = [
+            ("compose.yaml", text),
+            ("web.env", b"A=1\n"),
+            (".env", b"TAG=2\n"),
+        ];
+        convert_as_preview(folder.path(), &files)
+    };
+    assert!(convert(seeds[2].as_bytes()).is_some());
+    roadstead_fuzz::run(&seeds, |text| drop(convert(text)));
+}
+
+#[test]
+fn fuzz_env_files() {
+    let seed = "# c\nexport A=1 # d\r\nB='e\nf'\nC=\"${A:-g}\\n$B\\\"\"\nD: ${E:+${A?h}}$$\nF\n";
+    let compose = web("env_file: [.env, {path: .env, format: raw, required: false}], command: $A");
+    let folder = tempfile::tempdir().unwrap();
+    let convert = |text: &[u8]| {
+        let files = [("compose.yaml", compose.as_bytes()), (".env", text)];
+        convert_as_preview(folder.path(), &files)
+    };
+    assert!(convert(b"A=1\n").is_some());
+    roadstead_fuzz::run(&[seed, "\u{feff}A=1\n"], |text| drop(convert(text)));
+}
