@@ -35,7 +35,7 @@ pub(crate) enum Error {
     #[error(
         "the connection to the server broke before it answered, so the request may have taken effect"
     )]
-    ConnectionLost,
+    ConnectionLost(Code),
     #[error("{message} ({exception})")]
     Refused { message: String, exception: String },
     /// The items of a request that were refused while others may have been done.
@@ -97,10 +97,11 @@ impl Error {
             Self::Join(JoinError::Reach { .. })
             | Self::Unreachable(_)
             | Self::NotReady(_)
+            | Self::ConnectionLost(Code::Unavailable)
             | Self::BrokeOff(_)
             | Self::LogBrokeOff { .. } => 3,
             Self::Deadline(_)
-            | Self::ConnectionLost
+            | Self::ConnectionLost(_)
             | Self::Join(_)
             | Self::Refused { .. }
             | Self::Failures(_)
@@ -174,7 +175,7 @@ impl Error {
                     .to_owned(),
             ),
             Self::WrongCluster { clusters, .. } => Some(format!("another cluster has this service; use `--cluster {}`", clusters.join("` or `--cluster "))),
-            Self::ConnectionLost => Some("check the servers with `ctl status`, and the result before you repeat the command".to_owned()),
+            Self::ConnectionLost(_) => Some("check the servers with `ctl status`, and the result before you repeat the command".to_owned()),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
             Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
                 "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),

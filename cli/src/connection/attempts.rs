@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use roadstead_client::{Backoff, did_nothing};
 use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Status;
 use tonic::transport::Channel;
-use tonic::{Code, Status};
 
 use super::{Connection, PATIENCE, is_final};
 use crate::error::Error;
@@ -87,9 +87,7 @@ impl<'a> Attempts<'a> {
                 let pause = timeout_at(self.deadline, sleep(self.backoff.pause())).await;
                 pause.map_err(|_| self.timed_out(PATIENCE))
             }
-            Ok(Err(status)) if has_broken_off(&status) && status.code() != Code::Unavailable => {
-                Err(Error::ConnectionLost)
-            }
+            Ok(Err(status)) if has_broken_off(&status) => Err(Error::ConnectionLost(status.code())),
             Ok(Err(status)) => Err(self.connection.with_cluster(status.into())),
             Err(_) => Err(self.timed_out(timeout)),
         }

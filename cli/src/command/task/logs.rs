@@ -78,7 +78,12 @@ async fn ended(
             Err(Error::LogBrokeOff { task, reason })
         }
         Ok(_) => Ok(()),
-        Err(Error::Unreachable(_) | Error::NotReady(_) | Error::Deadline(_)) => {
+        Err(
+            Error::Unreachable(_)
+            | Error::NotReady(_)
+            | Error::ConnectionLost(_)
+            | Error::Deadline(_),
+        ) => {
             let reason = LOST.to_owned();
             Err(Error::LogBrokeOff { task, reason })
         }

@@ -107,7 +107,8 @@ async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<Option<T>, Error>) -
         loop {
             match ask().await {
                 Ok(Some(answer)) => return Ok(answer),
-                Ok(None) | Err(Error::Unreachable(_) | Error::NotReady(_)) => {}
+                Ok(None)
+                | Err(Error::Unreachable(_) | Error::NotReady(_) | Error::ConnectionLost(_)) => {}
                 Err(error) => return Err(error),
             }
             tokio::time::sleep(backoff.pause()).await;
