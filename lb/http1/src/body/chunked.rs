@@ -79,7 +79,8 @@ impl Chunked {
                 Position::Size => match httparse::parse_chunk_size(input) {
                     Err(_) => return Err(FramingError::ChunkSize),
                     Ok(Status::Complete((length, _)))
-                        if memchr::memchr(b'\n', input) < Some(length - 1) =>
+                        if length > MOST_SIZE_BYTES
+                            || memchr::memchr(b'\n', input) < Some(length - 1) =>
                     {
                         return Err(FramingError::ChunkSize);
                     }
@@ -129,7 +130,9 @@ fn trailers(
     let mut trailers = HeaderMap::new();
     let length = match httparse::parse_headers(input, &mut fields) {
         // The parser takes a bare LF for the end of a line.
-        Ok(Status::Complete((length, _))) if has_bare_lf(&input[..length]) => {
+        Ok(Status::Complete((length, _)))
+            if length > MOST_TRAILER_BYTES || has_bare_lf(&input[..length]) =>
+        {
             return Err(FramingError::Trailers);
         }
         Ok(Status::Complete((length, fields))) => {
@@ -225,12 +228,18 @@ mod tests {
     }
 
     #[test]
-    fn neither_a_size_nor_trailers_go_on_for_ever() {
-        let mut input = BytesMut::from(format!("1;{}", "x".repeat(MOST_SIZE_BYTES)).as_str());
-        Chunked::default().next(&mut input).unwrap_err();
-        let trailer = format!("0\r\na: {}", "x".repeat(MOST_TRAILER_BYTES));
-        Chunked::default()
-            .next(&mut BytesMut::from(trailer.as_str()))
-            .unwrap_err();
+    fn the_limits_of_a_size_and_of_trailers_hold_however_they_arrive() {
+        let size = |bytes: usize| format!("0;{}\r\n\r\n", "x".repeat(bytes - 4));
+        let trailer = |bytes: usize| format!("0\r\na: {}\r\n\r\n", "x".repeat(bytes - 7));
+        for piece in [100, usize::MAX] {
+            for (excess, is_read) in [(0, true), (1, false), (1000, false)] {
+                for body in [
+                    size(MOST_SIZE_BYTES + excess),
+                    trailer(MOST_TRAILER_BYTES + excess),
+                ] {
+                    assert_eq!(read(body.as_bytes(), piece).is_ok(), is_read);
+                }
+            }
+        }
     }
 }
