@@ -28,7 +28,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 const LEAST_IDLE: Duration = Duration::from_secs(600);
 /// A disk with less than this free, in percent, takes images away before their time.
 const LEAST_FREE_PERCENT: u64 = 15;
-/// At most so many go at once for a full disk: space is counted only when containerd has collected them.
+/// At most so many go for a full disk before its space is measured again.
 const AT_ONCE: usize = 5;
 
 /// What decides which images stay.

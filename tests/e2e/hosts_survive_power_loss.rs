@@ -55,6 +55,34 @@ async fn an_image_runs_although_the_power_failed_right_after_its_import() -> any
     hosts.finish().await
 }
 
+/// The repair for an image that an earlier version did not sync. A layer that stayed would be reused by the next pull.
+#[tokio::test]
+async fn the_layers_of_a_deleted_image_are_gone_at_once() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts.start_agent(0).await?;
+    let data = hosts[0].data_directory("agent").display().to_string();
+    let layers = || {
+        hosts[0].shell(&format!(
+            "find {data} -path '*/snapshots/*' -name sample-service"
+        ))
+    };
+    assert_ne!(layers()?, "");
+    hosts[0].ctl(
+        &[
+            "image",
+            "delete",
+            "sample:v1",
+            "sample:v2",
+            "--data-dir",
+            &data,
+        ],
+        "",
+    )?;
+    assert_eq!(layers()?, "");
+    hosts.finish().await
+}
+
 #[tokio::test]
 async fn a_stream_ends_when_its_server_loses_power() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(1)?;

@@ -14,7 +14,7 @@ use super::{Containerd, probe};
 use crate::runtime::{ContainerId, RuntimeError};
 
 /// Collecting a large image's files takes a while.
-const COLLECT_DEADLINE: Duration = Duration::from_secs(120);
+pub(super) const COLLECT_DEADLINE: Duration = Duration::from_secs(120);
 
 impl Containerd {
     /// Returns the containers in the agent's namespace. What is not ours by its name is left alone.

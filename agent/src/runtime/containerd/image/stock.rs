@@ -12,6 +12,7 @@ use tonic::Code;
 
 use super::super::client::{ContainerdError, Tolerate, answer};
 use super::super::snapshot::SNAPSHOTTER;
+use super::super::sweep::COLLECT_DEADLINE;
 use super::fetch::IMPORTED;
 use super::{ImageError, ImageName, Images};
 
@@ -117,14 +118,17 @@ impl Images {
     }
 
     /// Removes an image by its complete name; that it is gone already is a success.
+    ///
+    /// It waits until the layers are gone. Otherwise the next pull could reuse a damaged one.
     pub(crate) async fn delete(&self, name: &str) -> Result<(), ContainerdError> {
         let delete = DeleteImageRequest {
             name: name.to_owned(),
+            sync: true,
             ..DeleteImageRequest::default()
         };
         self.client
             .images()
-            .delete(self.client.request(delete))
+            .delete(self.client.long(delete, COLLECT_DEADLINE))
             .await
             .unless(Code::NotFound)
     }
