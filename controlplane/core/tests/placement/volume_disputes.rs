@@ -139,6 +139,27 @@ fn the_advice_names_the_last_of_several_newer_copies() {
 }
 
 #[test]
+fn after_the_choice_a_late_host_disputes_only_a_copy_that_it_knows_as_current() {
+    for is_current in [false, true] {
+        let (mut fleet, records, newer) = restored_after_failover();
+        fleet.report_copies(&records, &ALL);
+        fleet.choose_copy(&newer);
+        let late = HostCopy {
+            generation: 1001,
+            is_current,
+            ..records.0[2].1[0].clone()
+        };
+        fleet.report_copies(&Records(vec![(records.0[1].0.clone(), vec![late])]), &["b"]);
+        let kept = &fleet.state.volumes[&data()].protection.kept_copies;
+        assert_eq!(
+            kept.iter().any(|files| files.generation == 1001),
+            !is_current
+        );
+        assert_eq!(fleet.state.dispute(&data()).is_some(), is_current);
+    }
+}
+
+#[test]
 fn the_older_copy_cannot_be_deleted_before_the_operator_chooses() {
     let (mut fleet, records, newer) = restored_after_failover();
     fleet.report_copies(&records, &ALL);

@@ -24,6 +24,9 @@ pub struct CopyCheck {
     /// The disputed copies that their hosts know as current, by generation, each with the version in which it became so.
     #[serde(default)]
     current_since: BTreeMap<u64, u64>,
+    /// The volumes for which an operator has chosen a copy.
+    #[serde(default)]
+    settled: BTreeSet<VolumeId>,
 }
 
 /// A copy as its host knows it.
@@ -54,6 +57,7 @@ impl ClusterState {
             lost_versions: backup_version + 1..self.version,
             unchecked: self.container_instances.keys().cloned().collect(),
             current_since: BTreeMap::new(),
+            settled: BTreeSet::new(),
         });
     }
 
@@ -151,6 +155,14 @@ impl ClusterState {
     ) -> Vec<Event> {
         let mut events = Vec::new();
         for (id, copy) in self.contradicting_copies(&host, copies) {
+            let files = copy.files(&host);
+            // A late host's replaced copy is no reason to choose again. If its successor is not the chosen copy, that one is reported too.
+            if !copy.is_current && self.has_chosen_another_copy(&id, &files) {
+                self.change_protection(&id, |protection| {
+                    protection.kept_copies.insert(files);
+                });
+                continue;
+            }
             // An old task would keep serving older data, and adding writes to it that conflict with the newer ones.
             let outdated = self.tasks_with_volume(&id).filter(|_| copy.is_current);
             let reason = format!(
@@ -163,7 +175,7 @@ impl ClusterState {
                 events.extend(self.end_task(&task, StopCode::UserInitiated, &reason, at));
             }
             let storage = Arc::make_mut(&mut self.storage);
-            storage.disputed.insert(copy.files(&host), id);
+            storage.disputed.insert(files, id);
             if let Some(check) = storage.copy_check.as_mut().filter(|_| copy.is_current) {
                 check.current_since.insert(copy.generation, copy.version);
             }
@@ -174,6 +186,12 @@ impl ClusterState {
         self.touch_instance(&host);
         events.push(Event::ContainerInstanceChanged(host));
         events
+    }
+
+    fn has_chosen_another_copy(&self, id: &VolumeId, files: &VolumeFiles) -> bool {
+        let check = self.storage.copy_check.as_ref();
+        check.is_some_and(|check| check.settled.contains(id))
+            && self.files_of(id).is_some_and(|current| current != *files)
     }
 
     /// Returns the disputed copies. Those on a deregistered host no longer count.
@@ -241,6 +259,9 @@ impl ClusterState {
             .filter(|(_, other)| *other == id)
         {
             self.end_dispute_of(files);
+            if let Some(check) = &mut Arc::make_mut(&mut self.storage).copy_check {
+                check.settled.insert(id.clone());
+            }
             if Some(files) != current.as_ref() && !self.storage.deleted.contains_key(files) {
                 self.change_protection(id, |protection| {
                     protection.kept_copies.insert(files.clone());
