@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
-use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets, filter_fn};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer as _, fmt};
@@ -16,11 +16,15 @@ pub(crate) use tracing_subscriber::filter::LevelFilter as Level;
 /// # Errors
 /// Fails when `ROADSTEAD_LOG` is not of that form.
 pub(crate) fn start(level: LevelFilter) -> Result<(), ConfigError> {
-    let filter = match std::env::var("ROADSTEAD_LOG") {
-        Ok(text) if !text.is_empty() => config::parse::<Targets>("ROADSTEAD_LOG", &text)?,
+    let custom = std::env::var("ROADSTEAD_LOG")
+        .ok()
+        .filter(|text| !text.is_empty());
+    let is_custom = custom.is_some();
+    let filter = match custom {
+        Some(text) => config::parse::<Targets>("ROADSTEAD_LOG", &text)?,
         // openraft tells each vote and heartbeat at `info`, and each that fails as an error, fourteen times a second while a
         // member is away: of interest to who asks for it. The server itself says that a member is away, once.
-        _ => Targets::new()
+        None => Targets::new()
             .with_default(level)
             // It warns of what any client of a load balancer may send, such as acknowledgements that nobody asked for.
             .with_target("h2", level.min(LevelFilter::ERROR))
@@ -31,6 +35,9 @@ pub(crate) fn start(level: LevelFilter) -> Result<(), ConfigError> {
                 LevelFilter::OFF,
             ),
     };
+    let filter = filter.and(filter_fn(move |event| {
+        is_custom || !is_failed_raft_call(event)
+    }));
     let layer = fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal());
@@ -38,4 +45,10 @@ pub(crate) fn start(level: LevelFilter) -> Result<(), ConfigError> {
         .with(layer.with_filter(filter))
         .init();
     Ok(())
+}
+
+/// openraft logs such an error for every read while a server is down. Its fatal errors come from the same module, but name no peer.
+fn is_failed_raft_call(event: &tracing::Metadata<'_>) -> bool {
+    let has = |name| event.fields().field(name).is_some();
+    event.target() == "openraft::core::raft_core" && has("target") && has("error")
 }

@@ -110,6 +110,8 @@ async fn any_of_three_servers_may_be_killed() -> anyhow::Result<()> {
     for process in &mut servers.processes {
         let status = process.terminate().await?;
         assert!(status.success(), "{status}: {}", process.log_tail());
+        let log = std::fs::read_to_string(process.log())?;
+        assert!(!log.contains("for read request"), "{log}");
     }
     Ok(())
 }
