@@ -234,7 +234,8 @@ impl ClusterState {
             ),
             Some(current) => format!(
                 "Host {host} has a copy of volume {name} that is newer than the restored backup. Compare the copies with `ctl volume copies{flag}`. \
-                 Then run `ctl volume use {name} {copy}{flag}`, or `ctl volume use {name} {}{flag}` to accept the older data.",
+                 Then run `ctl volume use {name} {copy}{flag}`, or `ctl volume use {name} {}{flag}` to accept the older data. \
+                 If tasks have used the older copy since the restore, only it has their writes.",
                 current.generation
             ),
         })
