@@ -123,6 +123,23 @@ fn missing_entries(
         .sum()
 }
 
+/// If a writer has run since a restore, and a late host then brings a newer copy, each copy has writes that the other lacks.
+fn has_chosen_between_branches(history: &History, previous: &Writer, writer: &Writer) -> bool {
+    let last_restore = history
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == Kind::RestoreBackup && fault.span.start < writer.opened_at)
+        .map(|fault| fault.span.start)
+        .max();
+    let choice = format!("volume use {} ", writer.ledger);
+    last_restore.is_some_and(|restore| restore < previous.opened_at)
+        && history.operations.iter().any(|operation| {
+            operation.subject.starts_with(&choice)
+                && operation.outcome != Outcome::Rejected
+                && overlap(&operation.span, &(previous.opened_at..writer.opened_at))
+        })
+}
+
 /// Returns whether an operator asked for older data between the starts of two writers, or was told of a failover's loss.
 fn is_chosen(history: &History, previous: &Writer, writer: &Writer) -> bool {
     let between = previous.opened_at..writer.opened_at;
@@ -145,6 +162,7 @@ fn is_chosen(history: &History, previous: &Writer, writer: &Writer) -> bool {
         .min(writer.opened_at);
     let report_window = last_write..writer.opened_at + seconds(120);
     is_requested
+        || has_chosen_between_branches(history, previous, writer)
         || history
             .reported_losses
             .iter()
@@ -244,6 +262,24 @@ mod tests {
                 .len(),
                 violations
             );
+        }
+    }
+
+    #[test]
+    fn choosing_a_copy_may_lose_only_writes_from_after_the_restore() {
+        for (restored_at, violations) in [(1, 0), (8, 1)] {
+            let mut history = history(20, 4, 4);
+            history.writers.get_mut(&1).unwrap().opened_at = seconds(5);
+            let restore = fault(Kind::RestoreBackup, 0, restored_at, restored_at + 1);
+            history.faults.push(restore);
+            history.operations.push(Operation {
+                kind: "on call: take the next step",
+                subject: "volume use auto 7".to_owned(),
+                span: seconds(15)..seconds(16),
+                outcome: Outcome::Succeeded,
+                error: String::new(),
+            });
+            assert_eq!(rollbacks(&history).len(), violations);
         }
     }
 
