@@ -18,6 +18,12 @@ pub(crate) const fn seconds(count: u64) -> Time {
     Duration::from_secs(count)
 }
 
+pub(crate) fn median(samples: &[u64]) -> u64 {
+    let mut sorted = samples.to_vec();
+    sorted.sort_unstable();
+    sorted.get(sorted.len() / 2).copied().unwrap_or(0)
+}
+
 pub(crate) fn overlap(a: &Span, b: &Span) -> bool {
     a.start <= b.end && b.start <= a.end
 }
@@ -159,6 +165,17 @@ impl History {
         self.faults
             .iter()
             .filter(move |fault| overlap(&fault.span, &span))
+    }
+
+    /// Shows each resource's median in up to twelve equal parts of the run.
+    pub(crate) fn usage_table(&self) -> String {
+        let mut table = String::new();
+        for ((host, resource), samples) in &self.usage {
+            let medians = Vec::from_iter(samples.chunks(samples.len().div_ceil(12)).map(median));
+            writeln!(table, "host {host} {resource:22} {medians:4?}")
+                .expect("a string accepts all text");
+        }
+        table
     }
 
     /// Lists the faults, operations, exits, writers, notifications and problems in `span`, in order.

@@ -1,7 +1,7 @@
 //! Random work and random faults on three servers, three agents and two load balancers: docs/design/0037-fault-test.md.
 //!
 //! `schedule` turns a seed into faults, and `inject` and `maintenance` carry them out on the `testbed`. Meanwhile the clients in `work`
-//! and the receivers in `observe` record a `history`. `settle` ends the run, and `check` judges the history.
+//! and the observers in `observe` and `usage` record a `history`. `settle` ends the run, and `check` judges the history.
 
 mod check;
 mod client;
@@ -14,6 +14,7 @@ mod register;
 mod schedule;
 mod settle;
 mod testbed;
+mod usage;
 mod work;
 
 use std::fs;
@@ -73,19 +74,17 @@ fn the_guarantees_hold_under_random_faults() -> anyhow::Result<()> {
     let first_binary = options.upgrades_from.clone().unwrap_or_else(binaries::ctl);
     let testbed = Testbed::start(
         &mut hosts,
-        options.seed,
+        &options,
         &first_binary.canonicalize()?,
         home.path(),
     )?;
-    let result = run(&testbed, &options);
     let logs = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join(format!("../target/test-logs/faults-{}", options.seed));
+    fs::create_dir_all(&logs)?;
+    let result = run(&testbed, &options, &logs);
+    save_history(&testbed, &logs)?;
     keep_logs(&testbed, &logs)?;
     let history = testbed.finish(&mut hosts);
-    fs::write(
-        logs.join("timeline"),
-        history.timeline(&(Duration::ZERO..Duration::MAX)),
-    )?;
 
     let mut violations = check::all(&history);
     let error = result.map(|more| violations.extend(more)).err();
@@ -144,7 +143,7 @@ fn beside<T>(
 }
 
 /// Returns the violations that only the live cluster can show.
-fn run(testbed: &Testbed, options: &Options) -> anyhow::Result<Vec<Violation>> {
+fn run(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<Vec<Violation>> {
     let directory = tempfile::tempdir()?;
     let witness = directory.path();
     let (socket, listener) = (
@@ -156,6 +155,12 @@ fn run(testbed: &Testbed, options: &Options) -> anyhow::Result<Vec<Violation>> {
         Box::new(|| observe::ledgers(testbed, &socket)),
         Box::new(|| observe::notifications(testbed, &listener)),
         Box::new(|| on_call::watch(testbed)),
+        Box::new(|| {
+            while testbed.is_finished.pace(seconds(60)) {
+                save_history(testbed, logs)?;
+            }
+            Ok(())
+        }),
     ];
     beside(observers, &testbed.is_finished, || {
         let [a, b, c, _] = testbed.addresses[0].octets();
@@ -204,7 +209,7 @@ fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> an
             .map(|name| Box::new(move || volumes::change(testbed, name)) as Worker<'_>),
     );
     if !options.restarts_roles {
-        workers.push(Box::new(|| observe::usage(testbed)));
+        workers.push(Box::new(|| usage::watch(testbed)));
     }
     beside(workers, &testbed.time_is_up, || {
         testbed.time_is_up.pace(options.length);
@@ -213,11 +218,25 @@ fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> an
 }
 
 fn keep_logs(testbed: &Testbed, to: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(to)?;
     for host in HOSTS {
         for process in testbed.host(host).processes() {
             fs::copy(process.log(), to.join(format!("host-{host}.log")))?;
         }
+    }
+    Ok(())
+}
+
+fn save_history(testbed: &Testbed, to: &Path) -> anyhow::Result<()> {
+    let (timeline, usage) = {
+        let history = testbed.history();
+        (
+            history.timeline(&(Duration::ZERO..Duration::MAX)),
+            history.usage_table(),
+        )
+    };
+    fs::write(to.join("timeline"), timeline)?;
+    if !usage.is_empty() {
+        fs::write(to.join("usage"), usage)?;
     }
     let start = std::time::SystemTime::now() - testbed.now();
     Ok(fs::write(
@@ -235,6 +254,7 @@ fn report(history: &History, violations: &mut [Violation]) {
         "\nKnown limit: {} failed or interrupted releases left services on several versions.",
         check::unfinished_releases(history)
     );
+    eprint!("{}", history.usage_table());
     violations.sort_by_key(|violation| (violation.guarantee, violation.at));
     for group in violations.chunk_by(|a, b| a.guarantee == b.guarantee) {
         eprintln!(

@@ -1,6 +1,5 @@
-//! What the test receives or measures from outside the cluster: the ledgers' reports, notifications and the use of resources.
+//! Receives the ledgers' reports and the notifications, outside the cluster.
 
-use std::fs;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::net::UnixDatagram;
@@ -11,7 +10,6 @@ use serde_json::Value;
 
 use crate::client::text;
 use crate::history::{Notification, seconds};
-use crate::schedule::HOSTS;
 use crate::testbed::Testbed;
 
 pub(crate) fn ledgers(testbed: &Testbed, socket: &UnixDatagram) -> anyhow::Result<()> {
@@ -97,49 +95,4 @@ fn receive(testbed: &Testbed, mut stream: &TcpStream) -> anyhow::Result<()> {
         .history()
         .count("on call: receive a notification", true);
     Ok(stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n")?)
-}
-
-/// Samples the roles' resources. It is only for runs that restart no role.
-pub(crate) fn usage(testbed: &Testbed) -> anyhow::Result<()> {
-    while testbed.time_is_up.pace(seconds(15)) {
-        for number in HOSTS {
-            let mut host = testbed.host(number);
-            let Some(Ok(pid)) = host.processes().next().map(roadstead_tests::Process::pid) else {
-                continue;
-            };
-            let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-            let field = |name: &str| {
-                status
-                    .lines()
-                    .find_map(|line| {
-                        line.strip_prefix(name)?
-                            .split_whitespace()
-                            .next()?
-                            .parse()
-                            .ok()
-                    })
-                    .unwrap_or(0_u64)
-            };
-            let samples = [
-                ("memory in MiB", field("RssAnon:") >> 10),
-                ("threads", field("Threads:")),
-                (
-                    "descriptors",
-                    fs::read_dir(format!("/proc/{pid}/fd"))?
-                        .count()
-                        .try_into()?,
-                ),
-                ("disk in MiB", host.used_bytes()? >> 20),
-            ];
-            for (resource, sample) in samples {
-                testbed
-                    .history()
-                    .usage
-                    .entry((number, resource))
-                    .or_default()
-                    .push(sample);
-            }
-        }
-    }
-    Ok(())
 }

@@ -15,6 +15,7 @@ use roadstead_tests::{Client, Hosts, ledger};
 use crate::client::{Attempt, Aws, Ctl, Failure, items, outcome, text};
 use crate::history::{Exit, History, Operation, Span, Time, seconds};
 use crate::schedule::{AGENTS, BALANCERS, HOSTS, Kind, SERVERS};
+use crate::{Options, usage};
 
 const DISK_MIB: u64 = 8192;
 const POLL: Duration = Duration::from_millis(100);
@@ -126,14 +127,19 @@ impl Testbed {
     /// Starts all roles with `binary`, and takes the hosts until [`Self::finish`]. The operator's files are in `home`.
     pub(crate) fn start(
         hosts: &mut Hosts,
-        seed: u64,
+        options: &Options,
         binary: &Path,
         home: &Path,
     ) -> anyhow::Result<Self> {
         let started = ledger::monotonic();
         for number in HOSTS {
             let host = hosts.host(number);
-            host.share_one_disk(DISK_MIB)?;
+            let is_small = !options.restarts_roles && SERVERS.contains(&number);
+            host.share_one_disk(if is_small {
+                usage::SERVER_DISK_MIB
+            } else {
+                DISK_MIB
+            })?;
             fs::create_dir(host.fault_directory())?;
             // An upgrade changes the link.
             host.program = host.fault_directory().join("ctl");
@@ -144,7 +150,9 @@ impl Testbed {
         block_on(async {
             hosts.start_control_plane(&Vec::from_iter(SERVERS)).await?;
             for host in AGENTS {
-                hosts.start_agent(host).await?;
+                hosts
+                    .start_agent_with(host, &["--stopped-task-retention", "10m"])
+                    .await?;
             }
             for host in BALANCERS {
                 hosts.start_load_balancer(host).await?;
@@ -175,7 +183,7 @@ impl Testbed {
         };
         let names = Vec::from_iter(HOSTS.map(|host| hosts[host].namespace().to_owned()));
         Ok(Self {
-            seed,
+            seed: options.seed,
             ctl,
             client: hosts.client()?,
             aws: Aws {

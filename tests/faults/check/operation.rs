@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Guarantee, Violation};
-use crate::history::{Exit, History, Time, seconds};
+use crate::history::{Exit, History, Time, median, seconds};
 use crate::schedule::{Kind, SERVERS};
+use crate::usage::RETAINED;
 
 /// Finds lines that `ctl logs` printed twice, and gaps between two lines that no loss of a disk explains.
 pub(super) fn logs(history: &History) -> Vec<Violation> {
@@ -88,13 +89,8 @@ pub(super) fn exits(history: &History) -> Vec<Violation> {
         .collect()
 }
 
-/// Compares the medians of the last two thirds of each series. The first third is the warm-up.
+/// Compares the medians of the last two thirds of each series. The first third is the warm-up. Retained data has a fixed limit.
 pub(super) fn resources(history: &History) -> Vec<Violation> {
-    let median = |samples: &[u64]| {
-        let mut sorted = samples.to_vec();
-        sorted.sort_unstable();
-        sorted.get(sorted.len() / 2).copied().unwrap_or(0)
-    };
     let mut found = Vec::new();
     for ((host, resource), samples) in &history.usage {
         let third = samples.len() / 3;
@@ -102,10 +98,14 @@ pub(super) fn resources(history: &History) -> Vec<Violation> {
             median(&samples[third..2 * third]),
             median(&samples[2 * third..]),
         );
-        if third > 0 && last > middle + middle / 10 + 8 {
+        let retained = RETAINED
+            .iter()
+            .find(|retained| retained.resource == *resource);
+        let max = retained.map_or(middle + middle / 10 + 8, |retained| retained.max_mib);
+        if third > 0 && last > max {
             found.push(Guarantee::BoundedResources.violated(
                 seconds(0),
-                format!("{resource} on host {host} grew from {middle} to {last}"),
+                format!("{resource} on host {host} grew from {middle} to {last}, which is more than {max}"),
             ));
         }
     }
@@ -209,6 +209,18 @@ mod tests {
             violations((0..90).map(|sample| sample.min(30)).collect()),
             0
         );
+    }
+
+    #[test]
+    fn retained_data_may_grow_only_up_to_its_limit() {
+        let violations = |end| {
+            resources(&History {
+                usage: [((0, "action log in MiB"), Vec::from_iter(0..end))].into(),
+                ..History::default()
+            })
+            .len()
+        };
+        assert_eq!([60, 90].map(violations), [0, 1]);
     }
 
     #[test]
