@@ -1,11 +1,11 @@
 //! Checks that all servers have the same state at the same log index.
 //!
 //! Servers choose the indexes without coordination: a busy log is hashed at each multiple of [`CHECKPOINT_ENTRIES`], and a quiet one at
-//! its end. Hashing runs on another thread, on an immutable copy of the state, and takes at most 1% of one core.
+//! its end. Hashing runs on another thread, on an immutable copy of the state, and takes about 1% of one core at most.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use futures_util::future::join_all;
 use openraft::{BasicNode, RaftMetrics};
@@ -24,7 +24,7 @@ use crate::blocking::blocking;
 const CHECKPOINT_ENTRIES: u64 = 1024;
 const INTERVAL: Duration = Duration::from_secs(5);
 const KEPT_HASHES: usize = 8;
-/// The pause after a hash, as a multiple of the time that the hash took.
+/// The minimum time between hashes, as a multiple of the time that a hash takes.
 const PAUSE_FACTOR: u32 = 100;
 
 type IndexedState = (u64, Arc<ClusterState>);
@@ -79,7 +79,8 @@ impl Consistency {
                 for (index, state) in self.due_states(&mut last_index) {
                     self.add_hash(index, state).await;
                 }
-                resume_at = started + started.elapsed() * PAUSE_FACTOR;
+                let unix_time = UNIX_EPOCH.elapsed().unwrap_or(Duration::ZERO);
+                resume_at = Instant::now() + pause(started.elapsed(), unix_time);
             }
             let asked = others.into_iter().map(|(id, node)| async {
                 Some((*id, formats::ask(&peers, node).await?.state_hashes))
@@ -118,6 +119,13 @@ impl Consistency {
         });
         hashes.drain(..hashes.len().saturating_sub(KEPT_HASHES));
     }
+}
+
+/// Returns the pause after a hash. It ends when the Unix time is a multiple of a power of two, so that fast and slow servers resume
+/// together. A large state needs pauses of minutes, after which they would otherwise never hash the same index.
+fn pause(hashing: Duration, unix_time: Duration) -> Duration {
+    let period = ((hashing * PAUSE_FACTOR).as_secs() + 1).next_power_of_two();
+    Duration::from_secs(period - unix_time.as_secs() % period)
 }
 
 /// Describes a difference. Each pair of servers is judged by its newest common index, so a replaced server clears the problem.
@@ -202,6 +210,23 @@ mod tests {
             compared(&[&[(7, "a", 1), (8, "a", 4)], &[(7, "a", 2), (8, "a", 4)]]),
             None
         );
+    }
+
+    #[test]
+    fn servers_with_a_large_state_hash_rarely_and_at_the_same_times() {
+        const DAY: u64 = 86_400;
+        let starts = |first: u64, hashing: u64| {
+            let next = |start: &u64| {
+                let end = start + hashing;
+                Some(end + pause(Duration::from_secs(hashing), Duration::from_secs(end)).as_secs())
+            };
+            let starts = std::iter::successors(Some(first), next).skip(1);
+            let starts = Vec::from_iter(starts.take_while(|start| *start < DAY));
+            assert!((DAY / 250..=DAY / 100).contains(&(starts.len() as u64 * hashing)));
+            starts
+        };
+        let (fast, slow) = (starts(17, 4), starts(333, 11));
+        assert!(slow.iter().all(|start| fast.contains(start)));
     }
 
     #[test]
