@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::join::Role;
+use super::task::{LastStatus, StopCode, TaskStateChange};
 use crate::{Event, Timestamp};
 
 /// Returns the first version of a restored state. It must exceed every version that a host has seen, because hosts reject older ones.
@@ -59,6 +60,21 @@ impl ClusterState {
     #[must_use]
     pub fn is_being_restored(&self) -> bool {
         self.restore.as_ref().is_some_and(|one| !one.finished)
+    }
+
+    /// Adds a cause to the report of a stop that was requested after the backup. Otherwise it would count as a failure of the service.
+    ///
+    /// An agent reports the cause of every other stop.
+    pub fn explain_forgotten_stop(&self, change: &mut TaskStateChange) {
+        let known = self.tasks.get(&change.task).and_then(|task| task.stop_code);
+        if self.restore.is_some()
+            && change.last_status == LastStatus::Stopped
+            && known.or(change.stop_code).is_none()
+        {
+            change.stop_code = Some(StopCode::ServiceSchedulerInitiated);
+            change.stopped_reason =
+                Some("Task was stopped after the restored backup was taken".to_owned());
+        }
     }
 
     pub(super) fn begin_restore(

@@ -176,7 +176,7 @@ impl Fleet {
 
     /// Speaks for the agent of a task.
     pub(crate) fn report(&mut self, task: &TaskId, last_status: LastStatus, health: HealthStatus) {
-        let change = TaskStateChange {
+        let mut change = TaskStateChange {
             task: task.clone(),
             container_instance: self.state.tasks[task].container_instance.clone(),
             last_status,
@@ -187,6 +187,7 @@ impl Fleet {
             stopped_reason: None,
             address: None,
         };
+        self.state.explain_forgotten_stop(&mut change);
         self.apply(Command::SubmitTaskStateChanges {
             changes: vec![change],
             at: self.now,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use roadstead_core::health::{self, Health, Observed};
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::task::{HealthStatus, LastStatus};
 use roadstead_core::state::volume::{HostCopy, VolumeChange, VolumeFiles};
 use roadstead_core::{ClusterState, Command};
 
@@ -84,6 +85,27 @@ fn restored_after_failover() -> (Fleet, Records, VolumeFiles) {
 }
 
 const ALL: [&str; 3] = ["a", "b", "c"];
+
+#[test]
+fn a_task_that_was_stopped_after_the_backup_has_not_failed() {
+    let (mut fleet, ..) = restored_after_failover();
+    let task = fleet
+        .state
+        .tasks_with_volume(&data())
+        .next()
+        .unwrap()
+        .clone();
+    fleet.report(&task, LastStatus::Stopped, HealthStatus::Unknown);
+    assert_eq!(
+        fleet.state.services[&service("db")].deployments[0].newest_failure,
+        None
+    );
+    assert!(
+        fleet.state.tasks[&task]
+            .why_it_ended()
+            .contains("restored backup")
+    );
+}
 
 #[test]
 fn nothing_uses_the_older_copy_until_the_operator_chooses() {

@@ -244,6 +244,9 @@ impl<L: Log> Session<L> {
             let task = state.tasks.get(&change.task);
             task.is_some_and(|task| task.container_instance == self.id && task.changed_by(change))
         });
+        for change in &mut changes {
+            state.explain_forgotten_stop(change);
+        }
         // It would keep what has been replaced since, for as long as the write waits.
         drop(state);
         if changes.is_empty() {
