@@ -56,7 +56,7 @@ async fn create(server: &Server, token: &str) -> (String, Value) {
     (id, target["MountTargetId"].clone())
 }
 
-async fn join(server: &Server, number: u8) {
+pub(super) async fn join(server: &Server, number: u8) {
     let capabilities = [
         "ecs.capability.efs",
         "roadstead.capability.advanced-parameters",

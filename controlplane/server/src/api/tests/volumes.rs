@@ -1,8 +1,8 @@
 //! Invalid requests for volume snapshots, moves and failovers.
 
 use roadstead_proto::console::{
-    ConfigureVolumeRequest, DescribeVolumeJobRequest, StartVolumeJobRequest, VolumeRequest,
-    VolumeSnapshotRequest, volumes_rpc as rpc,
+    ConfigureVolumeRequest, DescribeVolumeJobRequest, StartVolumeJobRequest, VolumeCopyRequest,
+    VolumeRequest, VolumeSnapshotRequest, console_rpc, volumes_rpc as rpc,
 };
 use tonic::Status;
 
@@ -91,4 +91,18 @@ async fn invalid_and_unknown_jobs_are_rejected() {
         server.grpc(&rpc::DescribeVolumeJob.0, &request).await,
         "was not found",
     );
+}
+
+#[tokio::test]
+async fn a_copy_is_not_called_missing_while_a_host_is_silent() {
+    let server = Server::start().await;
+    let request = VolumeCopyRequest {
+        cluster: None,
+        name: Some("data".to_owned()),
+        copy: Some("7".to_owned()),
+    };
+    let choose = || server.grpc(&console_rpc::UseVolumeCopy.0, &request);
+    assert_rejected(choose().await, "No host has copy 7");
+    super::efs::join(&server, 1).await;
+    assert_rejected(choose().await, "host1: its agent is not connected");
 }

@@ -185,16 +185,22 @@ async fn find(
     let name = given(request.name.as_deref(), "name")?;
     let wanted = given(request.copy.as_deref(), "copy")?;
     let cluster = request.cluster.clone();
-    let mut copies = list(api, ListVolumeCopiesRequest { cluster })
-        .await?
+    let listed = list(api, ListVolumeCopiesRequest { cluster }).await?;
+    let copy = listed
         .copies
-        .into_iter();
-    let copy = copies.find(|one| one.name() == name && one.copy() == wanted);
+        .into_iter()
+        .find(|one| one.name() == name && one.copy() == wanted);
     let Some((copy, generation)) = copy.zip(wanted.parse().ok()) else {
-        return Err(Rejection::invalid(format!(
-            "No connected host has copy {wanted} of volume {name}. List the copies with `ctl volume copies`."
-        ))
-        .into());
+        let message = match &listed.unreachable_hosts[..] {
+            [] => format!(
+                "No host has copy {wanted} of volume {name}. List the copies with `ctl volume copies`."
+            ),
+            hosts => format!(
+                "Copy {wanted} of volume {name} may be on a host that did not respond ({:.500}). Try again when `ctl volume copies` lists it.",
+                hosts.join("; ")
+            ),
+        };
+        return Err(Rejection::invalid(message).into());
     };
     let files = VolumeFiles {
         container_instance: ContainerInstanceId::new(copy.container_instance()),
