@@ -4,6 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _, symlink};
 use std::os::unix::net::UnixListener;
 
+use nix::sched::{CloneFlags, unshare};
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use tar::{Builder, Header};
 use tempfile::{TempDir, tempdir};
@@ -13,8 +14,8 @@ use crate::streams::archive::{ArchiveKind, Packer};
 
 const MIB: u64 = 1 << 20;
 
-/// Packs the named entries of `source` and restores them. Returns the copy, and the warnings of both steps.
-fn round_trip(source: &Path, names: &[&str], kind: ArchiveKind) -> (TempDir, Vec<String>) {
+/// Returns an archive of the named entries of `source`, and the warnings.
+fn pack(source: &Path, names: &[&str], kind: ArchiveKind) -> (Vec<u8>, Vec<String>) {
     let mut bytes = Vec::new();
     let mut packer = Packer::new(&mut bytes, kind);
     for name in names {
@@ -25,7 +26,13 @@ fn round_trip(source: &Path, names: &[&str], kind: ArchiveKind) -> (TempDir, Vec
         }
         .unwrap();
     }
-    let mut warnings = packer.finish().unwrap().lines();
+    let warnings = packer.finish().unwrap().lines();
+    (bytes, warnings)
+}
+
+/// Packs the named entries of `source` and restores them. Returns the copy, and the warnings of both steps.
+fn round_trip(source: &Path, names: &[&str], kind: ArchiveKind) -> (TempDir, Vec<String>) {
+    let (bytes, mut warnings) = pack(source, names, kind);
     let copy = tempdir().unwrap();
     warnings.extend(unpack(bytes.as_slice(), copy.path()).unwrap().lines());
     (copy, warnings)
@@ -160,4 +167,49 @@ fn nothing_is_extracted_from_an_entry_that_is_nested_too_deeply() {
     let error = unpack(bytes.as_slice(), copy.path()).unwrap_err();
     assert!(error.to_string().contains("limit of 256 levels"), "{error}");
     assert_eq!(fs::read_dir(copy.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn fuzz_volume_archives() {
+    let source = tree();
+    let sparse = File::create(source.path().join("sparse")).unwrap();
+    sparse.write_all_at(b"data", MIB).unwrap();
+    symlink("..", source.path().join("e")).unwrap();
+    symlink("/file", source.path().join("f")).unwrap();
+    let seeds = [&TREE[..], &["sparse"], &["e", "f", "d", "d/file", "link"]]
+        .map(|names| pack(source.path(), names, ArchiveKind::Backup).0);
+    roadstead_fuzz::run(&seeds, |input| {
+        let root = tempfile::tempdir_in("/dev/shm").unwrap();
+        let outside = root.path().join("file");
+        fs::create_dir(root.path().join("volume")).unwrap();
+        fs::write(&outside, "content").unwrap();
+        let attributes = || {
+            [root.path(), &outside].map(|path| {
+                let found = path.symlink_metadata().unwrap();
+                (
+                    found.mode(),
+                    found.uid(),
+                    found.nlink(),
+                    found.size(),
+                    found.mtime_nsec(),
+                    found.ctime_nsec(),
+                )
+            })
+        };
+        let before = attributes();
+        std::thread::scope(|scope| {
+            // The thread has its own root directory, so that an entry that escapes cannot damage this machine.
+            scope.spawn(|| {
+                unshare(CloneFlags::CLONE_FS).unwrap();
+                std::os::unix::fs::chroot(root.path()).expect("this test runs as root");
+                std::env::set_current_dir("/").unwrap();
+                unpack(
+                    &roadstead_fuzz::with_tar_checksums(input)[..],
+                    Path::new("/volume"),
+                )
+                .ok();
+            });
+        });
+        assert_eq!(attributes(), before);
+    });
 }
