@@ -36,6 +36,8 @@ pub(crate) enum Error {
         "the connection to the server broke before it answered, so the request may have taken effect"
     )]
     ConnectionLost(Code),
+    #[error("the connection to the server broke before the response was complete")]
+    IncompleteResponse,
     #[error("{message} ({exception})")]
     Refused { message: String, exception: String },
     /// The items of a request that were refused while others may have been done.
@@ -91,6 +93,14 @@ pub(crate) enum Error {
 }
 
 impl Error {
+    /// Converts an error in the middle of a streamed response. Only a status that was made on this side has a source.
+    pub(crate) fn from_stream(status: Status) -> Self {
+        if std::error::Error::source(&status).is_some() && status.code() != Code::Unavailable {
+            return Self::IncompleteResponse;
+        }
+        status.into()
+    }
+
     /// Returns the exit code that `ctl --help` promises.
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
@@ -102,6 +112,7 @@ impl Error {
             | Self::LogBrokeOff { .. } => 3,
             Self::Deadline(_)
             | Self::ConnectionLost(_)
+            | Self::IncompleteResponse
             | Self::Join(_)
             | Self::Refused { .. }
             | Self::Failures(_)
@@ -176,6 +187,7 @@ impl Error {
             ),
             Self::WrongCluster { clusters, .. } => Some(format!("another cluster has this service; use `--cluster {}`", clusters.join("` or `--cluster "))),
             Self::ConnectionLost(_) => Some("check the servers with `ctl status`, and the result before you repeat the command".to_owned()),
+            Self::IncompleteResponse => Some("check the servers with `ctl status`, and repeat the command".to_owned()),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
             Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
                 "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),

@@ -272,7 +272,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let mut progress = Progress::new("written");
     let mut warnings = Vec::new();
     let mut gaps: Option<BackupGaps> = None;
-    while let Some(part) = parts.message().await? {
+    while let Some(part) = parts.message().await.map_err(Error::from_stream)? {
         writer.add(part.name(), part.data()).with_context(cannot)?;
         progress.add(part.data().len());
         warnings.extend(part.warnings);

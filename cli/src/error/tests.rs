@@ -142,3 +142,14 @@ fn a_reader_that_hung_up_is_no_news() {
     let error = Error::Output(io::ErrorKind::BrokenPipe.into());
     assert_eq!(error.report(), None);
 }
+
+#[test]
+fn a_broken_stream_is_not_reported_as_the_servers_answer() {
+    let report = |status| Error::from_stream(status).report().unwrap();
+    let broken = report(Status::from_error("error reading a body".into()));
+    assert!(
+        broken.contains("connection to the server broke"),
+        "{broken}"
+    );
+    assert!(report(Status::internal("no space left")).contains("no space left"));
+}

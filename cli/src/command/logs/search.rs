@@ -29,7 +29,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
         printed: BTreeMap::new(),
     };
     let (mut progress, mut scanned) = (Progress::new("searched"), 0);
-    while let Some(response) = responses.message().await? {
+    while let Some(response) = responses.message().await.map_err(Error::from_stream)? {
         if response.matches.is_empty()
             && response.histogram.is_none()
             && response.table.is_none()
