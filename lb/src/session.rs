@@ -60,7 +60,7 @@ pub(crate) async fn keep(
             backoff.reset();
         }
         warn!(
-            error = &error as &dyn std::error::Error,
+            error = roadstead_client::with_causes(&error),
             "no session with the control plane; serving on"
         );
         tokio::select! {

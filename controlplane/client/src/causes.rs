@@ -2,13 +2,15 @@
 
 use std::error::Error;
 
+use tonic::Status;
+
 /// Returns an error and its causes in one line, each said once.
 #[must_use]
-pub fn with_causes(error: &dyn Error) -> String {
-    let mut text = error.to_string();
+pub fn with_causes(error: &(dyn Error + 'static)) -> String {
+    let mut text = message(error);
     let mut next = error.source();
     while let Some(cause) = next {
-        let detail = cause.to_string();
+        let detail = message(cause);
         if !text.contains(&detail) {
             text.push_str(": ");
             text.push_str(&detail);
@@ -16,6 +18,16 @@ pub fn with_causes(error: &dyn Error) -> String {
         next = cause.source();
     }
     text
+}
+
+/// A gRPC status displays itself with the debug output of its fields.
+fn message(error: &(dyn Error + 'static)) -> String {
+    let boxed = || error.downcast_ref::<Box<Status>>().map(AsRef::as_ref);
+    match error.downcast_ref::<Status>().or_else(boxed) {
+        Some(status) if status.message().is_empty() => status.code().to_string(),
+        Some(status) => status.message().to_owned(),
+        None => error.to_string(),
+    }
 }
 
 #[cfg(test)]
@@ -30,6 +42,14 @@ mod tests {
         Write(#[source] Box<Self>),
         #[error("the disk has trouble: {0}")]
         Disk(#[source] io::Error),
+    }
+
+    #[test]
+    fn a_grpc_status_shows_only_its_message_and_its_causes() {
+        let mut status = Status::unavailable("cannot connect");
+        status.set_source(std::sync::Arc::new(io::Error::other("refused")));
+        assert_eq!(with_causes(&status), "cannot connect: refused");
+        assert_eq!(with_causes(&Box::new(status)), "cannot connect: refused");
     }
 
     #[test]

@@ -124,7 +124,7 @@ impl Registry {
     }
 
     /// Says that this server cannot do something at the moment, and why.
-    fn cannot(&self, what: &str, cause: &dyn Error) -> Refusal {
+    fn cannot(&self, what: &str, cause: &(dyn Error + 'static)) -> Refusal {
         unavailable(format!(
             "server {} cannot {what}: {}",
             self.node.id(),

@@ -215,7 +215,7 @@ impl Node {
         let mut client = self.client(&endpoint).map_err(|error| error.to_string())?;
         match timeout(SURVEY, client.progress(ProgressRequest {})).await {
             Ok(Ok(answer)) => Ok(answer.into_inner().applied_index),
-            Ok(Err(status)) => Err(status.message().to_owned()),
+            Ok(Err(status)) => Err(roadstead_client::with_causes(&status)),
             Err(_) => Err(format!("it does not answer within {} s", SURVEY.as_secs())),
         }
     }

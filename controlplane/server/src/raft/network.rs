@@ -153,7 +153,7 @@ pub(super) enum PeerError {
     Endpoint(#[from] EndpointError),
     #[error(transparent)]
     Reach(#[from] ReachError),
-    #[error("the member refused: {0}")]
+    #[error("{}", roadstead_client::with_causes(.0))]
     Status(#[from] Status),
     #[error("the member's answer cannot be read")]
     Decode(#[from] msgpack::DecodeError),
