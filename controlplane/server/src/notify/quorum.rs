@@ -11,6 +11,7 @@ use tracing::warn;
 
 use super::Notifier;
 use crate::clock;
+use crate::raft::MemberId;
 use crate::store::document;
 
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -84,21 +85,39 @@ impl Notifier {
         members.retain(|(member, _)| member.votes);
         let (reached, lost): (Vec<_>, Vec<_>) =
             members.iter().partition(|(_, progress)| progress.is_ok());
-        let lost = lost.iter().map(|(member, _)| {
-            format!(
-                "Server {} ({}) does not respond. ",
-                member.id, member.endpoint
-            )
-        });
+        let lost = Vec::from_iter(
+            lost.iter()
+                .map(|(member, _)| (member.id, &*member.endpoint)),
+        );
         (reached.iter().map(|(member, _)| member.id).min() == Some(own)).then(|| Alert {
             key: format!("Quorum/{own}"),
             kind: Kind::Server.name().to_owned(),
             name: format!("server {own}"),
             severity: Phase::Down,
             title: format!("Server {own} has lost the control plane's quorum"),
-            cause: String::from_iter(lost) + "Containers and load balancers keep running. If a majority of the servers still reach each other, they continue to manage the cluster. Otherwise no task is replaced and no other problem is reported.",
-            next_step: "Run `ctl status` on each server, and bring a majority of them back.".to_owned(),
+            cause: cause(&lost),
+            next_step: "Run `ctl status` on each server, and bring a majority of them back."
+                .to_owned(),
             ..Alert::default()
         })
+    }
+}
+
+fn cause(silent_servers: &[(MemberId, &str)]) -> String {
+    let silent = |(id, endpoint): &(_, _)| format!("Server {id} ({endpoint}) does not respond. ");
+    let cause = match silent_servers {
+        [] => "All servers respond, but too slowly. Check this server and the leader for a slow disk, high load or packet loss. ".to_owned(),
+        servers => String::from_iter(servers.iter().map(silent)),
+    };
+    cause
+        + "Containers and load balancers keep running. If a majority of the servers still reach each other, they continue to manage the cluster. Otherwise no task is replaced and no other problem is reported."
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_lost_quorum_has_a_cause_even_if_all_servers_respond() {
+        assert!(super::cause(&[]).contains("slow disk"));
+        assert!(super::cause(&[(2, "b")]).starts_with("Server 2 (b) does not respond. Containers"));
     }
 }
