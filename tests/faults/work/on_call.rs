@@ -24,7 +24,7 @@ pub(crate) fn watch(testbed: &Testbed) -> anyhow::Result<()> {
         let steps = BTreeSet::from_iter(
             reasons
                 .intersection(&previous)
-                .filter_map(|reason| next_step(reason)),
+                .filter_map(|reason| next_step(reason, testbed.time_is_up.is_set())),
         );
         for step in steps {
             testbed
@@ -62,7 +62,9 @@ fn note_problem(testbed: &Testbed, reason: &str) {
 }
 
 /// Returns the first command in a problem that needs no judgement, without `ctl`.
-fn next_step(reason: &str) -> Option<&str> {
+///
+/// During the faults, a snapshot could keep this thread from watching for too long.
+fn next_step(reason: &str, has_time: bool) -> Option<&str> {
     let mut commands = reason
         .split('`')
         .skip(1)
@@ -70,7 +72,10 @@ fn next_step(reason: &str) -> Option<&str> {
         .filter_map(|command| command.strip_prefix("ctl "));
     commands.find(|command| {
         let is_complete = !command.contains(|letter: char| letter.is_ascii_uppercase());
-        is_complete && (command.starts_with("volume use ") || command.ends_with(" --acknowledge"))
+        is_complete
+            && (command.starts_with("volume use ")
+                || command.ends_with(" --acknowledge")
+                || has_time && command.starts_with("volume snapshot "))
     })
 }
 

@@ -143,11 +143,14 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
     .unless(Health::Degraded, staleness(state, id, volume, now))
     .unless(
         Health::Degraded,
-        volume
-            .protection
-            .snapshot_failure
-            .as_ref()
-            .map(|failure| sentence(&format!("Its last snapshot failed: {}", failure.message))),
+        volume.protection.snapshot_failure.as_ref().map(|failure| {
+            let cause = sentence(&format!("Its last snapshot failed: {}", failure.message));
+            format!(
+                "{cause} To retry now, run `ctl volume snapshot {}{}`.",
+                id.name,
+                id.cluster_flag()
+            )
+        }),
     )
     .unless(
         Health::Degraded,

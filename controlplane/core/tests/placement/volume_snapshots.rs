@@ -69,7 +69,10 @@ fn failed_snapshots_back_off_and_then_try_another_host() {
     for backoff in [30, 60, 120] {
         assert_eq!(fleet.schedule_jobs(), ["snapshot"]);
         fleet.fail_job(Cause::UnreachablePeer);
-        fleet.assert_data_health(Health::Degraded, "no space left");
+        fleet.assert_data_health(
+            Health::Degraded,
+            "no space left. To retry now, run `ctl volume snapshot data`.",
+        );
         fleet.skip_seconds(backoff - 1);
         assert!(fleet.schedule_jobs().is_empty());
         fleet.skip_seconds(1);
