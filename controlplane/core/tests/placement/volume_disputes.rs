@@ -20,7 +20,7 @@ impl Fleet {
         let state = &self.state;
         let records = state.container_instances.keys().map(|host| {
             let copies = state
-                .copies_on(host)
+                .confirmed_copies_on(host)
                 .map(|(id, generation, is_current)| HostCopy {
                     name: id.name.clone(),
                     generation,
@@ -153,10 +153,13 @@ fn the_advice_names_the_last_of_several_newer_copies() {
             ..template.clone()
         }));
         fleet.report_copies(&records, &ALL);
-        fleet.assert_data_health(
-            Health::Down,
-            &format!("Then run `ctl volume use data {last}`"),
-        );
+        let advice = format!("Then run `ctl volume use data {last}`");
+        fleet.assert_data_health(Health::Down, &advice);
+
+        // A backup from the time of the dispute gives the same advice.
+        fleet.restore(fleet.state.clone());
+        fleet.report_copies(&records, &ALL);
+        fleet.assert_data_health(Health::Down, &advice);
     }
 }
 
@@ -301,4 +304,39 @@ fn an_unchanged_volume_is_not_disputed() {
         (None, Vec::new())
     );
     assert_eq!(fleet.task_hosts("db"), ["a"]);
+}
+
+#[test]
+fn no_automatic_failover_leaves_a_host_that_has_not_reported_since_the_restore() {
+    let mut fleet = Fleet::with_database(&[("failover-after", "30s")]);
+    fleet.run_jobs_for(60);
+    let records = fleet.restore(fleet.state.clone());
+    fleet.report_copies(&records, &["b", "c"]);
+    fleet.set_agent_connected("a", false);
+    fleet.run_jobs_for(60);
+    assert_eq!(fleet.files().container_instance.as_str(), "a");
+    fleet.assert_data_health(
+        Health::Down,
+        "has not connected since the control plane was restored",
+    );
+    fleet.planner().failover(&data(), None, None).unwrap();
+
+    fleet.report_copies(&records, &["a"]);
+    fleet.run_jobs_for(5);
+    assert_ne!(fleet.files().container_instance.as_str(), "a");
+}
+
+#[test]
+fn hosts_keep_their_records_until_the_operator_chooses() {
+    let (mut fleet, records, newer) = restored_after_failover();
+    let old_host = fleet.files().container_instance;
+    let roles = |fleet: &Fleet| {
+        let copies = fleet.state.confirmed_copies_on(&old_host);
+        Vec::from_iter(copies.map(|(.., is_current)| is_current))
+    };
+    assert!(roles(&fleet).is_empty());
+    fleet.report_copies(&records, &ALL);
+    assert!(roles(&fleet).is_empty());
+    fleet.choose_copy(&newer);
+    assert_eq!(roles(&fleet), [false]);
 }

@@ -46,7 +46,7 @@ pub(super) fn desired(state: &ClusterState, host: &ContainerInstanceId) -> Desir
             .collect(),
         leases: leases(state, host),
         copies: state
-            .copies_on(host)
+            .confirmed_copies_on(host)
             .map(|(id, generation, is_current)| CopyRecord {
                 name: id.name.clone(),
                 generation,

@@ -53,16 +53,38 @@ impl HostCopy {
 
 impl ClusterState {
     pub(in crate::state) fn begin_copy_check(&mut self, backup_version: u64) {
-        Arc::make_mut(&mut self.storage).copy_check = Some(CopyCheck {
+        let storage = Arc::make_mut(&mut self.storage);
+        // The backup's own disputes continue, and hosts do not report those copies again.
+        let mut current_since = storage
+            .copy_check
+            .take()
+            .map_or_else(BTreeMap::new, |check| check.current_since);
+        current_since.retain(|generation, _| {
+            storage
+                .disputed
+                .keys()
+                .any(|files| files.generation == *generation)
+        });
+        storage.copy_check = Some(CopyCheck {
             lost_versions: backup_version + 1..self.version,
             unchecked: self.container_instances.keys().cloned().collect(),
-            current_since: BTreeMap::new(),
+            current_since,
             settled: BTreeSet::new(),
         });
     }
 
-    /// Returns the copies that the state has on a host, each with its volume and whether it is the current one.
-    pub fn copies_on<'a>(
+    /// Returns the copies whose roles a host is to record, each with its volume and whether it is the current one.
+    ///
+    /// An unconfirmed backup must not overwrite the records that contradict it. After another restore, its copy would pass for the newest.
+    pub fn confirmed_copies_on<'a>(
+        &'a self,
+        host: &'a ContainerInstanceId,
+    ) -> impl Iterator<Item = (&'a VolumeId, u64, bool)> {
+        self.copies_on(host)
+            .filter(|(id, ..)| self.restore_obstacle(id).is_none())
+    }
+
+    fn copies_on<'a>(
         &'a self,
         host: &'a ContainerInstanceId,
     ) -> impl Iterator<Item = (&'a VolumeId, u64, bool)> {

@@ -106,6 +106,10 @@ impl Planner<'_> {
         chosen: &Snapshot,
     ) -> Result<(), Rejection> {
         let (state, volume) = (self.state, self.state.volume(id)?);
+        // Since the backup, the host may have got a newer copy, or a longer lease or none.
+        if state.awaits_copies_of(&volume.container_instance) {
+            return reject("Its host has not connected since the control plane was restored, so you must decide whether it is lost.".to_owned());
+        }
         let host = state.container_instances.get(&volume.container_instance);
         let before_disconnection = |at| host.map(|host| host.connection_changed_at.since(at));
         if group
