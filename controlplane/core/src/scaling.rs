@@ -151,7 +151,7 @@ fn set_by_hand<'a>(
     now: Timestamp,
 ) -> Option<&'a Transition> {
     let last = &state.alarms.get(&alarm.name)?.last;
-    (last.by_hand && now < last.at.after(alarm.interval())).then_some(last)
+    (last.by_hand && now.distance(last.at) < alarm.interval()).then_some(last)
 }
 
 /// Returns the command that stores an evaluation, unless the stored one says the same.

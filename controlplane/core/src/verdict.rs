@@ -54,7 +54,8 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
         for task in state.live_tasks_of(&service.id) {
             let mut groups = service.spec.target_groups_of(task);
             if let Some(until) = task.draining_until {
-                let overdue = now > until.after(TIME_TO_REPORT);
+                let began = task.stopping_at.unwrap_or(until);
+                let overdue = now.distance(began) > until.since(began) + TIME_TO_REPORT;
                 // What no table names, nobody can report on.
                 let named = |group: &TargetGroupName| {
                     let mut targets = targets::targets_of(state, service, group);

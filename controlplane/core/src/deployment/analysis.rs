@@ -89,7 +89,7 @@ impl Window {
         }
         self.newest = now;
         match self.slots.front_mut() {
-            Some((began, slot)) if now.since(*began) < SLOT => slot.add(answers),
+            Some((began, slot)) if now.distance(*began) < SLOT => slot.add(answers),
             Some(_) | None => self.slots.push_front((now, answers.clone())),
         }
         self.slots.truncate(MOST_SLOTS);

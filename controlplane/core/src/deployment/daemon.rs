@@ -86,7 +86,11 @@ impl Look<'_, '_> {
             (true, None) => return,
         };
         let latest = deployment.failed_at.map(|at| at.after(LONGEST_PAUSE));
-        if self.sleeps_until(retry_at.min(latest)) {
+        if self.sleeps_until(
+            retry_at
+                .min(latest)
+                .filter(|at| now.awaits(*at, LONGEST_PAUSE)),
+        ) {
             return;
         }
         let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {

@@ -68,7 +68,7 @@ pub(super) fn judge(
         return (Fitness::Pending, None);
     }
     let given_up_at = given_up_at(state, service, task);
-    if given_up_at.is_some_and(|at| now >= at) {
+    if given_up_at.is_some_and(|at| !now.awaits(at, GIVEN_UP_AFTER)) {
         let reason = format!(
             "The agent of container instance {} has been silent for too long",
             task.container_instance
@@ -79,13 +79,17 @@ pub(super) fn judge(
         return (Fitness::Pending, given_up_at);
     }
     let since = task.running_since.unwrap_or(now);
-    let seconds = u64::from(service.spec.health_check_grace_period_seconds);
-    let grace_ends = since.after(Duration::from_secs(seconds));
+    let grace = Duration::from_secs(service.spec.health_check_grace_period_seconds.into());
+    let grace_ends = since.after(grace);
     let probation_ends = since.after(PROBATION);
     let (fitness, until) = match check_result(state, service, task) {
-        CheckResult::Unhealthy(_) if now < grace_ends => (Fitness::Pending, Some(grace_ends)),
+        CheckResult::Unhealthy(_) if now.distance(since) < grace => {
+            (Fitness::Pending, Some(grace_ends))
+        }
         CheckResult::Unhealthy(reason) => (Fitness::Unhealthy(reason), None),
-        CheckResult::Unchecked if now < probation_ends => (Fitness::Pending, Some(probation_ends)),
+        CheckResult::Unchecked if now.distance(since) < PROBATION => {
+            (Fitness::Pending, Some(probation_ends))
+        }
         CheckResult::Unchecked | CheckResult::Healthy => (Fitness::Healthy, None),
         CheckResult::Pending => (Fitness::Pending, None),
     };

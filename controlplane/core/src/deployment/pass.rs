@@ -146,7 +146,11 @@ impl<'a> Pass<'a> {
         let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some() || is_numbered)));
         let healthy = members.iter().filter(|one| one.healthy());
         let ready_at = healthy.filter_map(|one| service.ready_at(one.task)).min();
-        let trial_ends = ready_at.filter(|at| now < *at);
+        let trial_ends = ready_at.filter(|at| {
+            service
+                .min_ready()
+                .is_some_and(|wait| now.awaits(*at, wait))
+        });
         let writes = definition.is_some_and(|one| {
             one.content.writes_to_shared_volume() || one.content.writable_host_path().is_some()
         });
@@ -255,11 +259,7 @@ impl<'a> Pass<'a> {
 
     /// Returns how many tasks the primary deployment lacks, unless it waits before it tries again.
     pub(super) fn missing(&self) -> usize {
-        if self.failed() || self.is_held() {
-            return 0;
-        }
-        let retry_at = self.service.retry_at;
-        if retry_at.is_some_and(|retry_at| self.now < retry_at) {
+        if self.failed() || self.is_held() || self.service.attempts().pause(self.now) {
             return 0;
         }
         self.desired.saturating_sub(self.staying())

@@ -23,6 +23,7 @@ pub(super) fn old_side(state: &ClusterState, service: &Service) -> Option<Servic
     };
     Some(Service {
         deployments: VecDeque::from([old]),
+        failed_starts: service.older_starts.failed,
         retry_at: service.older_starts.retry_at,
         ..service.clone()
     })

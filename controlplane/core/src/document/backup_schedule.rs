@@ -53,7 +53,7 @@ impl Schedule {
         let is_over = |since: &Option<(Timestamp, String)>, pause: Duration| {
             since
                 .as_ref()
-                .is_none_or(|(at, _)| now.since(*at).max(at.since(now)) >= pause)
+                .is_none_or(|(at, _)| now.distance(*at) >= pause)
         };
         is_over(&self.last, self.every) && is_over(&self.failure, self.every.min(AFTER_FAILURE))
     }

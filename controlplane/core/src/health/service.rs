@@ -114,7 +114,7 @@ pub(super) fn row(
     let has_failed_task = service
         .primary()
         .failed_at
-        .is_some_and(|at| now.since(at) < RECENT);
+        .is_some_and(|at| now.distance(at) < RECENT);
     let deploys = service.deployment_under_way().is_some();
     let facts = Facts {
         desired: (spec.desired_count + service.dormancy.failed) as usize,
@@ -187,14 +187,14 @@ fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp)
     volumes.unwrap_or_default().iter().any(|id| {
         let is_stopped = state.job_of(id).is_some_and(|job| {
             matches!(job.phase, Phase::Stopping | Phase::Finishing)
-                && now.since(job.started_at) < MAX_MOVE
+                && now.distance(job.started_at) < MAX_MOVE
         });
         let is_starting = state.volumes.get(id).is_some_and(|volume| {
             let protection = &volume.protection;
             (protection.restored_at.is_some() || !protection.former_hosts.is_empty())
                 && protection
                     .changed_at
-                    .is_some_and(|at| now.since(at) < MAX_START_AFTER_MOVE)
+                    .is_some_and(|at| now.distance(at) < MAX_START_AFTER_MOVE)
         });
         is_stopped || is_starting
     })
@@ -216,7 +216,7 @@ fn trouble_of_deployments(service: &Service, now: Timestamp) -> Option<String> {
     }
     if let Some(comparison) = primary.comparison
         && comparison.verdict.is_worse()
-        && (service.deployment_under_way().is_some() || now.since(primary.updated_at) < RECENT)
+        && (service.deployment_under_way().is_some() || now.distance(primary.updated_at) < RECENT)
     {
         return Some(format!("{} {comparison}.", primary.task_definition));
     }
@@ -225,7 +225,7 @@ fn trouble_of_deployments(service: &Service, now: Timestamp) -> Option<String> {
         .failure
         .as_ref()
         .filter(|failure| **failure != Failure::Stopped)?;
-    (undone.rolled_back_by == Some(primary.id) && now.since(undone.updated_at) < RECENT)
+    (undone.rolled_back_by == Some(primary.id) && now.distance(undone.updated_at) < RECENT)
         .then(|| format!("{} was rolled back: {failure}.", undone.task_definition))
 }
 

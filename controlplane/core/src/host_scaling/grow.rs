@@ -36,7 +36,7 @@ impl<'a> Pass<'a> {
         self.decision
             .group
             .add_failure
-            .take_if(|failure| now.since(failure.at) > 2 * MAX_BACKOFF + policy.join_timeout);
+            .take_if(|failure| now.distance(failure.at) > 2 * MAX_BACKOFF + policy.join_timeout);
         let for_tasks = self.hosts_for_tasks();
         let group = &self.decision.group;
         let hosts = group
@@ -45,7 +45,8 @@ impl<'a> Pass<'a> {
             .filter_map(|machine| machine.host(state));
         let present = hosts.filter(|host| {
             host.is_in_service()
-                && (host.agent_connected || now.since(host.connection_changed_at) < RECONNECT_GRACE)
+                && (host.agent_connected
+                    || now.distance(host.connection_changed_at) < RECONNECT_GRACE)
         });
         let needed = for_tasks.max(self.floor().saturating_sub(present.count()));
         let is_arriving = |machine: &&Machine| match machine.phase {
@@ -58,7 +59,7 @@ impl<'a> Pass<'a> {
         let missing = needed.saturating_sub(group.machines.iter().filter(is_arriving).count());
         let room = room(state, group);
         let is_backing_off = group.add_failure.as_ref().is_some_and(|failure| {
-            now.since(failure.at)
+            now.distance(failure.at)
                 < FIRST_BACKOFF
                     .saturating_mul(2_u32.saturating_pow(failure.count))
                     .min(MAX_BACKOFF)

@@ -44,7 +44,7 @@ impl Report {
     }
 
     fn is_fresh(&self, now: Timestamp) -> bool {
-        now.since(self.updated_at) < MAX_REPORT_GAP
+        now.distance(self.updated_at) < MAX_REPORT_GAP
     }
 }
 
@@ -88,7 +88,7 @@ impl Judge {
                 let since = before.get(&hosts).copied().unwrap_or(now);
                 let since = since.max(one.1.steady_since).max(other.1.steady_since);
                 if worth(&link) > known.and_then(worth)
-                    || now.since(since) >= probe_interval(state) * ROUNDS
+                    || now.distance(since) >= probe_interval(state) * ROUNDS
                 {
                     let settings = state.network.settings;
                     commands.push(Command::ChangeNetwork(NetworkChange::SetLink {

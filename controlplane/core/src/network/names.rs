@@ -102,7 +102,7 @@ pub(crate) fn has_left(
     now: Timestamp,
 ) -> bool {
     let since = task.stopping_at.filter(|_| leaves_first(state, task));
-    since.is_none_or(|since| in_force.since(since) >= MARGIN || now.since(since) >= LONGEST_WAIT)
+    since.is_none_or(|since| in_force.since(since) >= MARGIN || now.distance(since) >= LONGEST_WAIT)
 }
 
 /// Lets the tasks stop that have waited for nothing but their names. `verdict` looks after those in a target group.

@@ -155,7 +155,7 @@ impl<'a> Situation<'a> {
             let cooling = last.filter(|last| {
                 last.from < last.to
                     && last.to == self.desired
-                    && self.now.since(last.at) < policy.scale_out_cooldown()
+                    && self.now.distance(last.at) < policy.scale_out_cooldown()
             });
             // A deployment runs more tasks than are desired, and not all of them have load.
             let base = self
@@ -212,7 +212,7 @@ impl<'a> Situation<'a> {
             && self.last.is_none_or(|last| {
                 let settled = last.end.map_or(last.change.at, |(_, at)| at);
                 settled < signal.evaluation.since
-                    && self.now.since(last.change.at) >= policy.scale_in_cooldown()
+                    && self.now.distance(last.change.at) >= policy.scale_in_cooldown()
             })
     }
 

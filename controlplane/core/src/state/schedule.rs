@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +16,7 @@ use crate::calendar::{Calendar, LATEST};
 use crate::id::{ClusterName, TaskId};
 use crate::{Event, Exception, Rejection, Timestamp};
 
+const CLOCK_CORRECTION: Duration = Duration::from_hours(3);
 const MOST_SCHEDULES: usize = 1000;
 const MOST_RUNS: usize = 20;
 const LONGEST_NAME: usize = 64;
@@ -152,7 +154,10 @@ impl Schedule {
         now: Timestamp,
         place: impl FnOnce() -> Result<Vec<NewTask>, String>,
     ) -> Option<ScheduledRun> {
-        let first = self.next.filter(|next| *next <= now)?;
+        let first = match self.next? {
+            next if next <= now => next,
+            _ => self.due_after_clock_correction(now)?,
+        };
         let run = |due, tasks, next| {
             Some(ScheduledRun {
                 version: self.version,
@@ -182,6 +187,16 @@ impl Schedule {
             Err(why) if trouble == Some(&why) => None,
             Err(why) => run(due, Err(why), Some(due)),
         }
+    }
+
+    /// Returns the time that is due although a run lies far in the future. As in cron, a smaller step back repeats no run.
+    fn due_after_clock_correction(&self, now: Timestamp) -> Option<Timestamp> {
+        self.runs
+            .iter()
+            .find(|run| run.due.since(now) > CLOCK_CORRECTION && Some(run.due) <= self.next)?;
+        let due = self.calendar().ok()?.last_until(now)?;
+        let is_new = self.runs.iter().all(|run| run.due != due);
+        (is_new && self.origin <= due && now.since(due) <= LATEST).then_some(due)
     }
 
     /// Returns an extra run that starts now and leaves the next scheduled run in place.

@@ -87,9 +87,9 @@ pub fn start_due_jobs(
         is_forced: false,
     };
     let is_waiting = |failure: &Option<Failure>| {
-        failure.as_ref().is_some_and(|failure| {
-            now.since(failure.at).max(failure.at.since(now)) < failure.backoff()
-        })
+        failure
+            .as_ref()
+            .is_some_and(|failure| now.distance(failure.at) < failure.backoff())
     };
     let mut queue = Queue {
         state,
@@ -193,7 +193,7 @@ fn snapshot_due_at(state: &ClusterState, id: &VolumeId, now: Timestamp) -> Optio
         host.is_some_and(|host| {
             host.id == volume.container_instance
                 || host.status == InstanceStatus::Draining
-                || !host.agent_connected && now.since(host.connection_changed_at) > STORE_TIMEOUT
+                || !host.agent_connected && now.distance(host.connection_changed_at) > STORE_TIMEOUT
         }) && placement::off_host_store(state, id).is_some_and(|store| store != repository.store)
     };
     let soon = FIRST_SNAPSHOT_DELAY.min(every);
@@ -251,7 +251,7 @@ pub(crate) fn evacuation(planner: &Planner<'_>, id: &VolumeId) -> Option<Result<
     }
     let is_due = |id: &VolumeId| {
         Some(
-            planner.now.since(host.connection_changed_at)
+            planner.now.distance(host.connection_changed_at)
                 >= state.volumes[id].protection.policy().failover_after?,
         )
     };
@@ -326,7 +326,7 @@ fn next_change(state: &ClusterState, job: &Job, now: Timestamp) -> Option<Volume
     let host = |id| state.container_instances.get(id);
     if let Some(lost) = state.hosts_of_job(job).find(|id| {
         host(*id).is_none_or(|host| {
-            !host.agent_connected && now.since(host.connection_changed_at) >= HOST_TIMEOUT
+            !host.agent_connected && now.distance(host.connection_changed_at) >= HOST_TIMEOUT
         })
     }) {
         return fail(

@@ -1,6 +1,7 @@
 //! Where tasks go, in stories of a few hosts.
 
 mod architectures;
+mod clock_corrections;
 mod cloud;
 mod constraints;
 mod daemons;

@@ -284,6 +284,11 @@ fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
             "{in_force} {now}"
         );
     }
+    let set_back = roadstead_core::Timestamp(at.0 - 3_600_000);
+    assert_eq!(
+        names::finish_drains(&fleet.state, set_back, set_back).len(),
+        1
+    );
 }
 
 #[test]

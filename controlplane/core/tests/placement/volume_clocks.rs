@@ -42,3 +42,15 @@ fn snapshots_survive_a_jump_of_a_year_and_its_correction() {
         }
     }
 }
+
+#[test]
+fn a_failover_keeps_its_delay_when_the_clock_is_set_back() {
+    let mut fleet = Fleet::with_database(&[("failover-after", "60s")]);
+    fleet.run_jobs_for(60);
+    fleet.set_agent_connected("a", false);
+    fleet.now.0 -= 3_600_000;
+    let mut after =
+        |seconds: u64| fleet.schedule_jobs_after_step(Duration::from_secs(3600 - seconds));
+    assert!(after(59).is_empty());
+    assert_eq!(after(60), ["failover"]);
+}

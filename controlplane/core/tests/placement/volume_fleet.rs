@@ -197,7 +197,10 @@ impl Fleet {
         let now = self.now;
         let conditions = volumes::Conditions {
             now,
-            outage: &|host| now.since(host.connection_changed_at).saturating_sub(step),
+            outage: &|host| {
+                now.distance(host.connection_changed_at)
+                    .saturating_sub(step)
+            },
             has_format_13: true,
         };
         let mut id = self.planner().id;

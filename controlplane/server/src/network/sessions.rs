@@ -114,7 +114,10 @@ impl Sessions {
         });
         let carried_out = times.min().unwrap_or(issued);
         inner.recent.push_back((now, carried_out));
-        while let Some((_, in_force)) = inner.recent.pop_front_if(|(at, _)| now.since(*at) >= TTL) {
+        while let Some((_, in_force)) = inner
+            .recent
+            .pop_front_if(|(at, _)| now.distance(*at) >= TTL)
+        {
             inner.in_force = in_force;
         }
     }

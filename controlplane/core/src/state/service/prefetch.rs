@@ -53,7 +53,7 @@ impl Service {
         let mut hosts = deployment
             .prefetching_hosts()
             .filter_map(|host| state.container_instances.get(host));
-        (now < until && hosts.any(|host| host.takes_tasks())).then_some(until)
+        (now.awaits(until, LONGEST_WAIT) && hosts.any(|host| host.takes_tasks())).then_some(until)
     }
 }
 

@@ -38,7 +38,8 @@ impl Attempts {
     /// Returns whether the next attempt has to wait.
     #[must_use]
     pub fn pause(&self, now: Timestamp) -> bool {
-        self.retry_at.is_some_and(|retry_at| now < retry_at)
+        self.retry_at
+            .is_some_and(|retry_at| now.awaits(retry_at, pause_after(self.failed)))
     }
 
     /// Notes that a task failed to start; returns whether that has become worth telling.
@@ -54,12 +55,17 @@ impl Attempts {
 }
 
 impl Service {
-    /// Notes that a task of the newest deployment failed to start; returns whether that has become worth telling.
-    pub(super) fn note_failed_start(&mut self, at: Timestamp) -> bool {
-        let mut attempts = Attempts {
+    /// Returns the attempts of the newest deployment.
+    pub(crate) fn attempts(&self) -> Attempts {
+        Attempts {
             failed: self.failed_starts,
             retry_at: self.retry_at,
-        };
+        }
+    }
+
+    /// Notes that a task of the newest deployment failed to start; returns whether that has become worth telling.
+    pub(super) fn note_failed_start(&mut self, at: Timestamp) -> bool {
+        let mut attempts = self.attempts();
         let worth_telling = attempts.note_failed(at);
         (self.failed_starts, self.retry_at) = (attempts.failed, attempts.retry_at);
         worth_telling

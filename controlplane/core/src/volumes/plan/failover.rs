@@ -89,8 +89,14 @@ impl Planner<'_> {
             }
             parts.push(self.part(other, closest));
         }
+        // A change of the connection after the start cancels the job, and the clock may have been set back since the last change.
+        let disconnected_at = state
+            .container_instances
+            .get(&from)
+            .map(|host| host.connection_changed_at);
         Ok(Job {
             warnings,
+            started_at: disconnected_at.map_or(self.now, |at| at.max(self.now)),
             ..self.job(
                 JobKind::Failover { from },
                 &placement::destination(state, &group, to)?,
