@@ -193,6 +193,9 @@ fn join(testbed: &Testbed, host: usize, claim: &mut Claim<'_>) -> bool {
             .trim()
             .parse()
             .map_err(Failure::unknown)?;
+        if has_server_far_ahead(testbed) {
+            return Err(Failure::rejected("a server's clock is wrong"));
+        }
         testbed.attempt("server: join", &host.to_string(), || {
             testbed
                 .host(host)
@@ -208,6 +211,14 @@ fn join(testbed: &Testbed, host: usize, claim: &mut Claim<'_>) -> bool {
                 await_voter(testbed, host)
             })
             .is_ok()
+}
+
+/// A server that is more than a day ahead signs certificates that are not valid yet. The manual states that limit.
+fn has_server_far_ahead(testbed: &Testbed) -> bool {
+    testbed.fault_directories[SERVERS].iter().any(|directory| {
+        let offset_ms = fs::read_to_string(directory.join("clock"));
+        offset_ms.is_ok_and(|offset| offset.parse().is_ok_and(|offset: i64| offset > 86_400_000))
+    })
 }
 
 fn await_voter(testbed: &Testbed, host: usize) -> Attempt<()> {
