@@ -16,6 +16,8 @@
 mod output;
 
 mod args;
+#[cfg(target_env = "gnu")]
+mod c_heap;
 mod command;
 mod config;
 mod connection;
@@ -62,6 +64,8 @@ fn main() -> ExitCode {
     {
         return daemon::container_init(command);
     }
+    #[cfg(target_env = "gnu")]
+    c_heap::share_between_threads();
     finish(run(args::parse(&line)))
 }
 
