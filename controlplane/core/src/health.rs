@@ -237,7 +237,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
                     .is_some_and(|id| state.schedules.contains_key(&id))
             };
             if !one.stopped()
-                || !is_scheduled() && failed_at.is_some_and(|at| now.distance(at) < RECENT)
+                || !is_scheduled() && failed_at.is_some_and(|at| now.since(at) < RECENT)
             {
                 rows.push(task(state, one, now));
             }
@@ -252,8 +252,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
         let traffic = observed.traffic.get(&one.id).copied().unwrap_or_default();
         let mut row = service::row(state, one, traffic, now)?;
         let failure = failures.get(&one.id).filter(|(at, _)| {
-            row.health == Health::Down
-                || row.health == Health::Degraded && now.distance(*at) < RECENT
+            row.health == Health::Down || row.health == Health::Degraded && now.since(*at) < RECENT
         });
         row.failed_task = failure.map(|(_, task)| (*task).clone());
         let mut tags = one.spec.settings.tags.iter();
