@@ -117,6 +117,8 @@ pub fn of(
         let messages = events.iter().filter_map(|event| {
             if let Event::DocumentChanged(id) = event {
                 document::changed(before, after, id)
+            } else if let Event::ReleaseChanged(id) = event {
+                (!before.releases.contains_key(id)).then(|| format!("Started {id}."))
             } else {
                 Some(in_words(event))
             }

@@ -8,6 +8,7 @@ use crate::automation::Automation;
 use crate::id::{ClusterName, ListenerRef, VolumeId};
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::registry::RegistryChange;
+use crate::state::release::{ReleaseChange, ReleaseId};
 use crate::state::schedule::ScheduleId;
 use crate::state::tagged::Tagged;
 use crate::state::task::NewTask;
@@ -63,6 +64,8 @@ fn action(command: &Command) -> String {
         } else {
             name_of(change)
         }
+    } else if let Command::ChangeReleases { change, .. } = command {
+        name_of(change)
     } else if let Command::ChangeTrust { change, .. } = command {
         name_of(change)
     } else if let Command::ChangeRole { change, .. } = command {
@@ -92,6 +95,21 @@ fn resources(command: &Command) -> Vec<String> {
         C::RequireDocumentNames { .. } => Vec::new(),
         C::Authored { command, .. } => resources(command),
         C::SetAuthor { automations, .. } => automations.iter().map(Automation::to_string).collect(),
+        C::ChangeReleases { change, .. } => match change {
+            ReleaseChange::StartRelease { release, .. } => {
+                let ReleaseId {
+                    cluster,
+                    project,
+                    number,
+                } = &release.id;
+                one("release", format!("{cluster}/{project}/{number}"))
+            }
+            ReleaseChange::DeleteReleases { cluster, project } => {
+                one("release", format!("{cluster}/{project}"))
+            }
+            // The commands of the step name the resources.
+            ReleaseChange::AdvanceRelease { .. } => Vec::new(),
+        },
         C::NameControlPlane(_)
         | C::NameSealingKey { .. }
         | C::BeginRestore { .. }

@@ -29,6 +29,7 @@ use crate::state::load_balancer::{
 use crate::state::network::NetworkChange;
 use crate::state::parameter::NewParameter;
 use crate::state::registry::RegistryChange;
+use crate::state::release::ReleaseChange;
 use crate::state::role::{Role, RoleChange};
 use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
@@ -615,6 +616,12 @@ pub enum Command {
     },
     DeleteRole {
         name: RoleName,
+    },
+
+    // Releases of projects
+    ChangeReleases {
+        change: ReleaseChange,
+        at: Timestamp,
     },
 
     // Authors of automations

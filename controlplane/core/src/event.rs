@@ -83,4 +83,5 @@ pub enum Event {
     ScheduleChanged(ScheduleId),
     LoadBalancerChanged(LoadBalancerName),
     AuthorChanged(crate::automation::Automation),
+    ReleaseChanged(crate::state::release::ReleaseId),
 }

@@ -33,6 +33,7 @@ pub mod policy;
 pub mod principal;
 pub mod registry;
 pub mod rejection;
+pub mod release;
 pub mod resources;
 pub mod scaling;
 pub mod scheduler;

@@ -24,6 +24,7 @@ pub mod node;
 pub mod parameter;
 mod region;
 pub mod registry;
+pub mod release;
 pub mod restore;
 pub mod role;
 pub mod schedule;
@@ -155,6 +156,8 @@ pub struct ClusterState {
     pub settings: Settings,
     #[serde(default)]
     pub authors: OrdMap<Automation, Arc<author::Author>>,
+    #[serde(default)]
+    pub releases: OrdMap<release::ReleaseId, Arc<release::Release>>,
     #[serde(skip)]
     task_index: TaskIndex,
 }

@@ -31,6 +31,7 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
             | Command::RotateSealingKey(_)
             | Command::Authored { .. }
             | Command::SetAuthor { .. }
+            | Command::ChangeReleases { .. }
             | Command::RegisterForClusters { .. }
     );
     is_new.then(|| name_of(command))

@@ -7,6 +7,7 @@ use crate::automation::Automation;
 use crate::document::notification::Channel;
 use crate::document::{backup_schedule, readable};
 use crate::id::TaskId;
+use crate::state::release::{Release, Status};
 use crate::state::schedule::{Run, Schedule, ScheduleId};
 use crate::state::task::{Container, StopCode, Task};
 use crate::{ClusterState, Timestamp};
@@ -48,6 +49,37 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
         .chain(channels)
         .chain(topics)
         .chain(rules)
+        .chain(
+            state
+                .releases
+                .values()
+                .filter_map(|release| unfinished_release(state, release)),
+        )
+}
+
+/// A project has a problem while its newest release is neither complete nor undone.
+fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
+    let id = &release.id;
+    if release.status != Status::Failed || release.baseline.is_none() || id.project.is_empty() {
+        return None;
+    }
+    state
+        .releases_of(&id.cluster, &id.project)
+        .pop()
+        .filter(|newest| newest.id == *id)?;
+    let reason = format!(
+        "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or `ctl up --rollback`",
+        id.number,
+        release.failures.last()?
+    );
+    Some(Row {
+        cluster: Some(id.cluster.clone()),
+        ..failed(
+            Kind::ControlPlane,
+            &format!("project {}", id.project),
+            &reason,
+        )
+    })
 }
 
 /// The row of a schedule or rule replaces the one about its last run, so that a refusal is one problem.

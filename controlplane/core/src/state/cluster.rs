@@ -251,6 +251,7 @@ impl ClusterState {
         self.clusters
             .insert(name.clone(), Arc::new(Cluster::new(name.clone(), false)));
         self.delete_schedules_of(name);
+        self.delete_releases(|id| id.cluster == *name);
         Ok(vec![Event::ClusterDeleted(name.clone())])
     }
 }

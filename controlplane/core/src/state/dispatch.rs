@@ -52,6 +52,8 @@ impl ClusterState {
                 automations,
             } => Ok(self.set_author(*author, automations)),
 
+            Command::ChangeReleases { change, at } => self.change_releases(change, at),
+
             Command::CreateCluster { cluster } => self.create_cluster(cluster),
             Command::UpdateCluster {
                 cluster,

@@ -7,6 +7,7 @@ mod format_12;
 mod format_13;
 mod network;
 pub(crate) mod registry;
+mod releases;
 mod scaling;
 mod setup;
 mod steps;

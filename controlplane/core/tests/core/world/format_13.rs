@@ -150,8 +150,9 @@ impl World {
             Automation::PreviewExpiry("default:shop-pr".to_owned()),
         ];
         self.must(&Command::SetAuthor {
-            author,
+            author: author.clone(),
             automations,
         });
+        self.keep_releases(&author);
     }
 }

@@ -1,0 +1,159 @@
+//! Decides what a running release does next. See docs/design/0038-releases.md.
+//!
+//! ```text
+//! Running ──► Succeeded
+//!    ├──────► RollingBack ──► RolledBack
+//!    │             └────────► Failed
+//!    ├──────► Failed          there is nothing to return to, or rollback is off
+//!    └──────► Superseded
+//! ```
+
+mod job;
+pub mod rollback;
+mod rollout;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::ops::Range;
+
+use crate::id::{TaskDefinitionId, TaskId};
+use crate::state::release::{Cause, Failure, Kind, Progress, Release, Status, Step, Verb};
+use crate::state::service::ServiceStatus;
+use crate::{ClusterState, Timestamp};
+use rollout::Rollout;
+pub use rollout::Stalls;
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Next {
+    Wait(Wait),
+    /// Apply these steps in one write.
+    Apply(Range<usize>),
+    /// Record in the project that this revision of a job has succeeded.
+    CompleteJob(TaskDefinitionId),
+    /// Plan a rollback, and start it.
+    RollBack(Failure),
+    Record(Progress),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Wait {
+    Restore,
+    Job(TaskId),
+    /// A job that another release or an older client has started.
+    EarlierJob(TaskId),
+    Deployments(Vec<String>),
+    Deletion(String),
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Restore => write!(formatter, "the restore of the control plane"),
+            Self::Job(task) => write!(formatter, "the job in task {task}"),
+            Self::EarlierJob(task) => write!(
+                formatter,
+                "an earlier release's job, which `ctl task stop {task}` cancels"
+            ),
+            Self::Deployments(services) => {
+                write!(formatter, "the deployment of {}", services.join(", "))
+            }
+            Self::Deletion(service) => write!(formatter, "the tasks of {service} to stop"),
+        }
+    }
+}
+
+/// `stalled` has the services that have exceeded the progress timeout, from [`Stalls::update`].
+#[must_use]
+pub fn next(
+    state: &ClusterState,
+    release: &Release,
+    stalled: &BTreeSet<String>,
+    now: Timestamp,
+) -> Next {
+    if state.is_being_restored() {
+        return Next::Wait(Wait::Restore);
+    }
+    if let Some(job) = &release.job {
+        return job::next(state, release, job, now);
+    }
+    let step = release
+        .steps
+        .get(release.next)
+        .filter(|step| !step.is_final);
+    let (mut pending, mut failures, mut is_blocked) = (Vec::new(), Vec::new(), false);
+    for (name, member) in &release.services {
+        let is_changed = member.deployment.is_some();
+        let is_awaited = step.map_or(is_changed, |step| step.waits_for.contains(name));
+        if !is_changed && !is_awaited {
+            continue;
+        }
+        match rollout::judge(state, release, name, stalled.contains(name)) {
+            Rollout::Completed => continue,
+            Rollout::InProgress => pending.push(name.clone()),
+            Rollout::Failed(failure) if rolls_back(state, release, &failure) => {
+                return Next::RollBack(failure);
+            }
+            Rollout::Failed(failure) => failures.push(failure),
+        }
+        is_blocked |= is_awaited;
+    }
+    match step {
+        _ if is_blocked && pending.is_empty() => Next::Record(Progress::End(failures)),
+        _ if is_blocked => Next::Wait(Wait::Deployments(pending)),
+        Some(step) => obstacle(state, release, step)
+            .map_or(Next::Apply(release.next..release.next + 1), Next::Wait),
+        None if release.next < release.steps.len() => {
+            Next::Apply(release.next..release.steps.len())
+        }
+        // The next release may create these services again.
+        None => {
+            let mut deleted = release
+                .steps
+                .iter()
+                .filter(|step| step.verb == Verb::Delete);
+            let draining = deleted.find_map(|step| obstacle(state, release, step));
+            draining.map_or(Next::Record(Progress::End(Vec::new())), Next::Wait)
+        }
+    }
+}
+
+/// Decides what follows the failure of this many steps.
+#[must_use]
+pub fn after_failure(
+    state: &ClusterState,
+    release: &Release,
+    steps: usize,
+    failure: Failure,
+) -> Next {
+    if release.status == Status::RollingBack {
+        Next::Record(Progress::Skipped(steps, failure))
+    } else if rolls_back(state, release, &failure) {
+        Next::RollBack(failure)
+    } else {
+        Next::Record(Progress::End(vec![failure]))
+    }
+}
+
+fn rolls_back(state: &ClusterState, release: &Release, failure: &Failure) -> bool {
+    let is_wanted = match failure.cause {
+        Cause::Rejected(_) | Cause::Job => true,
+        Cause::Deployment | Cause::Exited | Cause::Timeout => {
+            let service = state.services.get(&release.id.service(&failure.name));
+            // An alarm or a user can roll back a service whose circuit breaker would not.
+            service
+                .is_some_and(|service| !rollback::is_off(service) || service.primary().rolls_back)
+        }
+        // A rollback would work against that client.
+        Cause::Replaced => false,
+    };
+    is_wanted && release.status == Status::Running && release.baseline.is_some()
+}
+
+fn obstacle(state: &ClusterState, release: &Release, step: &Step) -> Option<Wait> {
+    if step.kind == Kind::Job {
+        return job::running(state, &release.id.cluster, &step.name).map(Wait::EarlierJob);
+    }
+    let service = state.services.get(&release.id.service(&step.name))?;
+    (step.kind == Kind::Service && service.status == ServiceStatus::Draining)
+        .then(|| Wait::Deletion(step.name.clone()))
+}

@@ -1,0 +1,111 @@
+//! Judges the job that a release is running, such as a migration.
+
+use std::time::Duration;
+
+use super::{Next, Wait, after_failure};
+use crate::document::project::JOB_STARTED_BY;
+use crate::health::essential_containers;
+use crate::id::{ClusterName, TaskId};
+use crate::state::release::{Cause, Failure, Job, Kind, Progress, Release};
+use crate::state::task::{StopCode, Task};
+use crate::{ClusterState, Timestamp, max_runtime};
+
+/// Multiplied by the number of attempts, up to ten.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+enum End {
+    Succeeded,
+    Exited(String),
+    /// It did not run to its end, and is not tried again.
+    Stopped(String),
+}
+
+pub(super) fn next(state: &ClusterState, release: &Release, job: &Job, now: Timestamp) -> Next {
+    let step = job.step.and_then(|index| release.steps.get(index));
+    let reason = match state.tasks.get(&job.task) {
+        None => format!(
+            "task {} no longer exists, so its result is unknown",
+            job.task
+        ),
+        Some(task) if !task.stopped() && step.is_none() => {
+            return Next::Wait(Wait::EarlierJob(job.task.clone()));
+        }
+        Some(task) if !task.stopped() => return Next::Wait(Wait::Job(job.task.clone())),
+        Some(task) => {
+            let retry = step.and_then(|step| {
+                Some(step.outcome.as_ref()?.attempts).filter(|attempts| *attempts <= step.restarts)
+            });
+            match (end(state, task), retry) {
+                (End::Succeeded, _) => return Next::CompleteJob(task.task_definition.clone()),
+                (End::Exited(_), Some(attempts)) => {
+                    let pauses = task
+                        .times
+                        .stopped
+                        .is_some_and(|at| now.distance(at) < RETRY_PAUSE * attempts.min(10));
+                    return if pauses {
+                        Next::Wait(Wait::Job(job.task.clone()))
+                    } else {
+                        Next::Record(Progress::RetryJob)
+                    };
+                }
+                (End::Exited(reason) | End::Stopped(reason), _) => reason,
+            }
+        }
+    };
+    let Some(step) = step else {
+        return Next::Record(Progress::JobEnded);
+    };
+    let failure = Failure {
+        cause: Cause::Job,
+        kind: Kind::Job,
+        name: step.name.clone(),
+        reason,
+        task: Some(job.task.clone()),
+    };
+    after_failure(state, release, 0, failure)
+}
+
+fn end(state: &ClusterState, task: &Task) -> End {
+    let reason = task.stopped_reason.as_deref().unwrap_or("it stopped");
+    // A job that was told to stop has not finished, even if it exits with code 0.
+    let was_stopped = task.stop_code != Some(StopCode::EssentialContainerExited)
+        || reason.starts_with(max_runtime::EXCEEDED);
+    let containers = essential_containers(state, task);
+    if was_stopped
+        || containers.is_empty()
+        || containers
+            .iter()
+            .any(|container| container.exit_code.is_none())
+    {
+        let details = containers
+            .iter()
+            .filter_map(|container| container.reason.as_deref());
+        let details = details
+            .filter(|detail| !reason.contains(detail))
+            .map(|detail| format!(": {detail}"));
+        return End::Stopped(format!(
+            "task {} did not finish: {reason}{}",
+            task.id,
+            String::from_iter(details)
+        ));
+    }
+    let failure = containers.iter().find_map(|container| {
+        let code = container.exit_code.filter(|code| *code != 0)?;
+        Some(format!(
+            "{} in task {} ended with exit code {code}",
+            container.name, task.id
+        ))
+    });
+    failure.map_or(End::Succeeded, End::Exited)
+}
+
+/// Returns a task of this job that has not stopped. Two migrations must not overlap.
+pub(super) fn running(state: &ClusterState, cluster: &ClusterName, family: &str) -> Option<TaskId> {
+    let running = state.tasks.values().find(|task| {
+        task.started_by.as_deref() == Some(JOB_STARTED_BY)
+            && task.cluster == *cluster
+            && task.task_definition.family.as_str() == family
+            && !task.stopped()
+    });
+    running.map(|task| task.id.clone())
+}

@@ -1,0 +1,216 @@
+//! A project's numbered releases, as they are stored. [`crate::release`] decides how they proceed.
+
+mod change;
+mod step;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::ClusterState;
+use super::author::Author;
+use crate::Timestamp;
+use crate::document::project::{Site, Writers};
+use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskId};
+
+pub use change::{Progress, ReleaseChange};
+pub use step::{Difference, Kind, Outcome, Payload, Step, Verb};
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ReleaseId {
+    pub cluster: ClusterName,
+    /// Empty for a file that is applied without a project. Such releases are independent of each other.
+    pub project: String,
+    pub number: u32,
+}
+
+impl fmt::Display for ReleaseId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.project.as_str() {
+            "" => formatter.write_str("the release"),
+            project => write!(formatter, "release {} of {project}", self.number),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Status {
+    Running,
+    RollingBack,
+    Succeeded,
+    RolledBack,
+    /// It was not rolled back, or not completely.
+    Failed,
+    /// The next release has taken over. If that one fails, it undoes both.
+    Superseded,
+}
+
+impl Status {
+    #[must_use]
+    pub fn is_active(self) -> bool {
+        matches!(self, Self::Running | Self::RollingBack)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Release {
+    pub id: ReleaseId,
+    /// The client's idempotency token.
+    pub token: Option<String>,
+    /// Every step runs with this user's current permissions.
+    pub author: Author,
+    pub created_at: Timestamp,
+    pub finished_at: Option<Timestamp>,
+    pub status: Status,
+    /// Counts the changes, so that a decision on an older snapshot is rejected.
+    pub version: u32,
+    /// The release that a user has asked to return to.
+    pub restores: Option<u32>,
+    /// `None` if no service had completed a deployment, so that there is nothing to return to.
+    pub baseline: Option<Baseline>,
+    pub progress_timeout: Duration,
+    pub steps: Vec<Arc<Step>>,
+    /// The index of the next step to apply.
+    pub next: usize,
+    /// The index of the first step of the automatic rollback. The steps before it that have no outcome were skipped.
+    pub rollback_start: Option<usize>,
+    /// Includes the unchanged services.
+    pub services: BTreeMap<String, Member>,
+    /// Nothing else happens while a job runs.
+    pub job: Option<Job>,
+    /// The first one stopped the release. The others happened during its rollback.
+    pub failures: Vec<Failure>,
+    /// The services that a rollback leaves as they are.
+    pub exemptions: BTreeMap<String, Exemption>,
+}
+
+/// The parts of the project's record that a rollback restores.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    pub site: Option<Site>,
+    pub writers: Vec<Writers>,
+}
+
+/// A service of a release.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    pub images: Vec<String>,
+    /// The deployment that must complete. `None` until the release, or one that it has superseded, changes the service.
+    pub deployment: Option<DeploymentId>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Job {
+    pub task: TaskId,
+    /// `None` for the job of a superseded release.
+    pub step: Option<usize>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub cause: Cause,
+    pub kind: Kind,
+    pub name: String,
+    pub reason: String,
+    /// The task whose log may explain it.
+    pub task: Option<TaskId>,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reason = self.reason.trim_end_matches('.');
+        write!(formatter, "{} {}: {reason}", self.kind, self.name)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    /// The API rejected a step with this error code.
+    Rejected(String),
+    Job,
+    Deployment,
+    /// A service's task failed, and its restart policy does not replace it.
+    Exited,
+    Timeout,
+    /// Another client updated or deleted a service during its deployment.
+    Replaced,
+}
+
+/// Why a rollback leaves a service as it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Exemption {
+    Database,
+    RollbackIsOff,
+    ChangedSince,
+}
+
+impl fmt::Display for Exemption {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Database => {
+                "the newer image may have converted its data; to return anyway, deploy the older image"
+            }
+            Self::RollbackIsOff => "its rollback is turned off",
+            Self::ChangedSince => "another client has updated it",
+        })
+    }
+}
+
+impl Release {
+    #[must_use]
+    pub fn new(id: ReleaseId, author: Author, at: Timestamp) -> Self {
+        Self {
+            id,
+            token: None,
+            author,
+            created_at: at,
+            finished_at: None,
+            status: Status::Running,
+            version: 0,
+            restores: None,
+            baseline: None,
+            progress_timeout: Duration::from_mins(10),
+            steps: Vec::new(),
+            next: 0,
+            rollback_start: None,
+            services: BTreeMap::new(),
+            job: None,
+            failures: Vec::new(),
+            exemptions: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the steps that were applied before any rollback.
+    pub fn applied_steps(&self) -> impl Iterator<Item = &Step> {
+        let forward = self.rollback_start.unwrap_or(self.next);
+        let steps = self.steps.iter().take(forward).map(AsRef::as_ref);
+        steps.filter(|step: &&Step| step.outcome.is_some())
+    }
+}
+
+impl ReleaseId {
+    #[must_use]
+    pub fn service(&self, name: &str) -> ServiceId {
+        ServiceId {
+            cluster: self.cluster.clone(),
+            service: ServiceName::new(name),
+        }
+    }
+}
+
+impl ClusterState {
+    /// Returns a project's releases, oldest first.
+    #[must_use]
+    pub fn releases_of(&self, cluster: &ClusterName, project: &str) -> Vec<&Release> {
+        let id = |number| ReleaseId {
+            cluster: cluster.clone(),
+            project: project.to_owned(),
+            number,
+        };
+        let releases = self.releases.range(id(0)..=id(u32::MAX));
+        releases.map(|(_, release)| release.as_ref()).collect()
+    }
+}

@@ -1,0 +1,149 @@
+//! One change of a release.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::id::{DeploymentId, TaskDefinitionId, TaskId};
+use crate::state::sealed::Sealed;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    pub kind: Kind,
+    pub name: String,
+    pub verb: Verb,
+    pub differences: Vec<Difference>,
+    /// The planner's action. It is dropped when the release ends.
+    pub action: Option<Payload>,
+    /// The planner's description of the resource before this step, from which a rollback restores it. It has no secrets.
+    pub before: Option<String>,
+    /// For a service, the revision in `before`.
+    pub previous_revision: Option<TaskDefinitionId>,
+    /// The services whose deployments must complete first.
+    pub waits_for: BTreeSet<String>,
+    /// Final steps wait for all deployments, and are then applied together.
+    pub is_final: bool,
+    /// How often a failed job runs again.
+    pub restarts: u32,
+    /// `None` until the step is applied.
+    pub outcome: Option<Outcome>,
+}
+
+impl Step {
+    #[must_use]
+    pub fn new(verb: Verb, kind: Kind, name: &str) -> Self {
+        Self {
+            kind,
+            name: name.to_owned(),
+            verb,
+            differences: Vec::new(),
+            action: None,
+            before: None,
+            previous_revision: None,
+            waits_for: BTreeSet::new(),
+            is_final: false,
+            restarts: 0,
+            outcome: None,
+        }
+    }
+}
+
+/// JSON, which is sealed if it contains a secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Payload {
+    Plain(String),
+    Sealed(Sealed),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The revision that was registered, deployed or run.
+    pub revision: Option<TaskDefinitionId>,
+    /// The service's deployment, unless that had already completed.
+    pub deployment: Option<DeploymentId>,
+    /// The newest attempts of a job, oldest first.
+    pub tasks: Vec<TaskId>,
+    pub attempts: u32,
+}
+
+/// A field that changes. An absent value has no text.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    pub path: String,
+    pub from: Option<String>,
+    pub to: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Verb {
+    Create,
+    Register,
+    Run,
+    Change,
+    Delete,
+    /// Only in a plan.
+    Keep,
+    /// Only in a plan.
+    Impossible,
+}
+
+impl Verb {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Register => "register",
+            Self::Run => "run",
+            Self::Change => "change",
+            Self::Delete => "delete",
+            Self::Keep => "keep",
+            Self::Impossible => "impossible",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Kind {
+    Project,
+    Cluster,
+    Files,
+    Secret,
+    Certificate,
+    TaskDefinition,
+    TargetGroup,
+    LoadBalancer,
+    Listener,
+    Rule,
+    Service,
+    Job,
+    Schedule,
+    ScalableTarget,
+    ScalingPolicy,
+    ScalingAlarm,
+    ScheduledAction,
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Project => "project",
+            Self::Cluster => "cluster",
+            Self::Files => "files",
+            Self::Secret => "secret",
+            Self::Certificate => "certificate",
+            Self::TaskDefinition => "task definition",
+            Self::TargetGroup => "target group",
+            Self::LoadBalancer => "load balancer",
+            Self::Listener => "listener",
+            Self::Rule => "rule",
+            Self::Service => "service",
+            Self::Job => "job",
+            Self::Schedule => "schedule",
+            Self::ScalableTarget => "scalable target",
+            Self::ScalingPolicy => "scaling policy",
+            Self::ScalingAlarm => "scaling alarm",
+            Self::ScheduledAction => "scheduled action",
+        })
+    }
+}
