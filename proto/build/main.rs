@@ -12,6 +12,7 @@ const FILES: &[&str] = &[
     "v1/ecs.proto",
     "v1/extensions.proto",
     "v1/project.proto",
+    "v1/release.proto",
     "v1/daemon.proto",
     "v1/placement.proto",
     "v1/deployment_configuration.proto",
