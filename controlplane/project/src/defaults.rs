@@ -1,0 +1,40 @@
+//! The defaults of services that a project or `ctl` creates. Services that are created through the AWS API keep ECS's defaults.
+
+use roadstead_proto::ecs::{CreateServiceRequest, DeploymentCircuitBreaker, Service};
+
+pub const DAEMON: &str = "DAEMON";
+
+/// Longer than most applications take to crash after they have opened their port.
+const MIN_READY_SECONDS: i32 = 10;
+
+/// Fills in the settings that keep a broken release from replacing a working one, unless the request sets them.
+pub fn add_safety(request: &mut CreateServiceRequest) {
+    if request.scheduling_strategy() == DAEMON {
+        return;
+    }
+    let configuration = request.deployment_configuration.get_or_insert_default();
+    configuration
+        .min_ready_seconds
+        .get_or_insert(MIN_READY_SECONDS);
+    configuration
+        .deployment_circuit_breaker
+        .get_or_insert_with(|| DeploymentCircuitBreaker {
+            enable: Some(true),
+            rollback: Some(true),
+            retry_first_deployment: Some(true),
+            ..DeploymentCircuitBreaker::default()
+        });
+}
+
+/// Returns the desired count of a new service. A daemon has none.
+#[must_use]
+pub fn first_count(file: &CreateServiceRequest) -> Option<i32> {
+    (file.scheduling_strategy() != DAEMON).then(|| file.desired_count.unwrap_or(1))
+}
+
+/// Returns the name of the target group that `ctl service expose` creates for a port.
+#[must_use]
+pub fn exposed_group_name(service: &Service, port: i32) -> String {
+    let cluster = crate::arn::last_part(service.cluster_arn());
+    format!("{cluster}-{}-{port}", service.service_name())
+}

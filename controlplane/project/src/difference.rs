@@ -1,0 +1,191 @@
+//! How what is wanted differs from what is there, field by field.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::state::release::Difference;
+use serde_json::{Map, Value as Json};
+
+/// How much of a value is shown.
+const LONGEST: usize = 60;
+
+/// In place of a value that may be a secret.
+pub(crate) const HIDDEN: &str = "***";
+
+/// Whether what only is there counts too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// What is wanted is everything: the rest is to go.
+    Everything,
+    /// What is not said stays as it is.
+    Said,
+}
+
+/// Compares two descriptions of one resource. Elements with names or keys are the same ones in any order.
+pub(super) fn between(found: &Json, wanted: &Json, scope: Scope) -> Vec<Difference> {
+    let mut comparison = Comparison {
+        scope,
+        differences: Vec::new(),
+    };
+    comparison.walk("", found, wanted);
+    comparison.differences
+}
+
+struct Comparison {
+    scope: Scope,
+    differences: Vec<Difference>,
+}
+
+impl Comparison {
+    fn walk(&mut self, path: &str, found: &Json, wanted: &Json) {
+        if found == wanted || (is_empty(found) && is_empty(wanted)) {
+            return;
+        }
+        if is_empty(wanted) && self.scope == Scope::Said {
+            return;
+        }
+        if let (Some(found), Some(wanted)) = (members(found), members(wanted)) {
+            let names: BTreeSet<&String> = found.keys().chain(wanted.keys()).collect();
+            for name in names {
+                let path = joined(path, name);
+                let member = |of: &Map<String, Json>| of.get(name).cloned().unwrap_or_default();
+                self.walk(&path, &member(&found), &member(&wanted));
+            }
+            return;
+        }
+        // Variables often are passwords, and what is shown ends in the logs of pipelines.
+        let hidden = |value: &Json| (!is_empty(value)).then(|| HIDDEN.to_owned());
+        let show = if path.contains("environment.") || path.contains("secretTemplates") {
+            hidden
+        } else {
+            shown
+        };
+        self.differences.push(Difference {
+            path: path.to_owned(),
+            from: show(found),
+            to: show(wanted),
+        });
+    }
+}
+
+fn is_empty(value: &Json) -> bool {
+    match value {
+        Json::Null => true,
+        Json::Array(values) => values.is_empty(),
+        Json::Object(members) => members.is_empty(),
+        Json::Bool(_) | Json::Number(_) | Json::String(_) => false,
+    }
+}
+
+/// Returns the members of an object, or the elements of a list by their names or places. A list of texts is one value,
+/// as a command is.
+fn members(value: &Json) -> Option<Map<String, Json>> {
+    match value {
+        Json::Object(members) => Some(members.clone()),
+        Json::Array(values) if values.iter().all(Json::is_object) => {
+            Some(named(values).unwrap_or_else(|| {
+                let places = values.iter().enumerate();
+                places
+                    .map(|(at, value)| (format!("[{at}]"), value.clone()))
+                    .collect()
+            }))
+        }
+        _ => None,
+    }
+}
+
+fn named(values: &[Json]) -> Option<Map<String, Json>> {
+    let mut elements = Map::new();
+    for value in values {
+        let mut members = value.as_object()?.clone();
+        let names = ["name", "key", "Key"];
+        let name = names.iter().find_map(|name| members.remove(*name))?;
+        let name = name.as_str()?.to_owned();
+        // `environment.VERSION` rather than `environment.VERSION.value`.
+        let value = match (members.len(), members.get("value").or(members.get("Value"))) {
+            (0, _) => Json::from(name.as_str()),
+            (1, Some(only)) => only.clone(),
+            _ => Json::Object(members),
+        };
+        if elements.insert(name, value).is_some() {
+            return None;
+        }
+    }
+    Some(elements)
+}
+
+/// ELB's members begin with a capital in JSON, and with a small letter in project files. Names that people give stay as they are.
+fn joined(path: &str, name: &str) -> String {
+    let given = ["environment", "secrets", "dockerLabels"];
+    let given = given.iter().any(|list| path.ends_with(list));
+    let mut letters = name.chars();
+    let small = match letters.next() {
+        Some(first) if !given => first.to_lowercase().chain(letters).collect(),
+        _ => name.to_owned(),
+    };
+    match path {
+        "" => small,
+        _ if name.starts_with('[') => format!("{path}{name}"),
+        _ => format!("{path}.{small}"),
+    }
+}
+
+fn shown(value: &Json) -> Option<String> {
+    if is_empty(value) {
+        return None;
+    }
+    let text = match value {
+        Json::String(text) if !text.is_empty() && !text.contains(char::is_control) => text.clone(),
+        other => other.to_string(),
+    };
+    if text.chars().count() <= LONGEST {
+        return Some(text);
+    }
+    let start: String = text.chars().take(LONGEST).collect();
+    Some(format!("{start}…"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn lines(found: &Json, wanted: &Json, scope: Scope) -> Vec<String> {
+        let differences = between(found, wanted, scope).into_iter();
+        let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        differences
+            .map(|one| format!("{}: {} > {}", one.path, text(one.from), text(one.to)))
+            .collect()
+    }
+
+    #[test]
+    fn elements_are_compared_by_their_names() {
+        let found = json!({"containerDefinitions": [{"name": "app", "cpu": 0, "command": ["a"],
+            "environment": [{"name": "A", "value": "1"}, {"name": "B", "value": "2"}],
+            "secrets": [{"name": "KEY", "valueFrom": "old"}]}]});
+        let wanted = json!({"containerDefinitions": [{"name": "app", "cpu": 0, "command": ["a", "b"],
+            "environment": [{"name": "B", "value": "2"}, {"name": "A", "value": "3"}],
+            "secrets": [{"name": "KEY", "valueFrom": "new"}]}, {"name": "log"}]});
+        assert_eq!(
+            lines(&found, &wanted, Scope::Everything),
+            [
+                "containerDefinitions.app.command: [\"a\"] > [\"a\",\"b\"]",
+                "containerDefinitions.app.environment.A: *** > ***",
+                "containerDefinitions.app.secrets.KEY.valueFrom: old > new",
+                "containerDefinitions.log: - > log",
+            ]
+        );
+    }
+
+    #[test]
+    fn what_is_not_said_stays_unless_everything_is() {
+        let found = json!({"Port": 80, "Matcher": {"HttpCode": "200"}, "Rules": []});
+        let wanted = json!({"Port": 81});
+        assert_eq!(lines(&found, &wanted, Scope::Said), ["port: 80 > 81"]);
+        let all = lines(&found, &wanted, Scope::Everything);
+        assert_eq!(
+            all,
+            ["matcher: {\"HttpCode\":\"200\"} > -", "port: 80 > 81"]
+        );
+    }
+}

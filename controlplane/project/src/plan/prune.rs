@@ -1,0 +1,272 @@
+//! What a file no longer has: services of the project, and the listeners and rules that led to them.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::state::release::Kind;
+use roadstead_proto::ecs::{Service, Tag};
+use roadstead_proto::elb::{Action as Target, Listener, Rule};
+
+use super::Change;
+use super::service::PROJECT;
+use crate::Action;
+use crate::arn::target_group_name;
+use crate::current::Current;
+use crate::spec::{LoadBalancer, Spec};
+
+/// Returns the deletions that `--prune` or a rollback asks for.
+pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
+    let mut changes = created_since(project, current);
+    if project.prunes {
+        let services = unnamed_services(project, current);
+        changes.extend(
+            services.map(|(name, _)| Change::of(Kind::Service, name, Action::DeleteService)),
+        );
+        changes.extend(listeners(project, current).map(|(name, listener)| {
+            Change::of(
+                Kind::Listener,
+                &name,
+                Action::DeleteListener(listener.listener_arn().to_owned()),
+            )
+        }));
+        changes.extend(rules(project, current));
+    }
+    changes
+}
+
+/// Deletes the resources that did not exist in the release that a rollback returns to. As with `--prune`, load balancers, target
+/// groups and certificates stay.
+fn created_since(project: &Spec, current: &Current) -> Vec<Change> {
+    let is_own = |service: &Service| {
+        project.record.name.is_empty() || belongs_to(service, &project.record.name)
+    };
+    let is_in_deleted_listener = |rule: &str| {
+        project
+            .deletions(Kind::Listener)
+            .any(|listener| rule.starts_with(&format!("{listener}:")))
+    };
+    let deletion = |(kind, name): &(Kind, String)| {
+        let action = match kind {
+            Kind::Service if is_own(current.services.get(name)?) => Action::DeleteService,
+            Kind::Schedule if current.schedules.contains_key(name) => Action::DeleteSchedule,
+            Kind::Listener => {
+                Action::DeleteListener(current.listener(name)?.0.listener_arn.clone()?)
+            }
+            Kind::Rule if !is_in_deleted_listener(name) => {
+                Action::DeleteRule(current.rule(name)?.rule_arn.clone()?)
+            }
+            _ => return None,
+        };
+        Some(Change::of(*kind, name, action))
+    };
+    project
+        .rollback
+        .iter()
+        .flat_map(|rollback| &rollback.deletions)
+        .filter_map(deletion)
+        .collect()
+}
+
+/// Rejects taking a port from a service that is not in the file and keeps running. Usually the service was renamed.
+pub(super) fn protect_kept_services(project: &Spec, current: &Current, changes: &mut [Change]) {
+    if project.prunes || !project.is_compose {
+        return;
+    }
+    let kept = Vec::from_iter(unnamed_services(project, current));
+    for change in changes {
+        let abandoned = abandoned_groups(current, change);
+        if let Some((name, _)) = kept
+            .iter()
+            .find(|(_, service)| groups_of(service).any(|group| abandoned.contains(group)))
+        {
+            change.action = Action::Impossible(format!(
+                "it forwards to service {name}, which is not in the file; to replace that service, pass --prune"
+            ));
+        }
+    }
+}
+
+/// Returns listeners that the project had and its file has not: they lead to its own services alone, and stand at its load
+/// balancers. One with a certificate was made by hand and stays as long as it leads somewhere.
+pub(super) fn listeners<'a>(
+    project: &'a Spec,
+    current: &'a Current,
+) -> impl Iterator<Item = (String, &'a Listener)> {
+    let deleted: BTreeSet<&String> = unnamed_services(project, current)
+        .map(|(name, _)| name)
+        .collect();
+    let balancers = current.load_balancers.iter();
+    let all = balancers.flat_map(|(name, all)| all.iter().map(move |one| (name, one)));
+    all.filter_map(move |(balancer, (listener, rules))| {
+        let own = project
+            .load_balancers
+            .iter()
+            .find(|one| one.name == *balancer);
+        if own.is_some_and(|own| has(own, listener)) {
+            return None;
+        }
+        let services = services_behind(current, listener, rules)?;
+        let is_over = services.iter().all(|name| deleted.contains(name));
+        let is_own = |name: &&String| deleted.contains(name) || is_named(project, name);
+        let was_own = own.is_some() && listener.certificates.is_empty();
+        let goes = is_over || (was_own && services.iter().all(is_own));
+        let port = listener.port.unwrap_or_default();
+        goes.then(|| (format!("{balancer}:{port}"), listener))
+    })
+}
+
+/// Returns the services that get requests of a listener, unless there are none or it also leads to other targets.
+fn services_behind<'a>(
+    current: &'a Current,
+    listener: &Listener,
+    rules: &[Rule],
+) -> Option<BTreeSet<&'a String>> {
+    let rules = rules.iter().flat_map(|rule| &rule.actions);
+    let groups = groups(listener.default_actions.iter().chain(rules));
+    let mut all = BTreeSet::new();
+    for group in &groups {
+        let services = current.services.iter();
+        let behind = services.filter(|(_, service)| groups_of(service).any(|one| one == group));
+        let mut behind = behind.map(|(name, _)| name).peekable();
+        behind.peek()?;
+        all.extend(behind);
+    }
+    (!all.is_empty()).then_some(all)
+}
+
+/// Returns the rules of the file's listeners that it does not have.
+fn rules(project: &Spec, current: &Current) -> Vec<Change> {
+    let mut deleted = Vec::new();
+    for balancer in &project.load_balancers {
+        let there = current.load_balancers.get(&balancer.name);
+        for (listener, rules) in there.into_iter().flatten() {
+            let mut listeners = balancer.listeners.iter();
+            let Some(own) = listeners.find(|one| one.request.port == listener.port) else {
+                continue;
+            };
+            let unnamed = |rule: &&Rule| {
+                let priority = rule.priority.as_deref().and_then(|one| one.parse().ok());
+                !own.rules.iter().any(|one| one.priority == priority)
+            };
+            deleted.extend(rules.iter().filter(unnamed).map(|rule| {
+                let port = listener.port.unwrap_or_default();
+                let priority = rule.priority.as_deref().unwrap_or_default();
+                let name = format!("{}:{port}:{priority}", balancer.name);
+                let arn = rule.rule_arn.clone().unwrap_or_default();
+                if rule.actions.iter().any(|action| action.authenticate_oidc_config.is_some()) {
+                    let why = format!("deleting it would remove a login: add the rule to the file, or run `ctl rule delete {name}`");
+                    return Change::of(Kind::Rule, &name, Action::Impossible(why));
+                }
+                Change::of(Kind::Rule, &name, Action::DeleteRule(arn))
+            }));
+        }
+    }
+    deleted
+}
+
+/// Returns the target groups to which a listener or a rule forwards before its change, and not after it.
+pub(super) fn abandoned_groups(current: &Current, change: &Change) -> BTreeSet<String> {
+    let listener = || current.listener(&change.name).into_iter();
+    let of_listener = || groups(listener().flat_map(|(listener, _)| &listener.default_actions));
+    let of_rule = || {
+        groups(
+            current
+                .rule(&change.name)
+                .into_iter()
+                .flat_map(|rule| &rule.actions),
+        )
+    };
+    match &change.action {
+        Action::ModifyListener(request) => &of_listener() - &groups(&request.default_actions),
+        Action::ModifyRule(request) => &of_rule() - &groups(&request.actions),
+        Action::DeleteListener(_) => {
+            &of_listener()
+                | &groups(
+                    listener()
+                        .flat_map(|(_, rules)| rules)
+                        .flat_map(|rule| &rule.actions),
+                )
+        }
+        Action::DeleteRule(_) => of_rule(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// Returns services that bear the project's mark and are not in its file.
+pub(super) fn unnamed_services<'a>(
+    project: &'a Spec,
+    current: &'a Current,
+) -> impl Iterator<Item = (&'a String, &'a Service)> {
+    let services = current.services.iter();
+    services.filter(|(name, service)| {
+        !project.record.name.is_empty()
+            && belongs_to(service, &project.record.name)
+            && !is_named(project, name)
+    })
+}
+
+fn is_named(project: &Spec, service: &str) -> bool {
+    let mut services = project.services.iter();
+    services.any(|one| one.service_name.as_deref() == Some(service))
+}
+
+/// Returns the deletions of the listeners and rules that an earlier run created, and that the project no longer has. A port that
+/// leads to a service outside the file stays open.
+pub(super) fn removed_routes(project: &Spec, current: &Current, planned: &[Change]) -> Vec<Change> {
+    let is_removed = |kind: Kind, name: &str| {
+        crate::record::resource(kind, name)
+            .is_some_and(|resource| project.record.resources.contains(&resource))
+            && !planned
+                .iter()
+                .any(|change| (change.kind, change.name.as_str()) == (kind, name))
+    };
+    let mut changes = rules(project, current);
+    changes.retain(|change| is_removed(Kind::Rule, &change.name));
+    for (balancer, listeners) in &current.load_balancers {
+        for (listener, rules) in listeners {
+            let name = format!("{balancer}:{}", listener.port());
+            let has_only_own_rules = rules
+                .iter()
+                .all(|rule| is_removed(Kind::Rule, &format!("{name}:{}", rule.priority())));
+            let services = services_behind(current, listener, rules).unwrap_or_default();
+            if is_removed(Kind::Listener, &name)
+                && has_only_own_rules
+                && services.iter().all(|service| is_named(project, service))
+            {
+                changes.push(Change::of(
+                    Kind::Listener,
+                    &name,
+                    Action::DeleteListener(listener.listener_arn().to_owned()),
+                ));
+            }
+        }
+    }
+    changes
+}
+
+/// Returns whether a service has the project's tag.
+#[must_use]
+pub fn belongs_to(service: &Service, project: &str) -> bool {
+    let mark = |tag: &&Tag| tag.key.as_deref() == Some(PROJECT);
+    let mark = service.tags.iter().find(mark);
+    mark.is_some_and(|tag| tag.value.as_deref() == Some(project))
+}
+
+fn has(balancer: &LoadBalancer, listener: &Listener) -> bool {
+    let mut listeners = balancer.listeners.iter();
+    listeners.any(|one| one.request.port == listener.port)
+}
+
+pub(super) fn groups_of(service: &Service) -> impl Iterator<Item = &str> {
+    let arns = service.load_balancers.iter();
+    arns.filter_map(|one| one.target_group_arn.as_deref().map(target_group_name))
+}
+
+fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {
+    let arns = actions.into_iter().flat_map(|action| {
+        let tuples = action.forward_config.iter();
+        let tuples = tuples.flat_map(|config| &config.target_groups);
+        let tuples = tuples.filter_map(|tuple| tuple.target_group_arn.as_deref());
+        tuples.chain(action.target_group_arn.as_deref())
+    });
+    arns.map(|arn| target_group_name(arn).to_owned()).collect()
+}

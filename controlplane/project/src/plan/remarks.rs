@@ -1,0 +1,147 @@
+//! Reports what a plan leaves alone, and its effects that the list of changes does not show.
+
+use roadstead_core::document::project::ResourceKind;
+use roadstead_core::state::release::Kind;
+
+use super::prune;
+use crate::defaults::DAEMON;
+use crate::{Action, Change, Current, Spec};
+
+/// Returns the notes and warnings that the user sees before anything changes.
+#[must_use]
+pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
+    let mut remarks = leftovers(project, current, changes);
+    remarks.extend(
+        changes
+            .iter()
+            .filter_map(|change| outage(project, current, change)),
+    );
+    remarks.extend(kept_settings(project, current, changes));
+    remarks.extend(
+        current
+            .scaled
+            .iter()
+            .map(|name| format!("note: auto scaling manages the desired count of {name}")),
+    );
+    let is_tcp = |change: &&Change| match &change.action {
+        Action::CreateListener(request) => {
+            request.protocol() == "TCP" && request.attributes.is_empty()
+        }
+        _ => false,
+    };
+    let listeners = Vec::from_iter(
+        changes
+            .iter()
+            .filter(is_tcp)
+            .map(|change| change.name.as_str()),
+    );
+    if project.is_compose && !listeners.is_empty() {
+        remarks.push(format!(
+            "note: {}: a TCP listener has no request metrics and no rollback on HTTP errors, and the application sees the load \
+             balancer's address; for an HTTP service, set `app_protocol: http` on the port, or pass --host",
+            listeners.join(", ")
+        ));
+    }
+    remarks
+}
+
+fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
+    if project.rollback.is_some() {
+        return Vec::new();
+    }
+    let services =
+        prune::unnamed_services(project, current).map(|(name, _)| (Kind::Service, name.clone()));
+    let schedules = project
+        .record
+        .names(ResourceKind::Schedule)
+        .filter(|name| current.schedules.contains_key(*name));
+    services
+        .chain(schedules.map(|name| (Kind::Schedule, name.to_owned())))
+        .chain(prune::listeners(project, current).map(|(name, _)| (Kind::Listener, name)))
+        .filter(|(kind, name)| {
+            !changes
+                .iter()
+                .any(|change| change.kind == *kind && change.name == *name)
+        })
+        .map(|(kind, name)| {
+            format!("{kind} {name} is not in the file and was kept; use `--prune` to delete it")
+        })
+        .collect()
+}
+
+/// Warns about a change during which a running service cannot answer.
+fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> {
+    let name = &change.name;
+    let service = current
+        .services
+        .get(name)
+        .filter(|service| service.running_count() > 0)?;
+    let update = match &change.action {
+        Action::UpdateService(update) => update,
+        Action::DeleteService if !change.is_final => {
+            return Some(format!(
+                "warning: {name} stops before its replacement starts, because they cannot share their data or ports"
+            ));
+        }
+        _ => return None,
+    };
+    if change
+        .differences
+        .iter()
+        .any(|field| field.path.ends_with("containerPort"))
+    {
+        return Some(format!(
+            "warning: a container port of {name} changes, so requests to it can fail until a new task is ready"
+        ));
+    }
+    let settings = [
+        &update.deployment_configuration,
+        &service.deployment_configuration,
+    ];
+    let minimum = settings
+        .into_iter()
+        .flatten()
+        .find_map(|settings| settings.minimum_healthy_percent);
+    let deploys = change
+        .differences
+        .iter()
+        .any(|field| field.path == "taskDefinition" || field.path.starts_with("loadBalancers"));
+    let setting = if project.is_compose || current.has_only_extended_revisions {
+        "`deploy.update_config.order: start-first`"
+    } else {
+        "`minimumHealthyPercent: 100` and `maximumPercent: 200`"
+    };
+    (deploys && minimum == Some(0) && service.scheduling_strategy() != DAEMON).then(|| {
+        format!(
+            "warning: {name} is unavailable during its deployment, because its old tasks stop first; if two of its tasks can \
+             safely run at once, set {setting}"
+        )
+    })
+}
+
+/// A service keeps the settings that its Compose file omits, even if a new service would get safer ones.
+fn kept_settings(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
+    let mut remarks = Vec::new();
+    for Change { name, action, .. } in changes.iter().filter(|_| project.is_compose) {
+        let service = current
+            .services
+            .get(name)
+            .filter(|service| service.scheduling_strategy() != DAEMON);
+        let (Action::UpdateService(update), Some(service)) = (action, service) else {
+            continue;
+        };
+        let [wanted, existing] = [
+            &update.deployment_configuration,
+            &service.deployment_configuration,
+        ]
+        .map(|settings| settings.clone().unwrap_or_default());
+        if wanted.deployment_circuit_breaker.is_none()
+            && !existing
+                .deployment_circuit_breaker
+                .is_some_and(|breaker| breaker.enable())
+        {
+            remarks.push(format!("warning: {name} does not roll back as soon as its new tasks fail; set `deploy.update_config.failure_action: rollback`"));
+        }
+    }
+    remarks
+}

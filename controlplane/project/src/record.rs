@@ -1,0 +1,113 @@
+//! Updates a project's record, from which `ctl down` learns what to delete.
+
+use roadstead_core::document::project::{Project, Resource, ResourceKind};
+use roadstead_core::state::release::{Kind, Verb};
+use roadstead_core::state::volume::policy::is_per_replica;
+
+use crate::{Change, Spec};
+
+/// The desired counts are not validated yet. A record with this many resources is too large to store in any case.
+const MAX_RESOURCES: usize = 10_000;
+
+/// Returns the entry of a resource, if its kind is recorded.
+#[must_use]
+pub fn resource(kind: Kind, name: &str) -> Option<Resource> {
+    let (kind, name) = match kind {
+        Kind::Schedule => (ResourceKind::Schedule, name),
+        Kind::ScalingAlarm => (ResourceKind::ScalingAlarm, name.splitn(3, '/').last()?),
+        Kind::Rule => (ResourceKind::Rule, name),
+        Kind::Listener => (ResourceKind::Listener, name),
+        Kind::LoadBalancer => (ResourceKind::LoadBalancer, name),
+        Kind::TargetGroup => (ResourceKind::TargetGroup, name),
+        Kind::Certificate => (ResourceKind::Certificate, name),
+        Kind::TaskDefinition => (ResourceKind::TaskDefinition, name),
+        Kind::Secret => (ResourceKind::Secret, name),
+        Kind::Project
+        | Kind::Cluster
+        | Kind::Files
+        | Kind::Service
+        | Kind::Job
+        | Kind::ScalableTarget
+        | Kind::ScalingPolicy
+        | Kind::ScheduledAction => return None,
+    };
+    Some(Resource {
+        kind,
+        name: name.to_owned(),
+    })
+}
+
+/// Returns the record with the resources that a plan creates, and the volumes that no longer belong to the project.
+#[must_use]
+pub fn planned(project: &Spec, changes: &[Change]) -> (Project, Vec<Resource>) {
+    let mut record = project.record.clone();
+    // Only when pruning, because a job in a profile that this run omits must not run again later.
+    if project.prunes {
+        record.completed_jobs.retain(|family, _| {
+            project
+                .jobs
+                .iter()
+                .any(|job| job.run.task_definition() == family)
+        });
+    }
+    let is_own = |change: &&Change| match change.action.verb() {
+        Verb::Delete => false,
+        Verb::Create => true,
+        Verb::Register if change.differences.is_empty() => true,
+        // The names of a Compose project's resources start with its own.
+        _ => project.is_compose,
+    };
+    record.resources.extend(
+        changes
+            .iter()
+            .filter(is_own)
+            .filter_map(|change| resource(change.kind, &change.name)),
+    );
+
+    let volume = |name| Resource {
+        kind: ResourceKind::Volume,
+        name,
+    };
+    for definition in &project.task_definitions {
+        let services = project
+            .services
+            .iter()
+            .filter(|service| service.task_definition == definition.family);
+        let replicas = services
+            .map(|service| service.desired_count.unwrap_or(1))
+            .max()
+            .unwrap_or(0);
+        for declared in definition
+            .volumes
+            .iter()
+            .filter(|declared| !project.external_volumes.contains(declared.name()))
+        {
+            let name = declared.name();
+            match declared
+                .docker_volume_configuration
+                .as_ref()
+                .filter(|docker| docker.autoprovision())
+            {
+                Some(docker) if is_per_replica(&docker.labels) => {
+                    let room = MAX_RESOURCES.saturating_sub(record.resources.len());
+                    record.resources.extend(
+                        (0..replicas)
+                            .take(room)
+                            .map(|replica| volume(format!("{name}-{replica}"))),
+                    );
+                }
+                Some(_) => record.resources.extend([volume(name.to_owned())]),
+                None => {}
+            }
+        }
+    }
+    (
+        record,
+        project
+            .external_volumes
+            .iter()
+            .cloned()
+            .map(volume)
+            .collect(),
+    )
+}

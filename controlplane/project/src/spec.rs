@@ -1,0 +1,221 @@
+//! The desired state of a project.
+//!
+//! Each resource is the request that creates it. The requests name target groups and load balancers, because most have no ARN yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::Rejection;
+use roadstead_core::document::project::Project;
+use roadstead_core::state::release::Kind;
+use roadstead_proto::acm::RequestCertificateRequest;
+use roadstead_proto::console::{self as wire, PutScheduleRequest};
+use roadstead_proto::ecs::{CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest};
+use roadstead_proto::elb::{
+    CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
+    ListenerAttribute,
+};
+use roadstead_proto::secretsmanager::CreateSecretRequest;
+use serde::{Deserialize, Serialize};
+
+use crate::scaling;
+
+const MAX_RESOURCES: usize = 5000;
+/// Bounds the depth of the search through dependencies.
+const MAX_DEPENDENTS: usize = 1000;
+
+#[derive(Debug, Default, Clone)]
+pub struct Spec {
+    /// Its name is empty for a file without a project.
+    pub record: Project,
+    /// A cluster to create if it is missing.
+    pub cluster: Option<String>,
+    pub is_compose: bool,
+    /// Whether `ctl up` deploys it, and not `ctl apply`.
+    pub is_up: bool,
+    pub prunes: bool,
+    pub task_definitions: Vec<RegisterTaskDefinitionRequest>,
+    pub target_groups: Vec<CreateTargetGroupRequest>,
+    pub load_balancers: Vec<LoadBalancer>,
+    /// In the order in which they are created and updated.
+    pub services: Vec<CreateServiceRequest>,
+    pub jobs: Vec<Job>,
+    pub schedules: Vec<PutScheduleRequest>,
+    /// By service or job: those that are deployed before it.
+    pub depends_on: BTreeMap<String, BTreeSet<String>>,
+    /// By service or job: the services whose deployments must complete before it.
+    pub waits_for: BTreeMap<String, BTreeSet<String>>,
+    pub scaling: Vec<scaling::Put>,
+    pub new_secrets: Vec<CreateSecretRequest>,
+    /// Listeners name it by its domain until it exists.
+    pub new_certificate: Option<RequestCertificateRequest>,
+    pub external_volumes: BTreeSet<String>,
+    /// In a rollback, the other fields have only the resources that return to an earlier state.
+    pub rollback: Option<Rollback>,
+}
+
+#[derive(Debug, Default, Clone)]
+pub struct Rollback {
+    /// By listener: the rules that return while their listener stays as it is.
+    pub(crate) rules: Vec<(String, CreateRuleRequest)>,
+    /// The resources that did not exist.
+    pub(crate) deletions: BTreeSet<(Kind, String)>,
+}
+
+/// A task that must succeed once for each revision, before the services are updated.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Job {
+    /// It names a family until [`crate::Action::pin`] adds the revision.
+    pub run: RunTaskRequest,
+    pub restarts: u32,
+}
+
+#[derive(Debug, Default, Clone, PartialEq)]
+pub struct LoadBalancer {
+    pub name: String,
+    /// Without the name.
+    pub settings: CreateLoadBalancerRequest,
+    pub listeners: Vec<Listener>,
+}
+
+#[derive(Debug, Default, Clone, PartialEq)]
+pub struct Listener {
+    pub request: CreateListenerRequest,
+    pub rules: Vec<CreateRuleRequest>,
+    /// Attributes that an earlier file may have set. They are cleared unless someone has given them another value.
+    pub outdated: Vec<ListenerAttribute>,
+}
+
+impl Spec {
+    /// `record` takes the place of the message's `project`.
+    pub fn from_proto(
+        spec: wire::ProjectSpec,
+        cluster: &str,
+        record: Project,
+    ) -> Result<Self, Rejection> {
+        let dependencies = |list: fn(&wire::WorkloadDependencies) -> &Vec<String>| {
+            let entries = spec.dependencies.iter();
+            BTreeMap::from_iter(entries.map(|entry| {
+                (
+                    entry.name().to_owned(),
+                    list(entry).iter().cloned().collect(),
+                )
+            }))
+        };
+        let job = |job: wire::JobSpec| Job {
+            restarts: job.restarts(),
+            run: job.run_task.unwrap_or_default(),
+        };
+        let mut converted = Self {
+            record,
+            cluster: spec.create_cluster().then(|| cluster.to_owned()),
+            is_compose: spec.from_compose(),
+            is_up: spec.up(),
+            prunes: spec.prune(),
+            depends_on: dependencies(|entry| &entry.depends_on),
+            waits_for: dependencies(|entry| &entry.waits_for),
+            scaling: scaling::read(&spec.scaling, cluster)?,
+            task_definitions: spec.task_definitions,
+            target_groups: spec.target_groups,
+            load_balancers: spec
+                .load_balancers
+                .into_iter()
+                .map(LoadBalancer::from_proto)
+                .collect(),
+            services: spec.services,
+            jobs: spec.jobs.into_iter().map(job).collect(),
+            schedules: spec.schedules,
+            new_secrets: spec.new_secrets,
+            new_certificate: spec.new_certificate,
+            external_volumes: spec.external_volumes.into_iter().collect(),
+            rollback: None,
+        };
+        converted.check_size()?;
+        converted.record.writers = crate::storage::declared_writers(&converted);
+        Ok(converted)
+    }
+
+    fn check_size(&self) -> Result<(), Rejection> {
+        let listeners = self
+            .load_balancers
+            .iter()
+            .flat_map(|balancer| &balancer.listeners);
+        let counts = [
+            listeners.map(|listener| 1 + listener.rules.len()).sum(),
+            self.load_balancers.len(),
+            self.task_definitions.len(),
+            self.target_groups.len(),
+            self.services.len(),
+            self.jobs.len(),
+            self.schedules.len(),
+            self.scaling.len(),
+            self.new_secrets.len(),
+        ];
+        if counts.iter().sum::<usize>() > MAX_RESOURCES || self.depends_on.len() > MAX_DEPENDENTS {
+            return Err(Rejection::invalid(format!(
+                "A project can have at most {MAX_RESOURCES} resources, and {MAX_DEPENDENTS} services and jobs with dependencies."
+            )));
+        }
+        Ok(())
+    }
+
+    #[must_use]
+    pub fn service(&self, name: &str) -> Option<&CreateServiceRequest> {
+        self.services
+            .iter()
+            .find(|service| service.service_name() == name)
+    }
+
+    /// Returns a service's task definition, if the project defines it.
+    #[must_use]
+    pub fn definition_of(
+        &self,
+        service: &CreateServiceRequest,
+    ) -> Option<&RegisterTaskDefinitionRequest> {
+        self.task_definitions
+            .iter()
+            .find(|definition| definition.family == service.task_definition)
+    }
+
+    /// Returns the names of the resources of one kind that a rollback deletes.
+    pub fn deletions(&self, kind: Kind) -> impl Iterator<Item = &str> {
+        let deletions = self
+            .rollback
+            .iter()
+            .flat_map(|rollback| &rollback.deletions);
+        deletions
+            .filter(move |(own, _)| *own == kind)
+            .map(|(_, name)| name.as_str())
+    }
+}
+
+impl LoadBalancer {
+    fn from_proto(spec: wire::LoadBalancerSpec) -> Self {
+        let mut settings = spec.load_balancer.unwrap_or_default();
+        let listener = |spec: wire::ListenerSpec| Listener {
+            request: spec.listener.unwrap_or_default(),
+            rules: spec.rules,
+            outdated: spec.outdated_attributes,
+        };
+        Self {
+            name: settings.name.take().unwrap_or_default(),
+            settings,
+            listeners: spec.listeners.into_iter().map(listener).collect(),
+        }
+    }
+
+    #[must_use]
+    pub fn into_proto(self) -> wire::LoadBalancerSpec {
+        let listener = |listener: Listener| wire::ListenerSpec {
+            listener: Some(listener.request),
+            rules: listener.rules,
+            outdated_attributes: listener.outdated,
+        };
+        wire::LoadBalancerSpec {
+            load_balancer: Some(CreateLoadBalancerRequest {
+                name: Some(self.name),
+                ..self.settings
+            }),
+            listeners: self.listeners.into_iter().map(listener).collect(),
+        }
+    }
+}
