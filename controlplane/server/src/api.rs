@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use crate::Config;
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
-use crate::access::permission::{Actor, Origin};
+use crate::access::permission::Origin;
 use crate::backup::{self, resume::Resumption};
 use crate::container_logs::ContainerLogs;
 use crate::error::Refusal;
@@ -120,6 +120,20 @@ impl Api {
         api
     }
 
+    /// Like [`Self::for_author`], and checks every write as it would check the author's own request.
+    fn as_author(&self, author: &Author) -> Self {
+        let api = self.for_author(author);
+        api.for_request(api.context.clone(), None)
+    }
+
+    /// Returns an API that collects its writes until they are passed to [`Store::commit`].
+    async fn transaction(&self) -> Result<Self, Refusal> {
+        Ok(Self {
+            store: self.store.for_transaction().await?,
+            ..self.clone()
+        })
+    }
+
     /// Returns an API whose writes change only a copy of the state. Call only handlers that have no other effects.
     async fn dry_run(&self) -> Result<Self, Refusal> {
         Ok(Self {
@@ -140,12 +154,7 @@ impl Api {
         let input = roadstead_wire::json::parse(&input.to_string()).map_err(Rejection::invalid)?;
         let state = self.newest();
         let user = self.context.to_author(&state);
-        let actor = if self.context.is_deferred {
-            Actor::Author(&user)
-        } else {
-            Actor::Caller(&user)
-        };
-        Ok(table::Check::like(action, input).authorize_as(&state, actor)?)
+        Ok(table::Check::like(action, input).authorize_as(&state, self.context.actor(&user))?)
     }
 
     pub(crate) fn notifier(&self) -> Notifier {

@@ -24,7 +24,6 @@ use serde_json::Value;
 use crate::access::container::{self, Roles};
 use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission};
-use crate::access::policies;
 use crate::error::Refusal;
 use crate::launch::scheduled;
 use traffic::Routes;
@@ -32,15 +31,15 @@ use traffic::Routes;
 /// Checks that a user may cause everything that a command does, now or later.
 pub(crate) fn authorize(
     state: &ClusterState,
-    user: &Author,
+    caller: Actor<'_>,
     command: &Command,
 ) -> Result<(), Refusal> {
     if let Command::Atomic(parts) = command {
         return parts
             .iter()
-            .try_for_each(|part| authorize(state, user, part));
+            .try_for_each(|part| authorize(state, caller, part));
     }
-    let caller = Actor::Caller(user);
+    let (Actor::Caller(user) | Actor::Author(user)) = caller;
     if !user.has_full_access() {
         check(state, caller, command.unwrapped())?;
     }
@@ -64,9 +63,10 @@ pub(crate) fn authorize(
 }
 
 /// Returns the command with a record of its user, if anything that it defines acts later.
-pub(crate) fn attribute(state: &ClusterState, user: Author, command: Command) -> Command {
+pub(crate) fn attribute(state: &ClusterState, caller: Actor<'_>, command: Command) -> Command {
+    let (Actor::Caller(user) | Actor::Author(user)) = caller;
     if let Command::RegisterTaskDefinition { definition, at } = &command
-        && let Some(clusters) = only_clusters(state, &user, definition)
+        && let Some(clusters) = only_clusters(state, caller, definition)
     {
         let (definition, at) = (definition.clone(), *at);
         return Command::RegisterForClusters {
@@ -77,14 +77,14 @@ pub(crate) fn attribute(state: &ClusterState, user: Author, command: Command) ->
     }
     match Automation::defined_by(state, &command) {
         none if none.is_empty() => command,
-        automations => authored(user, automations, command),
+        automations => authored(user.clone(), automations, command),
     }
 }
 
 /// Returns a user's clusters, if nothing but the user's role in them allows the registration of this revision.
 fn only_clusters(
     state: &ClusterState,
-    user: &Author,
+    user: Actor<'_>,
     definition: &NewTaskDefinition,
 ) -> Option<Vec<ClusterName>> {
     let (action, kind) = if definition.for_daemons {
@@ -96,10 +96,8 @@ fn only_clusters(
         .arns()
         .of("ecs", &format!("{kind}/{}:*", definition.family));
     let everywhere = [Permission::new(action, family, Global(Operator))];
-    Actor::Caller(user)
-        .check(state, &everywhere, Context::new())
-        .err()?;
-    let grants = policies::rights(state, &user.principal)?.grants.into_iter();
+    user.check(state, &everywhere, Context::new()).err()?;
+    let grants = user.rights(state)?.grants.into_iter();
     let clusters = grants
         .filter(|grant| grant.role >= Operator)
         .filter_map(|grant| grant.cluster);

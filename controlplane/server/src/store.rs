@@ -74,6 +74,7 @@ impl Store {
                 return Ok(self.node.propose(commands).await?);
             };
             self.node.check_formats(&commands)?;
+            scratch.lock().adopt_first_key(&self.node.newest());
             let apply = |command| scratch.lock().apply(command);
             Ok(commands.iter().map(apply).collect())
         })

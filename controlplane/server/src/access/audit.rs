@@ -214,10 +214,24 @@ impl Audit {
                 .map_or("unknown", |author| &author.name)
         };
         let who = automation.map_or("control plane", author).to_owned();
-        let mut entry = self.begin(who, None, Call::new(action, Vec::new()));
+        self.begin_on_leader(
+            who,
+            automation.map(Automation::to_string),
+            Call::new(action, Vec::new()),
+        )
+    }
+
+    /// `via` names the automation or the release for which the leader makes the call.
+    pub(crate) fn begin_on_leader(
+        self: &Arc<Self>,
+        who: String,
+        via: Option<String>,
+        call: Call,
+    ) -> Entry {
+        let mut entry = self.begin(who, None, call);
         if let Some(event) = &mut entry.event {
             event.from = Some("leader".to_owned());
-            event.via = automation.map(|automation| bounded(automation.to_string()));
+            event.via = via.map(bounded);
         }
         entry
     }

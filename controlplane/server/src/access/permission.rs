@@ -108,6 +108,14 @@ impl<'a> Actor<'a> {
         &author.principal
     }
 
+    /// Returns `None` for full access.
+    pub(crate) fn rights(self, state: &ClusterState) -> Option<Rights> {
+        match self {
+            Self::Caller(author) => policies::rights(state, &author.principal),
+            Self::Author(author) => policies::lasting_rights(state, &author.principal),
+        }
+    }
+
     /// `request_keys` are the condition keys that come from the request's fields.
     pub(crate) fn check(
         self,
@@ -115,11 +123,10 @@ impl<'a> Actor<'a> {
         permissions: &[Permission],
         request_keys: Context,
     ) -> Result<(), Denial> {
-        let (author, rights) = match self {
-            Self::Caller(author) => (author, policies::rights(state, &author.principal)),
-            Self::Author(author) => (author, policies::lasting_rights(state, &author.principal)),
+        let (Self::Caller(author) | Self::Author(author)) = self;
+        let Some(rights) = self.rights(state) else {
+            return Ok(());
         };
-        let Some(rights) = rights else { return Ok(()) };
         let mut context = context(state, &author.principal, Origin::of(author));
         context.insert(REGION_KEY.to_owned(), vec![author.region.clone()]);
         context.extend(request_keys);

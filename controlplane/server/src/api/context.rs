@@ -6,7 +6,7 @@ use roadstead_core::principal::Principal;
 use roadstead_core::state::author::Author;
 use roadstead_core::{ClusterState, Command};
 
-use crate::access::permission::{self, Origin};
+use crate::access::permission::{self, Actor, Origin};
 use crate::effects;
 use crate::error::Refusal;
 use crate::raft::Node;
@@ -66,6 +66,15 @@ impl RequestContext {
         }
     }
 
+    /// `user` is from [`Self::to_author`].
+    pub(super) fn actor<'a>(&self, user: &'a Author) -> Actor<'a> {
+        if self.is_deferred {
+            Actor::Author(user)
+        } else {
+            Actor::Caller(user)
+        }
+    }
+
     /// Describes the caller as the author of an automation.
     pub(crate) fn to_author(&self, state: &ClusterState) -> Author {
         Author {
@@ -85,10 +94,14 @@ pub(super) struct RequestGuard {
 impl Guard for RequestGuard {
     fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal> {
         let user = self.context.to_author(state);
-        effects::authorize(state, &user, &command)?;
+        effects::authorize(state, self.context.actor(&user), &command)?;
         if !self.node.has_format_13() {
             return Ok(command.unwrapped().clone());
         }
-        Ok(effects::attribute(state, user, command))
+        Ok(effects::attribute(
+            state,
+            self.context.actor(&user),
+            command,
+        ))
     }
 }

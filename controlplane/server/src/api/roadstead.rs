@@ -55,6 +55,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     placement::OPERATIONS,
     problems::OPERATIONS,
     project::OPERATIONS,
+    project::release::OPERATIONS,
     registry::OPERATIONS,
     scaling::OPERATIONS,
     schedule::OPERATIONS,

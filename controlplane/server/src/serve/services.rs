@@ -67,7 +67,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 12] {
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 13] {
     let Services {
         config,
         sealing,
@@ -108,6 +108,9 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 12] {
         ))),
         until_stop(Box::pin(
             crate::api::roadstead::project::removal::expire_previews(api.clone()),
+        )),
+        until_stop(Box::pin(
+            crate::api::roadstead::project::release::runner::run(api.clone()),
         )),
         until_stop(Box::pin(api.notifier().run(observe))),
         until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),

@@ -24,6 +24,15 @@ impl Scratch {
         Arc::clone(&self.state)
     }
 
+    /// A handler's first secret creates the sealing key outside the copy.
+    pub(super) fn adopt_first_key(&mut self, real: &ClusterState) {
+        if self.state.sealing_key.is_none() && real.sealing_key.is_some() {
+            Arc::make_mut(&mut self.state)
+                .sealing_key
+                .clone_from(&real.sealing_key);
+        }
+    }
+
     pub(super) fn apply(&mut self, command: &Command) -> Result<(), Rejection> {
         let applied = Arc::make_mut(&mut self.state).apply(command.clone());
         applied
@@ -64,8 +73,7 @@ impl Store {
         scratch.is_some_and(|scratch| scratch.lock().is_dry_run)
     }
 
-    /// Returns whether a failed transaction may succeed on the current state. A handler's first secret, for example, creates the sealing
-    /// key outside the copy.
+    /// Returns whether a failed transaction may succeed on the current state.
     pub(crate) fn has_overtaken(&self, transaction: &Self) -> bool {
         let version = self.newest().version;
         transaction.scratch.as_ref().is_some_and(|scratch| {

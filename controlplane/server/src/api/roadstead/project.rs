@@ -4,6 +4,7 @@ mod call;
 mod dry_run;
 mod inventory;
 mod protocol;
+pub(crate) mod release;
 pub(crate) mod removal;
 mod status;
 

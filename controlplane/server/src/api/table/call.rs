@@ -53,10 +53,7 @@ async fn transaction<'a, T, E: From<Refusal>>(
     handler: impl Fn(Api) -> BoxFuture<'a, Result<T, E>>,
 ) -> Result<T, E> {
     for _ in 0..MOST_DECISIONS {
-        let staged = Api {
-            store: api.for_transaction().await?,
-            ..api.clone()
-        };
+        let staged = api.transaction().await?;
         let response = match handler(staged.clone()).await {
             Err(_) if api.has_overtaken(&staged) => continue,
             response => response?,

@@ -312,8 +312,19 @@ impl Requirement {
         caller: &Principal,
         origin: Origin,
     ) -> Result<(), Denial> {
+        self.authorize_as(
+            state,
+            Actor::Caller(&permission::author(state, caller, Some(origin))),
+        )
+    }
+
+    pub(crate) fn authorize_as(
+        &self,
+        state: &ClusterState,
+        actor: Actor<'_>,
+    ) -> Result<(), Denial> {
         let mut checks = [&self.first].into_iter().chain(&self.others);
-        checks.try_for_each(|check| check.authorize(state, caller, origin))
+        checks.try_for_each(|check| check.authorize_as(state, actor))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Validates a list of changes by running the real handlers on a copy of the state.
+//! Validates a list of changes by running the real handlers on a copy of the state. Only `ctl` 0.3.0 calls this.
 
 use roadstead_core::id::{LoadBalancerName, TargetGroupName};
 use roadstead_core::volumes::writers;

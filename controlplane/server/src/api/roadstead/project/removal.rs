@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roadstead_core::ClusterState;
 use roadstead_core::automation::Automation;
 use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::release::ReleaseChange;
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, ProjectResource};
 use roadstead_wire::Fault;
 use serde_json::json;
@@ -64,6 +65,19 @@ pub(super) async fn delete(
     };
     if request.dry_run() {
         response.deleted = mirror::to_proto(&doomed);
+        return Ok(response);
+    }
+    if !state.releases_of(cluster, name).is_empty() {
+        // A running release may have created more resources since they were listed, so the deletion starts in the next pass.
+        let change = ReleaseChange::DeleteReleases {
+            cluster: cluster.clone(),
+            project: name.to_owned(),
+        };
+        api.command(Command::ChangeReleases {
+            change,
+            at: clock::now(),
+        })
+        .await?;
         return Ok(response);
     }
     let (is_stopping, mut budget) = (inventory.is_stopping(), MAX_CALLS_PER_PASS);

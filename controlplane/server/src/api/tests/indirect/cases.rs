@@ -4,7 +4,7 @@ use std::fmt;
 
 use prost::Message as _;
 use roadstead_proto::console::{
-    console_rpc, operators_rpc, projects_rpc, scaling_rpc, schedules_rpc, volumes_rpc,
+    console_rpc, operators_rpc, projects_rpc, releases_rpc, scaling_rpc, schedules_rpc, volumes_rpc,
 };
 use roadstead_proto::stream::{Execute, Open, Purpose, ToAgent, purpose, to_agent};
 use serde_json::{Value, json};
@@ -100,7 +100,13 @@ fn launches() -> Vec<Case> {
     let new_daemon = json!({"daemonName": "collector", "daemonTaskDefinitionArn": definition});
     let changed_daemon = json!({"daemonArn": format!("{ECS}:daemon/default/collector"), "daemonTaskDefinitionArn": definition});
     let with_role = json!({"taskDefinition": "plain", "overrides": {"taskRoleArn": "admin"}});
+    let release = json!({"spec": {"services": [{"serviceName": "new", "taskDefinition": "power:1", "desiredCount": 0}]}});
     vec![
+        // `releases::access` tests the check of each later step.
+        Case::new(
+            Call::grpc(&releases_rpc::SubmitRelease.0, release),
+            &["ecs:DescribeClusters ecs:CreateService", LAUNCH],
+        ),
         json("ecs:RegisterTaskDefinition", powerful("new"), &[LAUNCH]),
         json("ecs:RegisterDaemonTaskDefinition", daemon, &[LAUNCH]),
         json("ecs:RunTask", json!({"taskDefinition": "power"}), &[LAUNCH]),

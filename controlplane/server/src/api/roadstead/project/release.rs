@@ -1,0 +1,78 @@
+//! Releases of projects: docs/design/0038-releases.md.
+//!
+//! `submit` plans and stores a release, and `runner` applies its steps on the leader. Both read the cluster with `survey` and change it
+//! with `execute`. These use a `client`, which calls the API's own handlers with the submitter's permissions.
+
+mod client;
+mod describe;
+mod execute;
+mod planning;
+pub(crate) mod runner;
+mod submit;
+mod survey;
+
+use roadstead_core::state::release::ReleaseId;
+use roadstead_core::{Exception, Rejection};
+use roadstead_proto::console as wire;
+use serde_json::json;
+
+use crate::api::Api;
+use crate::api::table::operations;
+use crate::convert::{given, name};
+use crate::error::Refusal;
+
+// Policies that were written for `ctl apply` have no action for releases, so each read and change is checked as the call that it is.
+operations! {
+    [grpc(console::releases_rpc), console] {
+        PlanRelease: submit::plan, read(Anyone).large();
+        SubmitRelease: submit::submit, write(Anyone).large().transaction();
+        GetRelease: get, read(Anyone);
+        ListReleases: list, same_as("roadstead:GetProject");
+    }
+}
+
+async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Release, Refusal> {
+    let id = ReleaseId {
+        cluster: name::cluster(request.cluster.as_deref()),
+        project: request.project().to_owned(),
+        number: request.number(),
+    };
+    let state = api.read().await?;
+    let release = state.releases.get(&id);
+    if !release.is_some_and(|release| {
+        release.author.principal == api.context.caller && !release.author.is_deleted(&state)
+    }) {
+        api.require(
+            "roadstead:GetProject",
+            &json!({"cluster": id.cluster.as_str()}),
+        )?;
+    }
+    let missing = || {
+        Rejection::new(
+            Exception::ResourceNotFoundException,
+            "The release does not exist. Its project may have been deleted.",
+        )
+    };
+    Ok(describe::with_current_services(
+        &state,
+        release.ok_or_else(missing)?,
+    ))
+}
+
+async fn list(
+    api: &Api,
+    request: wire::ListReleasesRequest,
+) -> Result<wire::ListReleasesResponse, Refusal> {
+    let state = api.read().await?;
+    let releases = state.releases_of(
+        &name::cluster(request.cluster.as_deref()),
+        given(request.project.as_deref(), "project")?,
+    );
+    Ok(wire::ListReleasesResponse {
+        releases: releases
+            .into_iter()
+            .rev()
+            .map(|release| describe::release(&state, release))
+            .collect(),
+    })
+}

@@ -1,0 +1,236 @@
+//! Converts plans and releases to the API's messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_core::ClusterState;
+use roadstead_core::document::project;
+use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::release::{self, Next};
+use roadstead_core::state::release::{Cause, Difference, Failure, Kind, Release, Status, Step};
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task::LastStatus;
+use roadstead_project::arn::last_part;
+use roadstead_project::{Action, Change, Current};
+use roadstead_proto::console as wire;
+
+use super::client::error_code;
+use crate::clock;
+use crate::convert::seconds;
+
+pub(super) fn change(current: &Current, change: &Change) -> wire::ReleaseStep {
+    // Another client, or an earlier release, may have left a deployment unfinished.
+    let unchanged = current
+        .services
+        .get(&change.name)
+        .filter(|_| change.kind == Kind::Service && change.action == Action::Keep);
+    let unfinished = unchanged
+        .and_then(|service| service.deployments.first())
+        .filter(|primary| primary.rollout_state() != "COMPLETED");
+    wire::ReleaseStep {
+        kind: Some(change.kind.to_string()),
+        name: Some(change.name.clone()),
+        action: Some(change.action.verb().name().to_owned()),
+        differences: differences(&change.differences),
+        deployment: unfinished.and_then(|primary| primary.id.clone()),
+        task_definition: unfinished.map(|primary| last_part(primary.task_definition()).to_owned()),
+        is_final: change.is_final.then_some(true),
+        ..Default::default()
+    }
+}
+
+fn differences(all: &[Difference]) -> Vec<wire::FieldDifference> {
+    let convert = |Difference { path, from, to }| wire::FieldDifference {
+        path: Some(path),
+        from,
+        to,
+    };
+    all.iter().cloned().map(convert).collect()
+}
+
+pub(super) fn release(state: &ClusterState, release: &Release) -> wire::Release {
+    let status = match release.status {
+        Status::Running => "RUNNING",
+        Status::RollingBack => "ROLLING_BACK",
+        Status::Succeeded => "SUCCEEDED",
+        Status::RolledBack => "ROLLED_BACK",
+        Status::Failed => "FAILED",
+        Status::Superseded => "SUPERSEDED",
+    };
+    let mut steps = Vec::from_iter(
+        release
+            .steps
+            .iter()
+            .enumerate()
+            .map(|(index, own)| step(state, release, index, own)),
+    );
+    let next = release
+        .status
+        .is_active()
+        .then(|| release::next(state, release, &BTreeSet::new(), clock::now()));
+    let services = release
+        .services
+        .iter()
+        .filter(|(_, member)| !member.images.is_empty());
+    wire::Release {
+        project: Some(release.id.project.clone()),
+        number: Some(release.id.number),
+        status: Some(status.to_owned()),
+        author: Some(release.author.identity()),
+        created_at: Some(seconds(release.created_at)),
+        finished_at: release.finished_at.map(seconds),
+        restores: release.restores,
+        services: Vec::from_iter(services.map(|(name, member)| wire::ReleaseService {
+            name: Some(name.clone()),
+            images: member.images.clone(),
+            ..Default::default()
+        })),
+        rollback_steps: steps.split_off(release.rollback_start.unwrap_or(steps.len())),
+        steps,
+        failures: release.failures.iter().map(failure).collect(),
+        waiting_for: if let Some(Next::Wait(wait)) = next {
+            Some(wait.to_string())
+        } else {
+            None
+        },
+        current: Vec::new(),
+    }
+}
+
+pub(super) fn with_current_services(state: &ClusterState, stored: &Release) -> wire::Release {
+    let id = &stored.id;
+    let mut names = BTreeSet::from_iter(stored.services.keys().map(String::as_str));
+    names.extend(
+        project::services(state, &id.cluster, &id.project)
+            .map(|service| service.id.service.as_str()),
+    );
+    let mut current = Vec::new();
+    for name in names {
+        let Some(service) = state
+            .services
+            .get(&id.service(name))
+            .filter(|service| service.status == ServiceStatus::Active)
+        else {
+            continue;
+        };
+        // After a deployment has failed without a rollback, the tasks of an older revision keep running.
+        let mut running = BTreeMap::from([(&service.spec.task_definition, 0)]);
+        for task in state
+            .live_tasks_of(&service.id)
+            .filter(|task| task.last_status == LastStatus::Running)
+        {
+            *running.entry(&task.task_definition).or_default() += 1;
+        }
+        current.extend(
+            running
+                .into_iter()
+                .map(|(revision, count)| wire::ReleaseService {
+                    name: Some(name.to_owned()),
+                    images: images(state, revision),
+                    task_definition: Some(revision.to_string()),
+                    running_count: Some(count),
+                    exemption: stored.exemptions.get(name).map(ToString::to_string),
+                }),
+        );
+    }
+    wire::Release {
+        current,
+        ..release(state, stored)
+    }
+}
+
+pub(super) fn images(state: &ClusterState, revision: &TaskDefinitionId) -> Vec<String> {
+    release::rollback::images(state, revision)
+        .into_iter()
+        .map(str::to_owned)
+        .collect()
+}
+
+fn step(state: &ClusterState, release: &Release, index: usize, step: &Step) -> wire::ReleaseStep {
+    let outcome = step.outcome.clone().unwrap_or_default();
+    let under_way = state
+        .services
+        .get(&release.id.service(&step.name))
+        .and_then(|service| service.deployment_under_way());
+    let is_running = release
+        .job
+        .as_ref()
+        .is_some_and(|job| job.step == Some(index))
+        || under_way.is_some_and(|deployment| Some(deployment.id) == outcome.deployment);
+    // In a release with a rollback, only the first failure belongs to the steps before it.
+    let in_rollback = release.rollback_start.map(|start| index >= start);
+    let has_failed = release
+        .failures
+        .iter()
+        .enumerate()
+        .any(|(number, failure)| {
+            in_rollback.is_none_or(|in_rollback| in_rollback == (number > 0))
+                && failure.kind == step.kind
+                && failure.name == step.name
+        });
+    let status = match (release.status.is_active(), &step.outcome) {
+        _ if has_failed => "FAILED",
+        (true, _) if index >= release.next => "PENDING",
+        (true, Some(_)) if is_running => "RUNNING",
+        (_, Some(_)) => "DONE",
+        (_, None) => "SKIPPED",
+    };
+    wire::ReleaseStep {
+        kind: Some(step.kind.to_string()),
+        name: Some(step.name.clone()),
+        action: Some(step.verb.name().to_owned()),
+        differences: differences(&step.differences),
+        status: Some(status.to_owned()),
+        task_definition: outcome.revision.map(|revision| revision.to_string()),
+        deployment: outcome.deployment.map(|id| id.to_string()),
+        tasks: outcome.tasks.iter().map(ToString::to_string).collect(),
+        is_final: step.is_final.then_some(true),
+    }
+}
+
+pub(super) fn rejection(kind: Kind, name: &str, status: &tonic::Status) -> Failure {
+    Failure {
+        cause: Cause::Rejected(error_code(status)),
+        kind,
+        name: name.to_owned(),
+        reason: status.message().to_owned(),
+        task: None,
+    }
+}
+
+pub(super) fn failure(failure: &Failure) -> wire::ReleaseFailure {
+    let (cause, code) = match &failure.cause {
+        Cause::Rejected(code) => ("REJECTED", Some(code.clone())),
+        Cause::Job => ("JOB", None),
+        Cause::Deployment => ("DEPLOYMENT", None),
+        Cause::Exited => ("EXITED", None),
+        Cause::Timeout => ("TIMEOUT", None),
+        Cause::Replaced => ("REPLACED", None),
+    };
+    wire::ReleaseFailure {
+        cause: Some(cause.to_owned()),
+        kind: Some(failure.kind.to_string()),
+        name: Some(failure.name.clone()),
+        reason: Some(failure.reason.clone()),
+        code,
+        task: failure.task.as_ref().map(ToString::to_string),
+    }
+}
+
+/// Tells a second submitter what happens to the running release.
+pub(super) fn supersession(running: &Release) -> String {
+    let when = if running.job.is_some() {
+        " after its job has finished"
+    } else {
+        ""
+    };
+    let undo = if running.baseline.is_some() {
+        ", and undoes both if it fails"
+    } else {
+        ""
+    };
+    format!(
+        "note: {}, by {}, has not finished; this release takes over{when}{undo}",
+        running.id,
+        running.author.identity()
+    )
+}

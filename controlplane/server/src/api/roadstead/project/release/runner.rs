@@ -1,0 +1,369 @@
+//! Runs the releases on the leader. [`release::next`] makes the decisions.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use roadstead_core::document::project::{self, Project};
+use roadstead_core::id::TaskId;
+use roadstead_core::release::{self, Next, Stalls, rollback};
+use roadstead_core::state::release::{
+    Cause, Failure, Kind, Progress, Release, ReleaseId, Step, Verb,
+};
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_project::arn::last_part;
+use roadstead_project::{Action, record};
+use roadstead_proto::ecs::ecs_rpc;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+use tracing::{info, warn};
+
+use super::super::inventory;
+use super::client::{Client, invalid, is_transient};
+use super::planning::{Plan, stored_action, stored_record};
+use super::{describe, execute};
+use crate::access::audit;
+use crate::actions::trail::{Changes, recording};
+use crate::api::Api;
+use crate::error::{DENIED, Refusal, fault};
+use crate::store::document;
+use crate::{actions, clock};
+
+/// The least time between two looks at a release that is waiting.
+const MIN_PAUSE: Duration = Duration::from_millis(25);
+/// Timeouts and the pauses between a job's attempts end without a change of the state.
+const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// A step that keeps failing with transient errors for this long is rejected.
+const RETRY_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Follows every active release, on all servers. Only the leader acts.
+pub(crate) async fn run(api: Api) {
+    let (mut states, mut seen) = (api.node.watch(), None);
+    let (mut followed, mut followers) = (BTreeSet::new(), FuturesUnordered::new());
+    loop {
+        let releases = states.borrow_and_update().releases.clone();
+        if seen.as_ref().is_none_or(|seen| !releases.ptr_eq(seen)) {
+            for (id, release) in &releases {
+                if release.status.is_active() && followed.insert(id.clone()) {
+                    followers.push(Box::pin(follow(&api, id.clone())));
+                }
+            }
+            seen = Some(releases);
+        }
+        tokio::select! {
+            Some(id) = followers.next() => {
+                // After `ctl down`, a new release can have the same number.
+                followed.remove(&id);
+                seen = None;
+            }
+            changed = states.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+async fn follow(api: &Api, id: ReleaseId) -> ReleaseId {
+    let (mut states, began) = (api.node.watch(), Instant::now());
+    let (mut stalls, mut failing_since) = (Stalls::default(), None::<Instant>);
+    loop {
+        let state = states.borrow_and_update().clone();
+        let Some(release) = state
+            .releases
+            .get(&id)
+            .filter(|release| release.status.is_active())
+        else {
+            return id;
+        };
+        if api.services.reigns.current().is_err() {
+            (stalls, failing_since) = Default::default();
+            sleep(MAX_PAUSE).await;
+            continue;
+        }
+        let stalled = stalls.update(&state, release, began.elapsed());
+        let next = release::next(&state, release, &stalled, clock::now());
+        if matches!(next, Next::Wait(_)) {
+            sleep(MIN_PAUSE).await;
+            drop(timeout(MAX_PAUSE, states.changed()).await);
+            continue;
+        }
+        let runner = Runner {
+            api: api.as_author(&release.author),
+            release,
+            retries: failing_since.is_none_or(|since| since.elapsed() < RETRY_TIMEOUT),
+        };
+        match actions::by(release.author.name.clone(), Box::pin(runner.act(next))).await {
+            Ok(()) => failing_since = None,
+            Err(status) => {
+                if failing_since.is_none() {
+                    warn!(release = %id, error = status.message(), "a release cannot continue yet");
+                }
+                failing_since.get_or_insert_with(Instant::now);
+                sleep(MAX_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Carries out one decision about one snapshot of a release.
+struct Runner<'a> {
+    api: Api,
+    release: &'a Release,
+    retries: bool,
+}
+
+/// Why a step was not applied.
+enum Error {
+    Transient(Status),
+    Failed(Failure),
+}
+
+impl Runner<'_> {
+    /// Writes the effects and the progress in one transaction. If that fails, the next pass decides again.
+    async fn act(&self, mut next: Next) -> Result<(), Status> {
+        loop {
+            let client = Client::new(self.api.transaction().await?, &self.release.id.cluster);
+            let state = client.api.newest();
+            if state
+                .releases
+                .get(&self.release.id)
+                .is_none_or(|stored| **stored != *self.release)
+            {
+                return Ok(());
+            }
+            let changes = Changes::default();
+            let failure =
+                match recording(changes.clone(), Box::pin(self.write(&client, &next))).await {
+                    Ok(()) => {
+                        self.audit(&client, &changes, audit::DONE);
+                        return Ok(());
+                    }
+                    Err(Error::Transient(status)) => return Err(status),
+                    Err(Error::Failed(failure)) => failure,
+                };
+            info!(release = %self.release.id, %failure, "a step of a release failed");
+            self.audit(
+                &client,
+                &changes,
+                if let Cause::Rejected(code) = &failure.cause {
+                    code
+                } else {
+                    "failed"
+                },
+            );
+            next = match next {
+                Next::Apply(steps) => {
+                    release::after_failure(&state, self.release, steps.len(), failure)
+                }
+                Next::CompleteJob(_) => release::after_failure(&state, self.release, 0, failure),
+                Next::RollBack(cause) => Next::Record(Progress::End(vec![cause, failure])),
+                Next::Record(_) | Next::Wait(_) => return Err(Status::unavailable(failure.reason)),
+            };
+        }
+    }
+
+    async fn write(&self, client: &Client, next: &Next) -> Result<(), Error> {
+        let failed = |status| self.error(Kind::Project, &self.release.id.project, status);
+        let progress = match next {
+            Next::Wait(_) => return Ok(()),
+            Next::Record(progress) => progress.clone(),
+            Next::Apply(steps) => self.apply(client, steps.clone()).await?,
+            Next::RollBack(failure) => self
+                .plan_rollback(client, failure.clone())
+                .await
+                .map_err(failed)?,
+            Next::CompleteJob(revision) => {
+                let complete = |record: &mut Project| {
+record.completed_jobs.insert(revision.family.to_string(), revision.to_string());
+                };
+                self.edit_record(client, &complete).await.map_err(failed)?;
+                Progress::JobEnded
+            }
+        };
+        let commit = async {
+            client
+                .api
+                .command(self.release.advance(progress, clock::now()))
+                .await?;
+            self.api.commit(&client.api).await
+        };
+        match commit.await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(failed(Status::aborted("another write came first"))),
+            Err(refusal) => Err(failed(refusal.into())),
+        }
+    }
+
+    async fn apply(&self, client: &Client, steps: Range<usize>) -> Result<Progress, Error> {
+        for step in &self.release.steps[steps.clone()] {
+            let failed = |status| self.error(step.kind, &step.name, status);
+            let response = Box::pin(self.apply_step(client, step))
+                .await
+                .map_err(failed)?;
+            if let Some(response) = response.filter(|_| step.kind == Kind::Job) {
+                return job_start(
+                    step,
+                    &ecs_rpc::RunTask
+                        .decode_response(&response)
+                        .map_err(failed)?,
+                );
+            }
+        }
+        Ok(Progress::Applied(steps.len()))
+    }
+
+    /// Returns `None` if there was nothing left to do.
+    async fn apply_step(
+        &self,
+        client: &Client,
+        step: &Step,
+    ) -> Result<Option<bytes::Bytes>, Status> {
+        let (state, id) = (client.api.newest(), &self.release.id);
+        self.check_author(client)?;
+        let mut action = stored_action(&client.api, step).await?;
+        action.pin(&|family| {
+            let registration = self
+                .release
+                .applied_steps()
+                .find(|step| step.kind == Kind::TaskDefinition && step.name == family)?;
+            registration
+                .outcome
+                .as_ref()?
+                .revision
+                .as_ref()
+                .map(ToString::to_string)
+        });
+        if let Some(deleted) =
+            record::resource(step.kind, &step.name).filter(|_| step.verb == Verb::Delete)
+        {
+            // `ctl down` must spare a later resource with this name.
+            self.edit_record(client, &|record| {
+                record.resources.retain(|resource| *resource != deleted);
+            })
+            .await?;
+        }
+        match &action {
+            Action::Impossible(reason) => return Err(invalid(reason)),
+            // A superseded release may have run it since the plan was made.
+            Action::RunJob(job) => {
+                let record =
+                    stored_record(&state, &id.cluster, &id.project).map_err(Refusal::from)?;
+                if record.completed_jobs.get(&step.name) == job.run.task_definition.as_ref() {
+                    return Ok(None);
+                }
+            }
+            Action::DeleteService
+                if state
+                    .services
+                    .get(&id.service(&step.name))
+                    .is_none_or(|service| service.status != ServiceStatus::Active) =>
+            {
+                return Ok(None);
+            }
+            Action::CreateListener(_) if inventory::listener(&state, &step.name).is_some() => {
+                return Ok(None);
+            }
+            // The handler waits until the load balancers have opened the port, so it cannot run in the transaction.
+            Action::CreateListener(_) => {
+                let direct = Client::new(self.api.clone(), &id.cluster);
+                let response = execute::action(&direct, &step.name, action).await;
+                client.audited.lock().append(&mut direct.audited.lock());
+                return response.map(Some);
+            }
+            _ => {}
+        }
+        execute::action(client, &step.name, action).await.map(Some)
+    }
+
+    async fn plan_rollback(&self, client: &Client, failure: Failure) -> Result<Progress, Status> {
+        let (state, id) = (client.api.newest(), &self.release.id);
+        self.check_author(client)?;
+        let undo = rollback::after_failure(&state, self.release);
+        let spec = stored_record(&state, &id.cluster, &id.project)
+            .and_then(|record| roadstead_project::rollback::spec(&undo, record));
+        let plan = Plan::new(client, spec.map_err(Refusal::from)?).await?;
+        if !id.project.is_empty() {
+            plan.write_record(client).await?;
+        }
+        info!(release = %id, %failure, "rolling back a release");
+        Ok(Progress::RollBack {
+            failure,
+            steps: plan.stored_steps(&client.api).await?,
+            services: plan
+                .spec
+                .services
+                .iter()
+                .map(|service| service.service_name().to_owned())
+                .collect(),
+            exemptions: undo.exemptions,
+        })
+    }
+
+    /// A new user with the author's name must not lend the release their permissions.
+    fn check_author(&self, client: &Client) -> Result<(), Status> {
+        let author = &self.release.author;
+        if author.is_deleted(&client.api.newest()) {
+            return Err(fault(
+                DENIED,
+                format!("the release's author {} was deleted", author.identity()),
+            )
+            .into());
+        }
+        Ok(())
+    }
+
+    async fn edit_record(
+        &self,
+        client: &Client,
+        edit: &(dyn Fn(&mut Project) + Sync),
+    ) -> Result<(), Status> {
+        let id = &self.release.id;
+        Ok(document::update(&client.api, &project::key(&id.cluster, &id.project), edit).await?)
+    }
+
+    fn error(&self, kind: Kind, name: &str, status: Status) -> Error {
+        if self.retries && is_transient(&status) {
+            Error::Transient(status)
+        } else {
+            Error::Failed(describe::rejection(kind, name, &status))
+        }
+    }
+
+    /// Logs each call of a transaction. The first one lists the changes of all.
+    fn audit(&self, client: &Client, changes: &Changes, outcome: &str) {
+        for call in client.audited.lock().drain(..) {
+            let entry = self.api.services.audit.begin_on_leader(
+                self.release.author.name.clone(),
+                Some(self.release.id.to_string()),
+                call,
+            );
+            entry.changes().lock().append(&mut changes.lock());
+            entry.end(outcome);
+        }
+    }
+}
+
+fn job_start(
+    step: &Step,
+    response: &roadstead_proto::ecs::RunTaskResponse,
+) -> Result<Progress, Error> {
+    if let Some(task) = response.tasks.first() {
+        return Ok(Progress::JobStarted(TaskId::new(last_part(
+            task.task_arn(),
+        ))));
+    }
+    let reasons = response
+        .failures
+        .iter()
+        .flat_map(|failure| [failure.reason.as_deref(), failure.detail.as_deref()]);
+    Err(Error::Failed(Failure {
+        cause: Cause::Job,
+        kind: Kind::Job,
+        name: step.name.clone(),
+        reason: format!(
+            "no host can run it: {}",
+            Vec::from_iter(reasons.take(2).flatten()).join(", ")
+        ),
+        task: None,
+    }))
+}

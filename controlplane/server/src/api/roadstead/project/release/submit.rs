@@ -1,0 +1,412 @@
+//! Plans a release, tries it on a copy of the state, and starts it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use roadstead_core::document::project::Project;
+use roadstead_core::id::ClusterName;
+use roadstead_core::release::rollback;
+use roadstead_core::state::release::{
+    self, Baseline, Exemption, Kind, Member, Release, ReleaseChange, ReleaseId, Verb,
+};
+use roadstead_core::volumes::writers;
+use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_project::{Spec, plan};
+use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
+use serde_json::json;
+use tonic::Status;
+
+use super::client::{Client, about, invalid, is_transient};
+use super::planning::{Plan, stored_record};
+use super::{describe, execute};
+use crate::api::Api;
+use crate::clock;
+use crate::convert::{given, mirror, name};
+use crate::error::{Refusal, rejected};
+use crate::launch::resolve;
+
+const MAX_TOKEN_BYTES: usize = 64;
+
+/// A plan that was tried on a copy of the state.
+struct Submission {
+    cluster: ClusterName,
+    plan: Plan,
+    /// The release that a rollback returns to, and the services that it leaves as they are.
+    rollback: Option<(u32, BTreeMap<String, Exemption>)>,
+    /// Empty if the release is not recorded in a project.
+    project: String,
+    remarks: Vec<String>,
+    problems: Vec<String>,
+    rejection: Option<Rejected>,
+}
+
+struct Rejected {
+    kind: Kind,
+    name: String,
+    status: Status,
+}
+
+pub(super) async fn plan(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
+    Ok(Box::pin(Submission::prepare(api, &mut request))
+        .await?
+        .describe())
+}
+
+/// Runs in a transaction, so the record, the secrets and the release are written together.
+pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
+    let state = api.read().await?;
+    let is_repeat = |release: &Release| {
+        request.client_token.is_some()
+            && release.token == request.client_token
+            && release.author.principal == api.context.caller
+    };
+    if let Some(release) = state.releases.values().find(|release| is_repeat(release)) {
+        return Ok(ReleasePlan {
+            release: Some(describe::release(&state, release)),
+            ..Default::default()
+        });
+    }
+    let submission = Box::pin(Submission::prepare(api, &mut request)).await?;
+    submission.check(request.confirmed.as_ref())?;
+
+    let client = Client::new(api.clone(), &submission.cluster);
+    let is_recorded = !submission.project.is_empty();
+    for change in submission
+        .plan
+        .changes
+        .iter()
+        .filter(|change| change.kind == Kind::Cluster)
+    {
+        execute::action(&client, &change.name, change.action.clone()).await?;
+    }
+    if is_recorded {
+        submission.plan.write_record(&client).await?;
+    }
+    for change in submission
+        .plan
+        .changes
+        .iter()
+        .filter(|change| matches!(change.kind, Kind::Secret | Kind::Files))
+    {
+        let created = execute::action(&client, &change.name, change.action.clone()).await;
+        created.map_err(|status| about(&format!("{} {}", change.kind, change.name), &status))?;
+    }
+
+    let mut response = submission.describe();
+    let steps = submission.plan.stored_steps(api).await?;
+    let newest = state
+        .releases_of(&submission.cluster, &submission.project)
+        .pop();
+    let is_open =
+        |release: &Release| release.status.is_active() || release.status == release::Status::Failed;
+    if steps.is_empty() && !(is_recorded && newest.is_some_and(is_open)) {
+        return Ok(response);
+    }
+    let number = newest.map_or(1, |newest| newest.id.number + 1);
+    let mut release = submission
+        .into_release(api, &state, number)
+        .map_err(Refusal::from)?;
+    (release.steps, release.token) = (steps, request.client_token);
+    if let Some(milliseconds) = request.progress_timeout_ms {
+        release.progress_timeout = Duration::from_millis(milliseconds.unsigned_abs());
+    }
+    let (id, at) = (release.id.clone(), release.created_at);
+    let change = ReleaseChange::StartRelease {
+        release: Box::new(release),
+        after: newest.map(|newest| newest.version),
+    };
+    let state = api.write(Command::ChangeReleases { change, at }).await?;
+    response.release = state
+        .releases
+        .get(&id)
+        .map(|release| describe::release(&state, release));
+    Ok(response)
+}
+
+impl Submission {
+    async fn prepare(api: &Api, request: &mut ReleaseRequest) -> Result<Self, Status> {
+        let cluster = name::cluster(request.cluster.as_deref());
+        api.require(
+            "ecs:DescribeClusters",
+            &json!({"clusters": [cluster.as_str()]}),
+        )?;
+        if !api.node.has_format_13() {
+            return Err(rejected(&Rejection::client(
+                "Nothing was changed, because a server is older than 0.4.0 or has not reported its version. \
+                 Check `ctl server list`, and finish `ctl upgrade` first.",
+            )));
+        }
+        let client = Client::new(api.dry_run().await?, &cluster);
+        let state = client.api.newest();
+        let mut rollback = None;
+        let spec = match (request.spec.take(), &request.rollback) {
+            (Some(spec), None) => from_file(&state, &cluster, spec, request.skip_waits()),
+            (None, Some(wanted)) => {
+                api.require(
+                    "roadstead:GetProject",
+                    &json!({"cluster": cluster.as_str()}),
+                )?;
+                given(wanted.project.as_deref(), "project").and_then(|project| {
+                    let (number, undo) = rollback::on_request(
+                        &state,
+                        &state.releases_of(&cluster, project),
+                        wanted.number,
+                    )?;
+                    rollback = Some((number, undo.exemptions.clone()));
+                    roadstead_project::rollback::spec(
+                        &undo,
+                        stored_record(&state, &cluster, project)?,
+                    )
+                })
+            }
+            _ => Err(Rejection::invalid("Set either spec or rollback.")),
+        };
+        if request.client_token().len() > MAX_TOKEN_BYTES || request.progress_timeout_ms() < 0 {
+            return Err(invalid(
+                "clientToken can have at most 64 bytes, and progressTimeoutMs cannot be negative.",
+            ));
+        }
+        let plan = Plan::new(&client, spec.map_err(Refusal::from)?).await?;
+        let mut submission = Self {
+            remarks: plan::remarks(&plan.spec, &plan.current, &plan.changes),
+            problems: plan::problems(&plan.changes),
+            project: plan.spec.record.name.clone(),
+            rejection: None,
+            cluster,
+            rollback,
+            plan,
+        };
+        if submission.problems.is_empty() {
+            submission.rejection = Box::pin(submission.rehearse(&client))
+                .await
+                .err()
+                .map(|rejected| *rejected);
+        }
+        if let Some(rejected) = submission
+            .rejection
+            .take_if(|rejected| is_transient(&rejected.status))
+        {
+            return Err(rejected.status);
+        }
+        for (service, exemption) in submission
+            .rollback
+            .iter()
+            .flat_map(|(_, exemptions)| exemptions)
+        {
+            submission
+                .remarks
+                .push(format!("note: {service} is not rolled back: {exemption}"));
+        }
+        let running = running_release(&state, &submission.cluster, &submission.project);
+        submission.remarks.extend(
+            running
+                .filter(|_| submission.rejection.is_none())
+                .map(describe::supersession),
+        );
+        Ok(submission)
+    }
+
+    /// Applies everything to the client's copy of the state, without waiting for any task.
+    async fn rehearse(&mut self, client: &Client) -> Result<(), Box<Rejected>> {
+        let rejected = |kind, name: &str| {
+            let name = name.to_owned();
+            move |status| Box::new(Rejected { kind, name, status })
+        };
+        let (plan, steps) = (&self.plan, self.plan.steps());
+        for change in plan
+            .changes
+            .iter()
+            .filter(|change| change.kind == Kind::Cluster)
+        {
+            execute::action(client, &change.name, change.action.clone())
+                .await
+                .map_err(rejected(change.kind, &change.name))?;
+        }
+        if !self.project.is_empty()
+            && let Err(status) = plan.write_record(client).await
+        {
+            let is_running =
+                running_release(&client.api.newest(), &self.cluster, &self.project).is_some();
+            if plan.spec.is_up || self.rollback.is_some() || is_running || is_transient(&status) {
+                return Err(rejected(Kind::Project, &self.project)(status));
+            }
+            self.project.clear();
+            let warning = "warning: the project is not recorded, so it has no release history, and `ctl down` will find only its services";
+            self.remarks.extend(
+                steps
+                    .first()
+                    .map(|_| format!("{warning}: {}", status.message())),
+            );
+        }
+        for change in plan
+            .changes
+            .iter()
+            .filter(|change| matches!(change.kind, Kind::Secret | Kind::Files))
+        {
+            execute::action(client, &change.name, change.action.clone())
+                .await
+                .map_err(rejected(change.kind, &change.name))?;
+        }
+        for (step, mut action) in steps {
+            action.pin(&|family| {
+                plan.current
+                    .next
+                    .get(family)
+                    .map(roadstead_project::Revision::name)
+            });
+            execute::action(client, &step.name, action)
+                .await
+                .map_err(rejected(step.kind, &step.name))?;
+        }
+        // A service would wait forever for another writer of its data to stop.
+        let leftover = writers::leftover(&client.api.newest(), &self.cluster, &self.project);
+        leftover.map_or(Ok(()), |reason| {
+            Err(rejected(Kind::Project, &self.project)(invalid(reason)))
+        })
+    }
+
+    fn check(&self, confirmed: Option<&wire::ConfirmedDeletions>) -> Result<(), Status> {
+        if !self.problems.is_empty() {
+            return Err(invalid(self.problems.join("; ")));
+        }
+        if let Some(Rejected { kind, name, status }) = &self.rejection {
+            return Err(about(&format!("{kind} {name}"), status));
+        }
+        for change in self
+            .plan
+            .changes
+            .iter()
+            .filter(|change| change.action.verb() == Verb::Delete)
+        {
+            let (kind, name) = (change.kind.to_string(), &change.name);
+            if confirmed.is_some_and(|confirmed| {
+                !confirmed
+                    .resources
+                    .iter()
+                    .any(|resource| resource.kind() == kind && resource.name() == name)
+            }) {
+                return Err(invalid(format!(
+                    "Nothing was changed, because the plan would now also delete {kind} {name}. Review it again."
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn describe(&self) -> ReleasePlan {
+        let rejection = self
+            .rejection
+            .as_ref()
+            .map(|rejected| describe::rejection(rejected.kind, &rejected.name, &rejected.status));
+        ReleasePlan {
+            changes: self
+                .plan
+                .changes
+                .iter()
+                .map(|change| describe::change(&self.plan.current, change))
+                .collect(),
+            remarks: self.remarks.clone(),
+            problems: self.problems.clone(),
+            rejection: rejection.as_ref().map(describe::failure),
+            release: None,
+            restores: self.rollback.as_ref().map(|(number, _)| *number),
+        }
+    }
+
+    /// `state` is from before the submission's writes.
+    fn into_release(
+        self,
+        api: &Api,
+        state: &ClusterState,
+        number: u32,
+    ) -> Result<Release, Rejection> {
+        let Plan { spec, current, .. } = &self.plan;
+        let record = stored_record(state, &self.cluster, &self.project)?;
+        let id = ReleaseId {
+            cluster: self.cluster,
+            project: self.project,
+            number,
+        };
+        let mut release = Release::new(id, api.context.to_author(state), clock::now());
+        release.baseline = (!current.completed.is_empty()).then(|| Baseline {
+            site: record.site,
+            writers: record.known_writers.into_iter().collect(),
+        });
+        if let Some((number, exemptions)) = self.rollback {
+            (release.restores, release.exemptions) = (Some(number), exemptions);
+        }
+        for service in &spec.services {
+            let images = match spec.definition_of(service) {
+                Some(definition) => definition
+                    .container_definitions
+                    .iter()
+                    .map(|container| container.image().to_owned())
+                    .collect(),
+                None => resolve(state, service.task_definition.as_deref()).map_or_else(
+                    |_| Vec::new(),
+                    |revision| describe::images(state, &revision),
+                ),
+            };
+            release.services.insert(
+                service.service_name().to_owned(),
+                Member {
+                    images,
+                    deployment: None,
+                },
+            );
+        }
+        Ok(release)
+    }
+}
+
+fn running_release<'a>(
+    state: &'a ClusterState,
+    cluster: &ClusterName,
+    project: &str,
+) -> Option<&'a Release> {
+    state
+        .releases_of(cluster, project)
+        .pop()
+        .filter(|newest| newest.status.is_active() && !project.is_empty())
+}
+
+fn from_file(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    mut spec: wire::ProjectSpec,
+    skips_waits: bool,
+) -> Result<Spec, Rejection> {
+    if !spec.create_cluster() {
+        state.active_cluster(cluster)?;
+    }
+    let mut record: Project =
+        mirror::to_stored(&spec.project.take().unwrap_or_default(), "project")?;
+    if spec.prune() && record.name.is_empty() {
+        return Err(Rejection::invalid(
+            "Only a project with a name can be pruned.",
+        ));
+    }
+    // A running release changes these, so the client's copy may be out of date.
+    let stored = stored_record(state, cluster, &record.name)?;
+    (record.completed_jobs, record.known_writers) = (stored.completed_jobs, stored.known_writers);
+    record.resources.extend(stored.resources);
+    let mut spec = Spec::from_proto(spec, cluster.as_str(), record)?;
+    if let Some(job) = spec
+        .jobs
+        .iter()
+        .find(|job| job.run.count.is_some_and(|count| count != 1) || job.run.client_token.is_some())
+    {
+        return Err(Rejection::invalid(format!(
+            "Job {:.255} cannot set count or clientToken.",
+            job.run.task_definition()
+        )));
+    }
+    if skips_waits {
+        spec.waits_for.retain(|name, _| {
+            spec.jobs
+                .iter()
+                .any(|job| job.run.task_definition() == name)
+        });
+    }
+    Ok(spec)
+}
