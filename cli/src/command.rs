@@ -105,10 +105,11 @@ Examples:
 Examples:
   ctl up
   ctl up --host shop.example --secret DB_PASSWORD
-  ctl up --preview pr-7 --expires 3d")]
+  ctl up --preview pr-7 --expires 3d
+  ctl up --rollback")]
     Up(apply::up::Up),
     /// Show a project's services, jobs and URLs.
-    #[command(after_help = "Examples:\n  ctl ps\n  ctl ps --all")]
+    #[command(after_help = "Examples:\n  ctl ps\n  ctl ps --releases\n  ctl ps --all")]
     Ps(apply::inspect::Ps),
     /// Delete a project, and keep its volumes.
     #[command(

@@ -13,6 +13,7 @@ mod watch;
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use roadstead_client::proto::ecs::Service;
 
 use crate::config::{self, ConfigError};
@@ -35,10 +36,14 @@ pub(crate) struct Follow {
     progress_timeout: String,
     /// Also print ECS's service events.
     #[arg(long, short)]
-    verbose: bool,
+    pub(crate) verbose: bool,
 }
 
 impl Follow {
+    pub(crate) fn progress_timeout(&self) -> Result<Duration, ConfigError> {
+        Ok(Watch::new(&self.progress_timeout, self.verbose)?.progress_timeout)
+    }
+
     /// Returns how to follow the rollout, or `None` if it is not followed.
     ///
     /// # Errors
@@ -94,6 +99,14 @@ impl Watch {
         verbose: false,
     };
 
+    /// For a deployment whose timeout the control plane enforces.
+    pub(crate) fn without_timeout(self) -> Self {
+        Self {
+            progress_timeout: Duration::MAX,
+            ..self
+        }
+    }
+
     fn new(progress_timeout: &str, verbose: bool) -> Result<Self, ConfigError> {
         let progress_timeout = config::duration("progress-timeout", progress_timeout)?;
         Ok(Self {
@@ -147,23 +160,17 @@ pub(crate) async fn follow_primary(
     outcome
 }
 
-/// Follows what a change has started, and returns the receipt too. Tells people alone about it.
-pub(crate) async fn end(
-    connection: &Connection,
-    before: Option<&Service>,
-    after: &Service,
-    options: Watch,
+/// Returns the receipt of an update that needed no deployment, and says so unless JSON is asked for.
+pub(crate) fn without_deployment(
+    format: Format,
+    service: &Service,
 ) -> (Receipt, Result<(), Error>) {
-    let rollout = primary(after);
-    if before.is_some_and(|before| primary(before).deployment == rollout.deployment) {
-        let state = state(after);
-        let shown = match connection.format {
-            Format::Json => Ok(()),
-            Format::Table => show_nothing_started(Format::Table, after, &rollout),
-        };
-        return (Receipt::nothing(&rollout, state), shown);
-    }
-    watched(connection, &rollout, options).await
+    let rollout = primary(service);
+    let shown = match format {
+        Format::Json => Ok(()),
+        Format::Table => show_nothing_started(format, service, &rollout),
+    };
+    (Receipt::nothing(&rollout, state(service)), shown)
 }
 
 /// Follows the first deployment of a service, and shows it unless JSON is asked for.
@@ -185,6 +192,22 @@ async fn watched(
     rollout: &Rollout,
     options: Watch,
 ) -> (Receipt, Result<(), Error>) {
+    watch_until(
+        connection,
+        rollout,
+        options,
+        Box::pin(std::future::pending()),
+    )
+    .await
+}
+
+/// Like [`watched`], but ends early with `stop`.
+pub(crate) async fn watch_until(
+    connection: &Connection,
+    rollout: &Rollout,
+    options: Watch,
+    stop: LocalBoxFuture<'_, ()>,
+) -> (Receipt, Result<(), Error>) {
     let mut display = match connection.format {
         Format::Json => Display::Silent,
         Format::Table if std::io::stdout().is_terminal() => {
@@ -200,7 +223,10 @@ async fn watched(
         &mut display,
         &mut receipt,
     );
-    let outcome = watch.await;
+    let outcome = tokio::select! {
+        outcome = watch => outcome,
+        () = stop => Ok(()),
+    };
     if connection.format == Format::Table && receipt.is_known() {
         let written = output::write_line(&receipt.text(rollout));
         return (receipt, outcome.and(written));

@@ -1,43 +1,36 @@
 //! `ctl apply`, and the commands that act on a whole project: `up`, `ps`, `down` and `compose`.
 //!
 //! ```text
-//! source → prepare (document or compose, site, images, colocation) → build → found + plan → dry_run → execute → rollouts
+//! source → prepare (document or compose, site, images, colocation) → build → submit → follow → outcome
 //! ```
+//!
+//! The control plane plans and runs the release.
 
 mod build;
-mod carry_out;
 mod colocation;
 mod compose;
-mod difference;
+mod deployed;
 mod dockerfile;
 mod document;
 pub(super) mod down;
-mod dry_run;
-mod execute;
-mod found;
+mod follow;
 mod images;
 pub(super) mod inspect;
-mod plan;
+mod outcome;
 mod prepare;
 mod preview;
 mod project;
 mod record;
 pub(super) mod regions;
-mod remarks;
-mod revisions;
-mod rollouts;
-pub(super) mod scaling;
 mod short;
 mod site;
 mod source;
+mod submit;
 pub(super) mod up;
 mod variables;
 mod view;
-mod writers;
 
-use std::collections::BTreeSet;
-use std::io::{self, IsTerminal as _, Write as _};
-
+use roadstead_client::proto::console::{Release, ReleaseRequest, ReleaseStep};
 use serde::Serialize;
 
 use crate::command::{name, secret};
@@ -46,22 +39,20 @@ use crate::error::Error;
 use crate::output::{self, Format};
 use crate::rollout::Follow;
 
-use found::Found;
-use plan::{Action, Change};
+use follow::{Followed, Follower};
 use project::{Project, Secret};
-use rollouts::{Followed, Rollouts};
 use source::{Files, Source};
 use view::View;
 
 /// The flags that `ctl apply` and `ctl up` share.
 #[derive(Debug, clap::Args)]
 struct Flags {
-    /// Check the changes and show the resulting definitions, without applying them.
+    /// Check and show the changes, without applying them. With --verbose, also show the resulting definitions.
     #[arg(long)]
     dry_run: bool,
     /// Also delete the services, schedules, listeners and rules that the file omits.
     ///
-    /// Requires a project `name` in the file. Task definitions, target groups, load balancers and services created in other ways are never
+    /// A project file needs a `name`. Task definitions, target groups, load balancers and services created in other ways are never
     /// deleted.
     #[arg(long, alias = "remove-orphans")]
     prune: bool,
@@ -122,20 +113,24 @@ struct Report<'a> {
     /// Only from `ctl up`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     urls: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<Release>,
 }
 
-struct Plan {
-    found: Found,
-    changes: Vec<Change>,
-    prunes: bool,
-    /// The record that `ctl up` must be able to write.
-    record: Option<roadstead_client::proto::console::Project>,
-}
-
-impl Plan {
-    async fn verify(&self, connection: &Connection, flags: &Flags) -> Result<(), Error> {
-        check(&self.changes)?;
-        Box::pin(dry_run::check(connection, self, flags.dry_run)).await
+impl Flags {
+    fn request(&self, connection: &Connection) -> Result<ReleaseRequest, Error> {
+        Ok(ReleaseRequest {
+            cluster: connection.cluster.clone(),
+            progress_timeout_ms: Some(
+                self.follow
+                    .progress_timeout()?
+                    .as_millis()
+                    .try_into()
+                    .unwrap_or(i64::MAX),
+            ),
+            skip_waits: Some(self.follow.watch()?.is_none()),
+            ..Default::default()
+        })
     }
 }
 
@@ -151,41 +146,28 @@ pub(super) async fn run(connection: &Connection, apply: Apply) -> Result<(), Err
         .map(drop)
 }
 
-/// Compares the project with the cluster. It changes nothing.
-async fn survey(
+async fn request(
     connection: &Connection,
     project: &mut Project,
     flags: &Flags,
-) -> Result<Plan, Error> {
-    if flags.prune && !project.is_named {
-        let name = project.name.as_deref().unwrap_or("PROJECT");
-        return Err(Error::Unfit(format!(
-            "--prune requires a project name; add `name: {name}` at the top of the file, or pass `--project {name}`"
-        )));
+) -> Result<ReleaseRequest, Error> {
+    if flags.prune && project.name.is_none() {
+        return Err(Error::Unfit(
+            "--prune requires a project name; add `name: PROJECT` at the top of the file, or pass `--project PROJECT`".to_owned(),
+        ));
     }
     resolve_certificates(connection, project).await?;
-    let found = Box::pin(found::find(connection, project, flags.prune)).await?;
-    if !found.has_cluster && project.cluster.is_none() {
-        return Err(Error::Refused {
-            message: format!(
-                "cluster {} not found; see `ctl cluster list`",
-                connection.cluster.as_deref().unwrap_or("default")
-            ),
-            exception: "ClusterNotFoundException".to_owned(),
-        });
-    }
     expect_secrets(connection, project).await?;
-    let mut changes = plan::plan(project, &found, flags.prune);
-    changes.extend(Box::pin(scaling::plan(connection, &project.scaling)).await?);
-    let mut record = project.record.clone();
-    record.add_planned(project, &changes);
-    let record = (project.is_up && found.has_cluster).then_some(record.project);
-    Ok(Plan {
-        found,
-        changes,
-        prunes: flags.prune,
-        record,
+    Ok(ReleaseRequest {
+        spec: Some(project.to_spec(flags.prune)),
+        ..flags.request(connection)?
     })
+}
+
+/// Fails if the control plane would reject the project. It changes nothing.
+async fn check(connection: &Connection, project: &mut Project, flags: &Flags) -> Result<(), Error> {
+    let request = request(connection, project, flags).await?;
+    submit::verify(&submit::plan(connection, &request).await?, flags)
 }
 
 /// Applies the project to one control plane, and returns the rollouts that it has followed.
@@ -195,42 +177,60 @@ async fn apply_in(
     flags: &Flags,
     mut project: Project,
 ) -> Result<Vec<Followed>, Error> {
-    let watch = flags.follow.watch()?;
-    let plan = Box::pin(survey(connection, &mut project, flags)).await?;
-    let definitions = flags.dry_run.then(|| view::definitions(&project));
-    if connection.format == Format::Table {
-        definitions.iter().try_for_each(output::write_json)?;
-        output::write_line(&view::text(&plan.changes))?;
-    }
-    plan.verify(connection, flags).await?;
-    remarks::print(&project, &plan);
+    let request = request(connection, &mut project, flags).await?;
+    Box::pin(release(connection, region, flags, &project, request)).await
+}
 
-    let (mut rollouts, mut outcome, mut urls) = (Vec::new(), Ok(()), Vec::new());
-    if !flags.dry_run {
-        confirm(&plan.changes, flags.yes || !flags.prune)?;
-        let mut begun = Rollouts::new(connection, watch, &plan.changes, &plan.found);
-        let executed = Box::pin(execute::run(connection, &project, &plan, &mut begun)).await;
-        (rollouts, outcome) = Box::pin(begun.finish(executed)).await;
-        if outcome.is_ok() && project.is_compose && watch.is_some() {
-            outcome = execute::check_no_failed_service(connection, &project).await;
-        }
-        if outcome.is_ok() && project.is_up {
-            outcome = Box::pin(up::conclude(connection, &project, watch.is_some()))
-                .await
-                .map(|found| urls = found);
-        }
+async fn release(
+    connection: &Connection,
+    region: Option<&str>,
+    flags: &Flags,
+    project: &Project,
+    request: ReleaseRequest,
+) -> Result<Vec<Followed>, Error> {
+    let definitions = (flags.dry_run && request.spec.is_some()).then(|| view::definitions(project));
+    if connection.format == Format::Table && flags.follow.verbose {
+        definitions.iter().try_for_each(output::write_json)?;
     }
+    let (changes, mut release) = Box::pin(submit::run(connection, request, flags)).await?;
+    let mut follower = Follower {
+        connection,
+        watch: flags.follow.watch()?,
+        rollouts: Vec::new(),
+    };
+    let outcome = if flags.dry_run {
+        Ok(Vec::new())
+    } else {
+        Box::pin(follow(&mut follower, project, &changes, release.as_mut())).await
+    };
     if connection.format == Format::Json {
-        let report = Report {
+        output::write_json(&Report {
             region,
-            changes: plan.changes.iter().map(View::from).collect(),
-            rollouts: &rollouts,
+            changes: changes.iter().map(View::from).collect(),
+            rollouts: &follower.rollouts,
             definitions,
-            urls,
-        };
-        output::write_json(&report)?;
+            urls: outcome.iter().flatten().cloned().collect(),
+            release,
+        })?;
     }
-    outcome.map(|()| rollouts)
+    outcome.map(|_| follower.rollouts)
+}
+
+/// Returns the URLs that `ctl up` prints.
+async fn follow(
+    follower: &mut Follower<'_>,
+    project: &Project,
+    changes: &[ReleaseStep],
+    release: Option<&mut Release>,
+) -> Result<Vec<String>, Error> {
+    if let Some(release) = release {
+        follower.release(release).await?;
+    }
+    follower.unchanged(changes).await?;
+    if !project.is_up {
+        return Ok(Vec::new());
+    }
+    up::conclude(follower.connection, project, follower.watch.is_some()).await
 }
 
 /// Refuses a project whose secrets are not there: its tasks could not start.
@@ -267,73 +267,6 @@ async fn resolve_certificates(connection: &Connection, project: &mut Project) ->
         }
     }
     Ok(())
-}
-
-/// Refuses a plan with something that cannot be done, before anything is.
-fn check(changes: &[Change]) -> Result<(), Error> {
-    let impossible = changes.iter().filter_map(|change| match &change.action {
-        Action::Impossible(what) => Some(format!("{} {}: {what}", change.kind, change.name)),
-        _ => None,
-    });
-    let mut seen = BTreeSet::new();
-    let twice = changes
-        .iter()
-        .filter(|one| !seen.insert((one.kind, &one.name)));
-    let twice = twice.map(|one| format!("{} {} is defined twice in the file", one.kind, one.name));
-    let impossible: Vec<_> = impossible.chain(twice).collect();
-    if impossible.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Unfit(format!(
-        "nothing was changed, because of these problems:\n  {}",
-        impossible.join("\n  ")
-    )))
-}
-
-/// Asks before anything is deleted.
-fn confirm(changes: &[Change], yes: bool) -> Result<(), Error> {
-    let deletes = |change: &&Change| {
-        matches!(
-            change.action,
-            Action::DeleteService
-                | Action::DeleteSchedule
-                | Action::DeleteListener(_)
-                | Action::DeleteRule(_)
-        )
-    };
-    let deleted: Vec<_> = changes.iter().filter(deletes).collect();
-    if deleted.is_empty() || yes {
-        return Ok(());
-    }
-    let names: Vec<_> = deleted
-        .iter()
-        .map(|one| format!("{} {}", one.kind, one.name))
-        .collect();
-    let names = names.join(", ");
-    if !io::stdin().is_terminal() {
-        return Err(Error::Unfit(format!(
-            "nothing was changed: --prune would delete {names}; pass --yes to confirm"
-        )));
-    }
-    eprint!("Delete {names}? [y/N] ");
-    io::stderr().flush()?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
-        return Ok(());
-    }
-    Err(Error::Unfit("nothing was changed".to_owned()))
-}
-
-/// Says which resource a refusal is about; the others before it are changed.
-fn about(change: &Change, error: Error) -> Error {
-    match error {
-        Error::Refused { message, exception } => Error::Refused {
-            message: format!("{} {}: {message}", change.kind, change.name),
-            exception,
-        },
-        other => other,
-    }
 }
 
 #[cfg(test)]

@@ -4,8 +4,9 @@ use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateServiceRequest, PlacementConstraint, PlacementStrategy,
     RunTaskRequest, UpdateServiceRequest,
 };
+pub(super) use roadstead_project::defaults::DAEMON;
+use roadstead_project::defaults::first_count;
 
-pub(super) const DAEMON: &str = "DAEMON";
 const HEADING: &str = "Placement";
 
 /// Placement flags for both tasks and services.
@@ -145,11 +146,6 @@ impl OfUpdate {
         );
         request
     }
-}
-
-/// Returns the count with which the service of a file begins. A daemon has none, although its description shows one.
-pub(super) fn first_count(file: &CreateServiceRequest) -> Option<i32> {
-    (file.scheduling_strategy() != DAEMON).then(|| file.desired_count.unwrap_or(1))
 }
 
 /// Reads `distinctInstance`, or the expression of a `memberOf`.

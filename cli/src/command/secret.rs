@@ -222,6 +222,16 @@ async fn set(
     }
 }
 
+pub(super) fn create_request(name: String, value: Vec<u8>) -> CreateSecretRequest {
+    let (secret_string, secret_binary) = text_or_binary(value);
+    CreateSecretRequest {
+        name: Some(name),
+        secret_string,
+        secret_binary,
+        ..Default::default()
+    }
+}
+
 fn text_or_binary(value: Vec<u8>) -> (Option<String>, Option<Vec<u8>>) {
     match String::from_utf8(value) {
         Ok(text) => (Some(text), None),
@@ -235,15 +245,9 @@ pub(super) async fn create(
     value: Vec<u8>,
     description: Option<String>,
 ) -> Result<PutSecretValueResponse, Error> {
-    let (text, binary) = text_or_binary(value);
     let create = CreateSecretRequest {
-        kms_key_id: None,
-        name: Some(name),
-        secret_string: text,
-        secret_binary: binary,
         description,
-        client_request_token: None,
-        tags: Vec::new(),
+        ..create_request(name, value)
     };
     let created = connection
         .call(secrets_manager_rpc::CreateSecret, &create)

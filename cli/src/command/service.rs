@@ -225,7 +225,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
     output::write_line(&output::service::services(&services))
 }
 
-async fn describe(
+pub(super) async fn describe(
     connection: &Connection,
     services: &[String],
 ) -> Result<DescribeServicesResponse, Error> {

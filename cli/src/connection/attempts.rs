@@ -25,7 +25,11 @@ pub(super) enum CallKind {
 impl CallKind {
     pub(super) fn of(method: &str) -> Self {
         let is_read = |verb| method.starts_with(verb);
-        if ["Describe", "Get", "List"].into_iter().any(is_read) {
+        // A submission has an idempotency token.
+        if ["Describe", "Get", "List", "PlanRelease", "SubmitRelease"]
+            .into_iter()
+            .any(is_read)
+        {
             Self::Read
         } else if ["RunTask", "StartTask"].contains(&method) || method.contains("Volume") {
             Self::VolumeWrite

@@ -62,6 +62,6 @@ logs = ctl("logs")
 assert [logs.count(f" {line}\n") for line in ("set up", "attempt", "broke")] == [1, 2, 1], logs
 ctl("down")
 
-project("plain", {"Dockerfile": "FROM localhost/base\nEXPOSE 8080\n", ".env": "VERSION=plain\n"})
+project("plain", {"Dockerfile": "FROM localhost/base\nENV P=8080\nEXPOSE $P\n", ".env": "VERSION=plain\n"})
 assert run(f"curl -sS {query('up')['urls'][0]}").startswith("plain")
 ctl("down")

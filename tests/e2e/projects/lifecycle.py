@@ -45,7 +45,7 @@ def kinds_with(name):
 
 
 def first_deployment():
-    contains(ctl("up --dry-run --no-build"), "db://app:hunter2@db", "run        job shop-web-release")
+    contains(ctl("up --dry-run --no-build -v"), "db://app:hunter2@db", "run        job shop-web-release")
     assert kinds_with("shop") == []
     output = ctl("up --secret PASSWORD")
     assert output.count("migrated v1") == 1, output

@@ -146,7 +146,7 @@ def pulled_image():
     assert [rollout["service"] for rollout in query("up")["rollouts"]] == ["wiki-app"]
     ctl("exec wiki-app -- ls /www/page")
     edit(".env", "wiki:1", "wiki:missing")
-    contains(ctl("up --dry-run"), "warning: cannot read the image", '"containerPath": "/www"')
+    contains(ctl("up --dry-run -v"), "warning: cannot read the image", '"containerPath": "/www"')
     ctl("secret set wiki/env/LATER", stdin="value")
     contains(ctl("down --volumes --yes"), "wiki/env/LATER", "wiki_app_www")
 

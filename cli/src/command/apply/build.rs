@@ -73,7 +73,7 @@ pub(super) async fn all(
             project.record.add("repository", repository);
             // A project file's own cluster may not exist yet.
             if project.cluster.is_none() {
-                project.record.save(connection, true).await?;
+                project.record.save_repositories(connection).await?;
             }
             let request = PutRepositoryRequest {
                 name: Some(repository.clone()),

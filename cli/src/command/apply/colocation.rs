@@ -4,13 +4,12 @@
 //! services would have created on different hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use roadstead_client::proto::console::{ListVolumesRequest, console_rpc};
 use roadstead_client::proto::ecs::{
     ContainerInstance, RegisterTaskDefinitionRequest as Definition,
 };
-use roadstead_core::state::task_definition::may_hold_data;
+use roadstead_project::storage::{host_paths, shared_volumes, written_host_paths};
 
 use super::project::Project;
 use super::record::{self, unless_unavailable};
@@ -41,46 +40,6 @@ pub(super) async fn hosts_with_status(
     );
     let arns = unless_unavailable(instance::chosen(&pool, status, filter).await)?;
     unless_unavailable(instance::describe_all(&pool, &arns).await)
-}
-
-pub(super) fn shared_volumes(definition: &Definition) -> impl Iterator<Item = &str> {
-    let volumes = definition.volumes.iter().filter(|volume| {
-        volume
-            .docker_volume_configuration
-            .as_ref()
-            .is_some_and(|docker| {
-                let is_bind = docker
-                    .driver_opts
-                    .get("o")
-                    .is_some_and(|options| options.contains("bind"));
-                docker.scope() == "shared"
-                    && (is_bind || !docker.driver_opts.contains_key("device"))
-            })
-    });
-    volumes.map(roadstead_client::proto::ecs::Volume::name)
-}
-
-/// Returns the bind mounts that can hold data, and whether each is writable.
-fn host_paths(definition: &Definition) -> impl Iterator<Item = (&Path, bool)> {
-    let points = definition
-        .container_definitions
-        .iter()
-        .flat_map(|container| &container.mount_points);
-    points.filter_map(|point| {
-        let path = definition
-            .volumes
-            .iter()
-            .find(|volume| volume.name == point.source_volume)?
-            .host
-            .as_ref()?
-            .source_path
-            .as_deref()?;
-        may_hold_data(path).then(|| (Path::new(path), !point.read_only()))
-    })
-}
-
-pub(super) fn written_host_paths(definition: &Definition) -> impl Iterator<Item = &Path> {
-    host_paths(definition).filter_map(|(path, is_writable)| is_writable.then_some(path))
 }
 
 fn share_files(one: &Definition, other: &Definition) -> bool {

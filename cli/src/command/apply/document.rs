@@ -2,10 +2,10 @@
 
 use roadstead_client::proto::ecs::{CreateServiceRequest, RunTaskRequest};
 use roadstead_client::proto::elb::{CreateListenerRequest, CreateRuleRequest};
+use roadstead_project::scaling::Scaling;
 use serde::de::DeserializeOwned;
 
 use super::project::{Build, Job, Listener, LoadBalancer, Project, Secret};
-use super::scaling::Scaling;
 use super::short;
 use crate::input::{self, Problem, Value};
 
@@ -42,10 +42,7 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
     let mut release = None;
     for (name, value) in members {
         match name.as_str() {
-            "name" => {
-                project.name = reader.text(name, value);
-                project.is_named = project.name.is_some();
-            }
+            "name" => project.name = reader.text(name, value),
             "cluster" => project.cluster = reader.text(name, value),
             "taskDefinitions" => {
                 let read = reader.list(name, value, Reader::part);

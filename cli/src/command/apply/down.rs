@@ -31,10 +31,7 @@ pub(crate) struct Down {
 }
 
 pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Result<(), Error> {
-    let missing = || {
-        Error::Unfit("this folder has no project; name one from `ctl ps` with --project".to_owned())
-    };
-    let (connection, name) = down.selection.resolve(connection)?.ok_or_else(missing)?;
+    let (connection, name) = down.selection.require(connection)?;
     let call = async |dry_run| {
         let request = DeleteProjectRequest {
             cluster: connection.cluster.clone(),

@@ -11,7 +11,7 @@ use roadstead_client::proto::stream::to_client::Message;
 use super::compose::image_volumes::{self, DeclaredVolumes};
 use super::project::Project;
 use super::record::{self, unless_unavailable};
-use super::{colocation, found, view};
+use super::{colocation, deployed, view};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::last_part;
@@ -38,11 +38,11 @@ pub(super) async fn keep_volumes(
         .await;
     let mut deployed = Vec::new();
     if results.values().any(Result::is_err) {
-        deployed = Box::pin(found::deployed_definitions(connection, &project.record)).await?;
+        deployed = Box::pin(deployed::definitions(connection, &project.record)).await?;
         // The volumes of a deleted service still exist. Only mount paths are taken from its newest revision.
         for family in undeployed_families(project, &deployed) {
-            let newest = Box::pin(found::newest(connection, &family)).await?;
-            deployed.extend(newest.map(|revision| revision.task_definition));
+            let newest = Box::pin(deployed::find(connection, &family)).await?;
+            deployed.extend(newest);
         }
     }
     let mut declared = DeclaredVolumes::new();

@@ -1,11 +1,12 @@
 //! `ctl ps` and `ctl compose config`.
 
 use roadstead_client::proto::console::{
-    GetProjectResponse, ListProjectsRequest, Project, projects_rpc,
+    GetProjectResponse, ListProjectsRequest, ListReleasesRequest, Project, Release, projects_rpc,
+    releases_rpc,
 };
 
 use super::prepare::preview_name;
-use super::{Files, Source, record, site};
+use super::{Files, Source, record, site, submit, view};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::grid::{grid, time};
@@ -15,15 +16,24 @@ use crate::output::{self, terminal};
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Selection {
     #[command(flatten)]
-    files: Files,
+    pub(super) files: Files,
     /// Use this preview of the project.
     #[arg(long, value_name = "NAME", value_parser = super::up::preview_label)]
-    preview: Option<String>,
+    pub(super) preview: Option<String>,
 }
 
 impl Selection {
     pub(super) fn is_preview(&self) -> bool {
         self.preview.is_some()
+    }
+
+    pub(super) fn require(&self, connection: &Connection) -> Result<(Connection, String), Error> {
+        let missing = || {
+            Error::Unfit(
+                "this folder has no project; name one from `ctl ps` with --project".to_owned(),
+            )
+        };
+        self.resolve(connection)?.ok_or_else(missing)
     }
 
     /// Returns the connection to the project's cluster and the project's name, unless the folder has no project.
@@ -62,9 +72,24 @@ pub(crate) struct Ps {
     /// List the cluster's projects and previews. This is the default outside a project's folder.
     #[arg(short, long, conflicts_with_all = ["files", "project", "preview"])]
     all: bool,
+    /// List the project's releases, with their authors, images and changes.
+    #[arg(long, conflicts_with = "all")]
+    releases: bool,
 }
 
 pub(in crate::command) async fn ps(connection: &Connection, ps: Ps) -> Result<(), Error> {
+    if ps.releases {
+        let (connection, name) = ps.selection.require(connection)?;
+        let request = ListReleasesRequest {
+            cluster: connection.cluster.clone(),
+            project: Some(name),
+        };
+        let response = connection
+            .call(releases_rpc::ListReleases, &request)
+            .await
+            .map_err(submit::needs_upgrade)?;
+        return connection.show(&response, |response| releases(&response.releases));
+    }
     let selected = if ps.all {
         None
     } else {
@@ -117,6 +142,49 @@ pub(super) fn table(status: &GetProjectResponse) -> String {
         Some(preview) => format!("{table}\nthis preview expires at {}", expiry(preview)),
         None => table,
     }
+}
+
+fn releases(releases: &[Release]) -> String {
+    let Some(newest) = releases.first() else {
+        return "the project has no releases; the next change with `ctl up` creates one".to_owned();
+    };
+    let rows = releases.iter().map(|release| {
+        let changed = release
+            .services
+            .iter()
+            .filter(|service| release.steps.iter().any(|step| step.name == service.name));
+        [
+            &release.number().to_string(),
+            &release.status().to_lowercase().replace('_', " "),
+            release.author(),
+            &time(release.created_at),
+            &view::images(changed.flat_map(|service| &service.images)),
+            &view::summary(release),
+        ]
+        .map(cell)
+    });
+    let mut lines = vec![grid(
+        [
+            "RELEASE", "STATUS", "AUTHOR", "STARTED", "IMAGES", "CHANGES",
+        ],
+        rows,
+    )];
+    let number = newest.number();
+    lines.extend(newest.failures.iter().map(|failure| {
+        cell(&format!(
+            "release {number}: {} {} failed: {}",
+            failure.kind(),
+            failure.name(),
+            failure.reason()
+        ))
+    }));
+    lines.extend(
+        newest
+            .waiting_for
+            .iter()
+            .map(|reason| format!("release {number} is waiting for {reason}")),
+    );
+    lines.join("\n")
 }
 
 fn projects(projects: &[Project]) -> String {

@@ -196,7 +196,6 @@ async fn from_compose(
         problems,
     })?;
     view::print_notes(&notes);
-    project.is_named = sources.name.is_some();
     project.new_secrets.extend(new_secrets);
     if project.uses_host_folder {
         record.project.host_folder = Some(context.host_folder.to_string_lossy().into_owned());

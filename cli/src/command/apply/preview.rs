@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::compose::{self, Context};
 use super::record::{self, Record, unless_unavailable};
-use super::{colocation, found};
+use super::{colocation, deployed};
 use crate::command::cluster;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -70,7 +70,7 @@ async fn add_from_cluster(
         hosts.iter().map(ContainerInstance::ec2_instance_id),
     )) {
         let record = Record::fetch(connection, Some(project.to_owned())).await?;
-        let definitions = Box::pin(found::deployed_definitions(connection, &record)).await?;
+        let definitions = Box::pin(deployed::definitions(connection, &record)).await?;
         live.paths.extend(written_host_paths(&definitions, folder));
         live.includes_own_mounts |= may_have_data_in(&response, folder);
     }

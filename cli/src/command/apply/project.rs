@@ -6,21 +6,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_client::proto::acm::RequestCertificateRequest;
-use roadstead_client::proto::console::{ProjectSite, PutScheduleRequest};
+use roadstead_client::proto::console::{
+    JobSpec, ProjectSite, ProjectSpec, PutScheduleRequest, WorkloadDependencies,
+};
 use roadstead_client::proto::ecs::{
-    ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest,
+    ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest,
 };
-use roadstead_client::proto::elb::{
-    CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
-    ListenerAttribute,
-};
+use roadstead_client::proto::elb::CreateTargetGroupRequest;
+pub(super) use roadstead_project::spec::{Job, Listener, LoadBalancer};
+
+use crate::command::secret;
 
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct Project {
     /// The services that it creates are marked with it.
     pub(super) name: Option<String>,
-    /// Whether the file itself says so. Another folder of the same name would lose its services by `--prune`.
-    pub(super) is_named: bool,
     pub(super) cluster: Option<String>,
     pub(super) task_definitions: Vec<RegisterTaskDefinitionRequest>,
     pub(super) target_groups: Vec<CreateTargetGroupRequest>,
@@ -56,6 +56,56 @@ pub(super) struct Project {
 }
 
 impl Project {
+    pub(super) fn to_spec(&self, prune: bool) -> ProjectSpec {
+        let dependencies = BTreeSet::from_iter(self.depends_on.keys().chain(self.waits_for.keys()))
+            .into_iter()
+            .map(|name| {
+                let [depends_on, waits_for] = [&self.depends_on, &self.waits_for]
+                    .map(|all| all.get(name).into_iter().flatten().cloned().collect());
+                WorkloadDependencies {
+                    name: Some(name.clone()),
+                    depends_on,
+                    waits_for,
+                }
+            });
+        let job = |job: &Job| JobSpec {
+            run_task: Some(job.run.clone()),
+            restarts: Some(job.restarts),
+        };
+        let mut record = self.record.project.clone();
+        // The control plane records the other resources itself.
+        record
+            .resources
+            .retain(|resource| resource.kind() == "repository");
+        ProjectSpec {
+            project: Some(record),
+            create_cluster: Some(self.cluster.is_some()),
+            from_compose: Some(self.is_compose),
+            up: Some(self.is_up),
+            prune: Some(prune),
+            task_definitions: self.task_definitions.clone(),
+            target_groups: self.target_groups.clone(),
+            load_balancers: self
+                .load_balancers
+                .iter()
+                .cloned()
+                .map(LoadBalancer::into_proto)
+                .collect(),
+            services: self.services.clone(),
+            jobs: self.jobs.iter().map(job).collect(),
+            schedules: self.schedules.clone(),
+            dependencies: dependencies.collect(),
+            scaling: self.scaling.iter().map(ToString::to_string).collect(),
+            new_secrets: self
+                .new_secrets
+                .iter()
+                .map(|(name, value)| secret::create_request(name.clone(), value.0.clone()))
+                .collect(),
+            new_certificate: self.new_certificate.clone(),
+            external_volumes: self.external_volumes.iter().cloned().collect(),
+        }
+    }
+
     pub(super) fn containers(&self) -> impl Iterator<Item = &ContainerDefinition> {
         self.task_definitions
             .iter()
@@ -77,14 +127,6 @@ impl Project {
             });
         &mut self.load_balancers[index]
     }
-}
-
-/// A task that must succeed once for each revision, before the services are updated.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Job {
-    /// It names a family until `Revisions::pin` adds the revision.
-    pub(super) run: RunTaskRequest,
-    pub(super) restarts: u32,
 }
 
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -115,20 +157,4 @@ impl std::fmt::Debug for SecretValue {
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct Secret {
     pub(super) name: String,
-}
-
-#[derive(Debug, Default, Clone, PartialEq)]
-pub(super) struct LoadBalancer {
-    pub(super) name: String,
-    /// Without the name.
-    pub(super) settings: CreateLoadBalancerRequest,
-    pub(super) listeners: Vec<Listener>,
-}
-
-#[derive(Debug, Default, Clone, PartialEq)]
-pub(super) struct Listener {
-    pub(super) request: CreateListenerRequest,
-    pub(super) rules: Vec<CreateRuleRequest>,
-    /// What an earlier state of the file has set, and this one no longer says. Another value is of somebody else, and stays.
-    pub(super) outdated: Vec<ListenerAttribute>,
 }

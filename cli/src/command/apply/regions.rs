@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::project::Project;
-use super::{Apply, apply_in, prepare, survey};
+use super::{Apply, apply_in, check, prepare};
 use crate::args::Globals;
 use crate::config;
 use crate::connection::Connection;
@@ -58,10 +58,7 @@ async fn fits(
 ) -> Result<(Connection, Project), Error> {
     let (connection, mut project) =
         Box::pin(prepare::project(connection, source, &Default::default())).await?;
-    Box::pin(survey(&connection, &mut project, &apply.flags))
-        .await?
-        .verify(&connection, &apply.flags)
-        .await?;
+    Box::pin(check(&connection, &mut project, &apply.flags)).await?;
     Ok((connection, project))
 }
 

@@ -115,7 +115,6 @@ impl Files {
                 }
             })?;
         project.name = self.project.clone().or(project.name);
-        project.is_named = project.name.is_some();
         let folder = std::path::absolute(file)
             .ok()
             .and_then(|path| path.parent()?.canonicalize().ok())

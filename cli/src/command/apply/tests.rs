@@ -1,15 +1,18 @@
 //! What a file comes to, without a control plane: the plan is a pure function.
 
+mod remarks;
+mod revisions;
+
 use expect_test::expect;
+use roadstead_client::proto::console::{FieldDifference, ReleaseStep};
 use roadstead_client::proto::ecs::{
     ContainerDefinition, LoadBalancer, Service, Tag, TaskDefinition,
 };
 use roadstead_client::proto::elb::{
     Action as Target, Certificate, Listener, ListenerAttribute, Rule, TargetGroup,
 };
+use roadstead_project::{Change, Current, Revision, Spec, plan};
 
-use super::found::{Found, Revision};
-use super::plan::plan;
 use super::project::Project;
 use super::{compose, document, view};
 use crate::input;
@@ -35,6 +38,40 @@ loadBalancers:
 
 fn project(text: &str) -> Project {
     document::read(&input::parse(text).unwrap()).unwrap()
+}
+
+pub(super) fn spec(project: &Project, prune: bool) -> Spec {
+    let name = project
+        .name
+        .as_deref()
+        .unwrap_or(project.record.project.name())
+        .to_owned();
+    let record = roadstead_core::document::project::Project {
+        name,
+        ..Default::default()
+    };
+    Spec::from_proto(project.to_spec(prune), "default", record).unwrap()
+}
+
+pub(super) fn plan(project: &Project, current: &Current, prune: bool) -> Vec<Change> {
+    plan::plan(&spec(project, prune), current)
+}
+
+pub(super) fn lines(changes: &[Change]) -> String {
+    let step = |change: &Change| ReleaseStep {
+        kind: Some(change.kind.to_string()),
+        name: text(&change.name),
+        action: text(change.action.verb().name()),
+        differences: Vec::from_iter(change.differences.iter().cloned().map(|field| {
+            FieldDifference {
+                path: Some(field.path),
+                from: field.from,
+                to: field.to,
+            }
+        })),
+        ..Default::default()
+    };
+    view::text(&Vec::from_iter(changes.iter().map(step)))
 }
 
 fn problems(text: &str) -> String {
@@ -88,7 +125,7 @@ fn listener(port: i32, to: &str) -> Listener {
 }
 
 /// Everything of `SHOP`, with another image, path and count, and more than it names.
-fn found() -> Found {
+fn found() -> Current {
     let service = |name: &str, project: &str| Service {
         service_name: text(name),
         desired_count: Some(1),
@@ -117,10 +154,7 @@ fn found() -> Found {
         protocol: text("HTTP"),
         ..TargetGroup::default()
     };
-    Found {
-        scaled: [].into(),
-        schedules: [].into(),
-        load_balancer_settings: Vec::new(),
+    Current {
         has_cluster: true,
         newest: [("web".to_owned(), revision(1, "web:1"))].into(),
         next: [("web".to_owned(), revision(2, "web:2"))].into(),
@@ -136,14 +170,15 @@ fn found() -> Found {
         services: services
             .map(|(name, project)| (name.to_owned(), service(name, project)))
             .into(),
+        ..Current::default()
     }
 }
 
 #[test]
 fn everything_is_made_where_nothing_is() {
-    let nothing = Found {
+    let nothing = Current {
         has_cluster: true,
-        ..Found::default()
+        ..Current::default()
     };
     let plan = plan(&project(SHOP), &nothing, true);
     expect![[r"
@@ -153,7 +188,7 @@ fn everything_is_made_where_nothing_is() {
         create     listener shop:80
         create     rule shop:80:10
         create     service web"]]
-    .assert_eq(&view::text(&plan));
+    .assert_eq(&lines(&plan));
 }
 
 #[test]
@@ -167,12 +202,12 @@ fn a_change_tells_its_fields_and_pruning_takes_what_is_the_projects_own() {
         change     service web
                      desiredCount: 1 → 2
                      taskDefinition: web:1 → web:2
+        delete     rule shop:80:20
         delete     service old
         delete     listener shop:8080
-        delete     rule shop:80:20
         2 other resources are unchanged"]]
-    .assert_eq(&view::text(&plan(&project(SHOP), &found(), true)));
-    let kept = view::text(&plan(&project(SHOP), &found(), false));
+    .assert_eq(&lines(&plan(&project(SHOP), &found(), true)));
+    let kept = lines(&plan(&project(SHOP), &found(), false));
     assert!(!kept.contains("delete"), "{kept}");
 }
 
@@ -191,7 +226,7 @@ fn pruning_does_not_delete_a_rule_with_a_login() {
         });
     }
     let changes = plan(&project(SHOP), &found, true);
-    let text = super::check(&changes).unwrap_err().to_string();
+    let text = plan::problems(&changes).concat();
     assert!(
         text.contains(
             "would remove a login: add the rule to the file, or run `ctl rule delete shop:80:20`"
@@ -207,7 +242,7 @@ fn pruned(file: &str, more: impl IntoIterator<Item = (&'static str, Listener)>) 
         let there = found.load_balancers.entry(balancer.to_owned());
         there.or_default().push((listener, Vec::new()));
     }
-    let changes = view::text(&plan(&project(file), &found, true));
+    let changes = lines(&plan(&project(file), &found, true));
     let lines = changes.lines().map(str::trim);
     let lines = lines.filter(|line| line.starts_with("delete") || line.starts_with("change"));
     lines.map(|line| line.replace("     ", " ")).collect()
@@ -232,9 +267,9 @@ fn only_listeners_that_led_to_the_project_alone_are_pruned() {
     assert_eq!(
         listeners.collect::<Vec<_>>(),
         [
+            "delete listener shop:81",
             "delete listener shared:85",
-            "delete listener shop:8080",
-            "delete listener shop:81"
+            "delete listener shop:8080"
         ]
     );
 }
@@ -248,9 +283,9 @@ fn a_service_with_another_name_takes_over_the_port() {
         [
             "delete service web",
             "change listener shop:80",
+            "delete rule shop:80:20",
             "delete service old",
-            "delete listener shop:8080",
-            "delete rule shop:80:20"
+            "delete listener shop:8080"
         ]
     );
 }
@@ -270,12 +305,12 @@ fn change_of_port(port: &str, allowed: &str) -> String {
         }],
         ..Listener::default()
     };
-    let found = Found {
+    let found = Current {
         load_balancers: [("shop".to_owned(), vec![(listener, Vec::new())])].into(),
-        ..Found::default()
+        ..Current::default()
     };
     let changes = plan(&project, &found, false);
-    view::text(&changes)
+    lines(&changes)
         .lines()
         .filter(|line| line.contains("source_ips"))
         .map(str::trim)
@@ -302,7 +337,7 @@ fn a_port_of_a_compose_file_opens_when_it_is_no_longer_for_its_host_alone() {
 fn what_cannot_be_changed_says_what_to_do_instead() {
     let other_port = SHOP.replace("containerPort: 80}]\ntarget", "containerPort: 81}]\ntarget");
     let plan = plan(&project(&other_port), &found(), false);
-    let error = super::check(&plan).unwrap_err().to_string();
+    let error = plan::problems(&plan).concat();
     assert!(error.contains("ctl service delete web --force"), "{error}");
 }
 
@@ -328,11 +363,9 @@ loadBalancers: [{name: shop, listeners: [{port: 80}]}]
 #[test]
 fn a_resource_stands_in_a_file_once() {
     let twice = format!("{SHOP}taskDefinitions: [{{family: web}}]\n");
-    let error = super::check(&plan(&project(&twice), &found(), false)).unwrap_err();
+    let error = plan::problems(&plan(&project(&twice), &found(), false)).concat();
     assert!(
-        error
-            .to_string()
-            .ends_with("task definition web is defined twice in the file"),
+        error.ends_with("task definition web is defined twice in the file"),
         "{error}"
     );
 }
@@ -346,45 +379,4 @@ fn the_example_of_the_guide_is_a_project_file() {
     assert_eq!(project.name.as_deref(), Some("shop"));
     assert_eq!(project.task_definitions[0].family.as_deref(), Some("web"));
     assert_eq!(project.load_balancers[0].listeners[0].rules.len(), 1);
-}
-
-/// Plans a Compose file whose service already runs behind a listener, with ECS's defaults.
-fn replan(fields: &str) -> (Vec<super::Change>, Vec<String>) {
-    let (project, _) =
-        super::compose::tests::convert(&format!("services: {{web: {{image: web, {fields}}}}}"))
-            .unwrap();
-    let mut found = found();
-    found
-        .services
-        .insert("shop-web".to_owned(), found.services["web"].clone());
-    let changes = plan(&project, &found, false);
-    let remarks = super::remarks::kept_settings(&project, &found, &changes);
-    (changes, remarks)
-}
-
-#[test]
-fn a_job_does_not_replace_a_serving_service_without_prune() {
-    let (changes, _) = replan("x-roadstead: {release: true}");
-    assert!(
-        super::check(&changes)
-            .unwrap_err()
-            .to_string()
-            .contains("--prune")
-    );
-}
-
-#[test]
-fn an_update_without_a_circuit_breaker_gets_a_warning() {
-    assert!(
-        replan("")
-            .1
-            .concat()
-            .contains("shop-web does not roll back")
-    );
-    assert_eq!(
-        replan("deploy: {update_config: {failure_action: rollback}}")
-            .1
-            .concat(),
-        ""
-    );
 }

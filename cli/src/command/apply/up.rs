@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use roadstead_client::proto::console::ProjectSite;
+use roadstead_client::proto::console::{ProjectSite, ReleaseRequest, ReleaseRollback};
 use roadstead_core::document::project::slug;
 
 use super::build::{self, Builder};
 use super::prepare::{self, Settings};
 use super::project::Project;
-use super::{Files, Flags, apply_in, inspect, record, site, survey};
+use super::{Files, Flags, apply_in, check, inspect, record, release, site};
 use crate::command::certificate::order;
 use crate::connection::Connection;
 use crate::error::Error;
@@ -58,6 +58,11 @@ pub(crate) struct Up {
     /// Pull each service's `image` instead of building it. With --dry-run, only skip the builds.
     #[arg(long, conflicts_with = "builder")]
     no_build: bool,
+    /// Return to the previous release, or to this one, instead of deploying the files. `ctl ps --releases` lists them.
+    #[arg(long, value_name = "RELEASE", conflicts_with_all = [
+        "host", "service", "port", "http_port", "https_port", "no_host", "secret", "expires", "create_external_volumes", "builder", "prune",
+    ])]
+    rollback: Option<Option<u32>>,
     /// Accepted for `docker compose up -d --build`, which is what this command always does.
     #[arg(short, long, hide = true)]
     detach: bool,
@@ -92,6 +97,9 @@ fn expiry_time(text: &str) -> Result<i64, &'static str> {
 }
 
 pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(), Error> {
+    if let Some(number) = up.rollback {
+        return Box::pin(roll_back(connection, up, number)).await;
+    }
     let [container_port, http_port, https_port] =
         [up.port, up.http_port, up.https_port].map(|port| port.map(i32::from));
     let settings = Settings {
@@ -118,10 +126,7 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
     .await?;
     if !project.builds.is_empty() && !up.no_build {
         // A mistake in the file should not cost a build.
-        Box::pin(survey(&connection, &mut project, &up.flags))
-            .await?
-            .verify(&connection, &up.flags)
-            .await?;
+        Box::pin(check(&connection, &mut project, &up.flags)).await?;
         Box::pin(build::all(
             &connection,
             &mut project,
@@ -131,6 +136,29 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         .await?;
     }
     Box::pin(apply_in(&connection, None, &up.flags, project))
+        .await
+        .map(drop)
+}
+
+async fn roll_back(connection: &Connection, up: Up, number: Option<u32>) -> Result<(), Error> {
+    let selection = inspect::Selection {
+        files: up.files,
+        preview: up.preview,
+    };
+    let (connection, name) = selection.require(connection)?;
+    let mut project = Project {
+        is_up: true,
+        ..Project::default()
+    };
+    project.record.project.name = Some(name.clone());
+    let request = ReleaseRequest {
+        rollback: Some(ReleaseRollback {
+            project: Some(name),
+            number,
+        }),
+        ..up.flags.request(&connection)?
+    };
+    Box::pin(release(&connection, None, &up.flags, &project, request))
         .await
         .map(drop)
 }

@@ -1,9 +1,11 @@
 //! A plan, for people and for scripts.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_client::proto::console::{Release, ReleaseStep};
+use roadstead_core::state::release::Difference;
 use serde::Serialize;
 
-use super::difference::Difference;
-use super::plan::{Action, Change};
 use super::project::Project;
 use crate::input::Problem;
 use crate::output::terminal;
@@ -17,72 +19,99 @@ pub(super) struct View<'a> {
     name: &'a str,
     /// `create`, `register`, `run`, `change`, `delete`, `keep` or `impossible`.
     action: &'a str,
-    #[serde(skip_serializing_if = "<[Difference]>::is_empty")]
-    differences: &'a [Difference],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    differences: Vec<Difference>,
 }
 
-impl<'a> From<&'a Change> for View<'a> {
-    fn from(change: &'a Change) -> Self {
+impl<'a> From<&'a ReleaseStep> for View<'a> {
+    fn from(change: &'a ReleaseStep) -> Self {
         Self {
-            kind: change.kind,
-            name: &change.name,
-            action: verb(&change.action),
-            differences: &change.differences,
+            kind: change.kind(),
+            name: change.name(),
+            action: change.action(),
+            differences: Vec::from_iter(change.differences.iter().map(|field| Difference {
+                path: field.path().to_owned(),
+                from: field.from.clone(),
+                to: field.to.clone(),
+            })),
         }
     }
 }
 
-pub(super) fn verb(action: &Action) -> &'static str {
-    match action {
-        Action::Keep => "keep",
-        Action::CreateCluster
-        | Action::CreateTargetGroup(_)
-        | Action::CreateLoadBalancer(_)
-        | Action::CreateListener(_)
-        | Action::CreateRule(_)
-        | Action::CreateScaling(_)
-        | Action::CreateSecret(_)
-        | Action::RequestCertificate(_)
-        | Action::CreateSchedule(_)
-        | Action::CreateService(_) => "create",
-        Action::Register(_) => "register",
-        Action::ModifyTargetGroup(_)
-        | Action::ModifyListener(_)
-        | Action::ModifyRule(_)
-        | Action::ModifyScaling(_)
-        | Action::SwitchProtocol(..)
-        | Action::ModifySchedule(_)
-        | Action::UpdateService(_) => "change",
-        Action::DeleteListener(_)
-        | Action::DeleteRule(_)
-        | Action::DeleteService
-        | Action::DeleteSchedule => "delete",
-        Action::RunJob(_) => "run",
-        Action::Impossible(_) => "impossible",
+/// Names the target of a rollback.
+pub(super) fn restored(number: u32) -> String {
+    match number {
+        0 => "the state before release 1".to_owned(),
+        _ => format!("release {number}"),
     }
+}
+
+/// Lists images once each. One with a digest is shortened to `REPOSITORY@DIGEST`.
+pub(super) fn images<'a>(images: impl IntoIterator<Item = &'a String>) -> String {
+    let short = |image: &String| match image.split_once("@sha256:") {
+        Some((name, digest)) => {
+            let path = name
+                .split_once('/')
+                .filter(|(registry, _)| registry.contains(['.', ':']));
+            format!("{}@{digest:.12}", path.map_or(name, |(_, path)| path))
+        }
+        None => image.clone(),
+    };
+    Vec::from_iter(BTreeSet::from_iter(images.into_iter().map(short))).join(", ")
+}
+
+/// Sums up a release in one line, such as `change web, worker; run migrate`.
+pub(super) fn summary(release: &Release) -> String {
+    let is_workload = |step: &ReleaseStep| ["service", "job", "schedule"].contains(&step.kind());
+    let (has_workloads, prefix) = (
+        release.steps.iter().any(is_workload),
+        format!("{}-", release.project()),
+    );
+    let mut by_action = BTreeMap::<_, Vec<_>>::new();
+    for step in release
+        .steps
+        .iter()
+        .filter(|step| is_workload(step) == has_workloads)
+    {
+        let name = step.name().strip_prefix(&prefix).unwrap_or(step.name());
+        by_action
+            .entry(step.action())
+            .or_default()
+            .push(if has_workloads {
+                name.to_owned()
+            } else {
+                format!("{} {name}", step.kind())
+            });
+    }
+    let actions = by_action
+        .into_iter()
+        .map(|(action, names)| format!("{action} {}", names.join(", ")));
+    let rollback = release
+        .restores
+        .map(|number| format!("return to {}", restored(number)));
+    Vec::from_iter(rollback.into_iter().chain(actions)).join("; ")
 }
 
 /// Returns one line for each resource that changes, with its fields below, and a sum.
-pub(super) fn text(changes: &[Change]) -> String {
+pub(super) fn text(changes: &[ReleaseStep]) -> String {
     let mut lines = Vec::new();
-    for change in changes.iter().filter(|one| one.action != Action::Keep) {
-        let verb = verb(&change.action);
-        lines.push(format!("{verb:<10} {} {}", change.kind, change.name));
-        for Difference { path, from, to } in &change.differences {
-            let text =
-                |value: &Option<String>| value.clone().unwrap_or_else(|| "nothing".to_owned());
-            lines.push(format!(
-                "             {path}: {} → {}",
-                text(from),
-                text(to)
-            ));
+    for change in changes.iter().filter(|change| change.action() != "keep") {
+        lines.push(format!(
+            "{:<10} {} {}",
+            change.action(),
+            change.kind(),
+            change.name()
+        ));
+        for field in &change.differences {
+            let [from, to] =
+                [&field.from, &field.to].map(|value| value.as_deref().unwrap_or("nothing"));
+            lines.push(format!("             {}: {from} → {to}", field.path()));
         }
     }
-    let kept = changes.len()
-        - changes
-            .iter()
-            .filter(|one| one.action != Action::Keep)
-            .count();
+    let kept = changes
+        .iter()
+        .filter(|change| change.action() == "keep")
+        .count();
     lines.push(match (lines.is_empty(), kept) {
         (true, _) => "no changes: the cluster already matches the file".to_owned(),
         (false, 0) => return lines.join("\n"),
@@ -103,7 +132,7 @@ pub(super) fn print_notes(all: &super::compose::Notes) {
 /// Returns one line for each message, with the paths that it applies to.
 fn notes(label: &str, problems: &[Problem]) -> String {
     let lines = Vec::from_iter(problems.iter().map(Problem::to_string));
-    let mut paths = std::collections::BTreeMap::<_, Vec<_>>::new();
+    let mut paths = BTreeMap::<_, Vec<_>>::new();
     for (path, message) in lines
         .iter()
         .map(|line| line.split_once(": ").unwrap_or(("", line)))

@@ -17,11 +17,11 @@ use anyhow::Context as _;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest,
 };
+use roadstead_project::scaling::Scaling;
 use serde::Serialize;
 
 use super::snapshot::Snapshot;
 use super::{Report, text};
-use crate::command::apply::scaling::Scaling;
 use crate::output::arn::last_part;
 use definition::Definition;
 

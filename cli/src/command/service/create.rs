@@ -84,7 +84,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
         load_balancer.target_group_arn = Some(name::target_group(connection, named).await?);
     }
     request.task_definition = definition(connection, &request, &edits, ports, size).await?;
-    safety::add_defaults(&mut request);
+    roadstead_project::defaults::add_safety(&mut request);
     let response = connection.call(ecs_rpc::CreateService, &request).await?;
     safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {

@@ -10,7 +10,6 @@ use crate::command::certificate::{self, order};
 use crate::command::task_definition;
 use crate::connection::Connection;
 use crate::error::Error;
-use crate::output::arn::last_part;
 use crate::rollout::{self, Follow};
 use front::Front;
 
@@ -145,19 +144,13 @@ async fn certificate_for(connection: &Connection, host: &str) -> Result<String, 
     }
 }
 
-/// Returns the usual name of a new target group, by which `ctl apply` knows to leave it.
-pub(in crate::command) fn group_name(service: &Service, port: i32) -> String {
-    let cluster = last_part(service.cluster_arn());
-    format!("{cluster}-{}-{port}", service.service_name())
-}
-
 async fn create_group(
     connection: &Connection,
     expose: &Expose,
     service: &Service,
     port: i32,
 ) -> Result<Option<String>, Error> {
-    let name = group_name(service, port);
+    let name = roadstead_project::defaults::exposed_group_name(service, port);
     let request = CreateTargetGroupRequest {
         name: expose.target_group.clone().or(Some(name)),
         matcher: expose

@@ -43,6 +43,36 @@ pub(super) async fn follow(
     run(connection, logs).await
 }
 
+/// Returns the last lines of a container's log.
+pub(super) async fn tail(
+    connection: &Connection,
+    task: &str,
+    container: String,
+    count: i32,
+) -> Result<Vec<String>, Error> {
+    let request = TaskLogsRequest {
+        cluster: connection.cluster.clone(),
+        task: Some(task.to_owned()),
+        container: Some(container),
+        tail: Some(count),
+        ..Default::default()
+    };
+    let (mut stream, mut lines) = (open_log(connection, &request).await?, Vec::new());
+    while let Some(chunk) = stream.message().await? {
+        lines.push(chunk.message().trim_end().to_owned());
+    }
+    Ok(lines)
+}
+
+async fn open_log(
+    connection: &Connection,
+    request: &TaskLogsRequest,
+) -> Result<Streaming<LogChunk>, Error> {
+    connection
+        .console(async |mut console| console.task_logs(request.clone()).await)
+        .await
+}
+
 /// Prints the log, oldest line first, to its end or until the user interrupts; with `-o json` as one
 /// object for each line.
 pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
@@ -55,9 +85,7 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
         tail: logs.tail,
         since: None,
     };
-    let stream = connection
-        .console(async |mut console| console.task_logs(request.clone()).await)
-        .await?;
+    let stream = open_log(connection, &request).await?;
     print(stream, task.clone(), connection.format).await?;
     if request.follow == Some(true) {
         ended(connection, task, request.container.as_deref()).await?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use roadstead_client::proto::ecs::{Container, Task};
 
 use super::{describe, logs};
+use crate::command::task_definition;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::arn::last_part;
@@ -62,19 +63,40 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
     outcome(&task, id, container)
 }
 
-/// Waits for a container to exit, and prints nothing.
-pub(crate) async fn silently(
+/// Prints the log of a job's main container until it exits.
+pub(crate) async fn show_job(connection: &Connection, id: &str) -> Result<(), Error> {
+    follow(connection, id, &main_container(connection, id).await?).await
+}
+
+/// Returns the end of the log of a task's main container.
+pub(crate) async fn last_lines(
     connection: &Connection,
-    task: &Task,
-    container: &str,
-) -> Result<(), Error> {
-    let id = last_part(task.task_arn());
-    next(connection, id, container, &Stage::Waits).await?;
-    outcome(
-        &next(connection, id, container, &Stage::Runs).await?,
-        id,
-        container,
-    )
+    id: &str,
+    count: i32,
+) -> Result<Vec<String>, Error> {
+    logs::tail(connection, id, main_container(connection, id).await?, count).await
+}
+
+/// Returns an essential container, and prefers one that has failed.
+async fn main_container(connection: &Connection, id: &str) -> Result<String, Error> {
+    let mut described = describe(connection, vec![id.to_owned()]).await?;
+    let task = described
+        .tasks
+        .pop()
+        .ok_or(Error::Failures(described.failures))?;
+    let definition = task_definition::describe(connection, task.task_definition_arn())
+        .await?
+        .task_definition;
+    let containers = definition
+        .into_iter()
+        .flat_map(|definition| definition.container_definitions);
+    let main = containers.min_by_key(|container| {
+        // Higher codes come from the signals that stop the other containers.
+        let has_failed = matches!(stage(&task, container.name()), Stage::Ended(Some(1..128)));
+        (container.essential == Some(false), !has_failed)
+    });
+    main.and_then(|container| container.name)
+        .ok_or_else(|| Error::Unfit(format!("task {id} has no containers")))
 }
 
 fn outcome(task: &Task, id: &str, container: &str) -> Result<(), Error> {

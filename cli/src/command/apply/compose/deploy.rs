@@ -1,11 +1,12 @@
 //! Replicas, resources, placement, restarts and rollouts.
 
 use roadstead_client::proto::ecs::{DeploymentCircuitBreaker, ExitPolicy};
+use roadstead_core::state::volume::policy::is_per_replica;
+use roadstead_project::storage::written_host_paths;
 
 use super::fields::Fields;
 use super::gpu;
 use super::workload::{Kind, Workload};
-use crate::command::apply::colocation::written_host_paths;
 use crate::command::placement::{DAEMON, constraint, strategy};
 
 /// Swarm's node labels are the attributes of container instances.
@@ -182,14 +183,22 @@ fn update_config(mut fields: Fields<'_>, workload: &mut Workload) {
 pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
     let definition = &workload.definition;
     let containers = || definition.container_definitions.iter();
-    let mut writable = containers()
+    let writable = containers()
         .flat_map(|container| &container.mount_points)
         .filter(|point| !point.read_only());
-    let writes_to_volume = writable.any(|point| {
-        definition.volumes.iter().any(|volume| {
-            volume.name == point.source_volume && volume.docker_volume_configuration.is_some()
-        })
-    });
+    let written_volumes = Vec::from_iter(writable.filter_map(|point| {
+        let volume = definition
+            .volumes
+            .iter()
+            .find(|volume| volume.name == point.source_volume)?;
+        volume.docker_volume_configuration.as_ref()
+    }));
+    // Such volumes have several writers at all times, so one more during a deployment does no harm.
+    let shares_volumes = workload.service.desired_count() > 1
+        && !workload.is_daemon()
+        && !written_volumes
+            .iter()
+            .any(|volume| is_per_replica(&volume.labels));
     let has_host_port = containers()
         .flat_map(|container| &container.roadstead)
         .flat_map(|extensions| &extensions.host_ports)
@@ -210,7 +219,10 @@ pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
     let percentages = match workload.starts_first {
         Some(true) if !workload.is_daemon() => Some((100, 200)),
         Some(false) => Some((0, 100)),
-        _ => (writes_to_volume || is_tied_to_host || has_gpu || has_host_port).then_some((0, 100)),
+        _ if is_tied_to_host || has_gpu || has_host_port => Some((0, 100)),
+        _ if written_volumes.is_empty() => None,
+        _ if shares_volumes => Some((100, 200)),
+        _ => Some((0, 100)),
     };
     let service = &mut workload.service;
     if let Some((minimum, maximum)) = percentages {

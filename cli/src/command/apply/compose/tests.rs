@@ -5,8 +5,7 @@ use roadstead_client::proto::console::ProjectSite;
 use serde_json::json;
 
 use super::*;
-use crate::command::apply::found::Found;
-use crate::command::apply::{colocation, plan, site, view};
+use crate::command::apply::{colocation, site, tests as planning, view};
 
 type Converted = Result<(Project, Vec<Problem>), Vec<Problem>>;
 
@@ -225,7 +224,11 @@ fn only_the_dependencies_of_a_release_step_change_before_it() {
         create     service shop-worker
         create     service shop-web
         create     schedule shop-audit"#]]
-    .assert_eq(&view::text(&plan::plan(&project, &Found::default(), false)));
+    .assert_eq(&planning::lines(&planning::plan(
+        &project,
+        &Default::default(),
+        false,
+    )));
 }
 
 #[test]
@@ -334,7 +337,7 @@ fn a_preview_shares_no_data_network_or_port() {
     )
     .unwrap();
     assert_eq!(
-        colocation::shared_volumes(&project.task_definitions[0])
+        roadstead_project::storage::shared_volumes(&project.task_definitions[0])
             .filter(|name| name.starts_with("shop-pr_"))
             .count(),
         3

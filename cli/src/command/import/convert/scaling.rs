@@ -6,10 +6,10 @@ use anyhow::Result;
 use roadstead_core::Timestamp;
 use roadstead_core::document::alarm::PutMetricAlarmRequest;
 use roadstead_core::document::scaling_policy::ScalingPolicy;
+use roadstead_project::scaling::{CLUSTER, Policy, Scaling, ScheduledAction};
 use serde_json::Value as Json;
 
 use super::fields;
-use crate::command::apply::scaling::{CLUSTER, Policy, Scaling, ScheduledAction};
 use crate::command::import::snapshot::Snapshot;
 use crate::command::import::{Report, items, text};
 

@@ -1,0 +1,145 @@
+//! Has the control plane plan a release, shows the plan, and submits it.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use roadstead_client::proto::console::{
+    ConfirmedDeletions, ProjectResource, Release, ReleaseFailure, ReleasePlan, ReleaseRequest,
+    ReleaseStep, releases_rpc,
+};
+
+use super::{Flags, record, view};
+use crate::connection::Connection;
+use crate::error::Error;
+use crate::output::{self, Format, terminal};
+
+pub(super) async fn plan(
+    connection: &Connection,
+    request: &ReleaseRequest,
+) -> Result<ReleasePlan, Error> {
+    connection
+        .call(releases_rpc::PlanRelease, request)
+        .await
+        .map_err(needs_upgrade)
+}
+
+pub(super) fn needs_upgrade(error: Error) -> Error {
+    match error {
+        Error::Refused { exception, .. } if exception == "Unimplemented" => Error::Unfit(
+            "nothing was changed, because the servers are older than this `ctl` and do not run releases\n\
+             hint: upgrade them first with `ctl upgrade`, or use the `ctl` of their version"
+                .to_owned(),
+        ),
+        other => other,
+    }
+}
+
+/// Fails unless the whole plan can be applied.
+pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
+    if !plan.problems.is_empty() {
+        let problems = plan.problems.join("\n  ");
+        return Err(Error::Unfit(format!(
+            "nothing was changed, because of these problems:\n  {problems}"
+        )));
+    }
+    match plan.rejection.as_ref().map(rejection) {
+        None => {}
+        // Viewers can see a plan that they may not apply.
+        Some(error) if error.is_denial() && flags.dry_run => {
+            eprintln!("warning: the control plane has not checked all changes: {error}");
+        }
+        Some(error) => {
+            eprintln!("nothing was changed");
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
+    Error::Refused {
+        message: format!(
+            "{} {}: {}",
+            failure.kind(),
+            failure.name(),
+            failure.reason()
+        ),
+        exception: failure.code().to_owned(),
+    }
+}
+
+/// Returns the changes, and the release unless this is a dry run or there is nothing to do.
+pub(super) async fn run(
+    connection: &Connection,
+    mut request: ReleaseRequest,
+    flags: &Flags,
+) -> Result<(Vec<ReleaseStep>, Option<Release>), Error> {
+    let planned = plan(connection, &request).await?;
+    if let Some(number) = planned.restores {
+        eprintln!("returning to {}", view::restored(number));
+    }
+    if connection.format == Format::Table {
+        output::write_line(&view::text(&planned.changes))?;
+    }
+    verify(&planned, flags)?;
+    let print = |remark: &String| eprintln!("{}", terminal::line(remark));
+    planned.remarks.iter().for_each(print);
+    if flags.dry_run {
+        return Ok((planned.changes, None));
+    }
+    if let Some(rollback) = &mut request.rollback {
+        rollback.number = planned.restores;
+    }
+    if !flags.yes && (flags.prune || request.rollback.is_some()) {
+        request.confirmed = Some(confirm(
+            &planned.changes,
+            if flags.prune { "--prune" } else { "--rollback" },
+        )?);
+    }
+    request.client_token = Some(record::random_hex()?);
+    let submitted = connection
+        .call(releases_rpc::SubmitRelease, &request)
+        .await?;
+    submitted
+        .remarks
+        .iter()
+        .filter(|remark| !planned.remarks.contains(remark))
+        .for_each(print);
+    // The response to a repeated submission has only the release.
+    let changes = if submitted.changes.is_empty() {
+        planned.changes
+    } else {
+        submitted.changes
+    };
+    Ok((changes, submitted.release))
+}
+
+/// Asks before anything is deleted.
+fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDeletions, Error> {
+    let deleted = changes.iter().filter(|change| change.action() == "delete");
+    let resources = Vec::from_iter(deleted.map(|change| ProjectResource {
+        kind: change.kind.clone(),
+        name: change.name.clone(),
+    }));
+    let names = Vec::from_iter(
+        resources
+            .iter()
+            .map(|resource| format!("{} {}", resource.kind(), resource.name())),
+    )
+    .join(", ");
+    if resources.is_empty() {
+        return Ok(ConfirmedDeletions { resources });
+    }
+    if !io::stdin().is_terminal() {
+        return Err(Error::Unfit(format!(
+            "nothing was changed: {flag} would delete {names}; pass --yes to confirm"
+        )));
+    }
+    eprint!("Delete {names}? [y/N] ");
+    io::stderr().flush()?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
+        return Ok(ConfirmedDeletions { resources });
+    }
+    Err(Error::Unfit("nothing was changed".to_owned()))
+}
