@@ -21,6 +21,7 @@ mod permissions;
 mod projects;
 mod provisioning;
 mod regions;
+mod releases;
 mod route53;
 mod server;
 mod service_revision;

@@ -1,0 +1,397 @@
+//! A server with one pretended host, on which a task behaves as the tag of its image says.
+//!
+//! | Tag | Service | Job |
+//! |---|---|---|
+//! | `crash` | exits with code 1 | exits with code 1 |
+//! | `slow` | never becomes healthy while the fixture holds it | runs while the fixture holds it |
+//! | `moving` | becomes healthy, with another digest for each revision | |
+//! | any other | becomes healthy | exits with code 0 |
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use prost::Message as _;
+use roadstead_core::id::{ClusterName, ContainerInstanceId};
+use roadstead_core::principal::Principal;
+use roadstead_core::resources::{Protocol, Resources};
+use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task::{
+    Container, DesiredStatus, HealthStatus, LastStatus, PortBinding, StopCode, TargetHealth, Task,
+    TaskStateChange, TaskTimes,
+};
+use roadstead_core::{ClusterState, Command};
+use roadstead_proto::console::{
+    GetReleaseRequest, Release, ReleasePlan, ReleaseRequest, releases_rpc,
+};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+use tonic::Status;
+
+use crate::api::tests::server::Server;
+use crate::clock;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) struct Fixture {
+    pub(super) server: Server,
+    pub(super) holds_slow_tasks: Cell<bool>,
+}
+
+/// A request for the project `shop`, in the form that a Compose file gets.
+#[derive(Clone)]
+pub(super) struct File(pub(super) Value);
+
+impl File {
+    /// Each service is `NAME=IMAGE`.
+    pub(super) fn new(services: &str) -> Self {
+        let mut file = Self(
+            json!({"spec": {"project": {"name": "shop"}, "fromCompose": true, "up": true, "prune": true}}),
+        );
+        for (name, image) in services
+            .split_whitespace()
+            .map(|service| service.split_once('=').unwrap())
+        {
+            let breaker = json!({"enable": true, "rollback": true, "thresholdConfiguration": {"type": "COUNT", "value": 1}});
+            let settings = json!({"minReadySeconds": 0, "deploymentCircuitBreaker": breaker});
+            let service = json!({"serviceName": name, "taskDefinition": name, "desiredCount": 1, "deploymentConfiguration": settings});
+            file = file.definition(name, image).add("services", service);
+        }
+        file
+    }
+
+    pub(super) fn add(mut self, list: &str, item: Value) -> Self {
+        let list = self.0["spec"]
+            .as_object_mut()
+            .unwrap()
+            .entry(list)
+            .or_insert(json!([]));
+        list.as_array_mut().unwrap().push(item);
+        self
+    }
+
+    /// Sets a field by its JSON pointer.
+    pub(super) fn set(mut self, pointer: &str, value: Value) -> Self {
+        let (parent, field) = pointer.rsplit_once('/').unwrap();
+        self.0.pointer_mut(parent).unwrap()[field] = value;
+        self
+    }
+
+    pub(super) fn definition(self, family: &str, image: &str) -> Self {
+        let container = json!({"name": "app", "image": image, "memory": 16, "portMappings": [{"containerPort": 80}], "healthCheck": {"command": ["CMD", "true"]}});
+        self.add("taskDefinitions", json!({"family": family, "containerDefinitions": [container], "roadstead": {"optionalPorts": [1]}}))
+    }
+
+    pub(super) fn job(self, image: &str) -> Self {
+        self.definition("migrate", image)
+            .add("jobs", json!({"runTask": {"taskDefinition": "migrate"}}))
+    }
+
+    pub(super) fn after(self, name: &str, dependency: &str) -> Self {
+        self.add(
+            "dependencies",
+            json!({"name": name, "dependsOn": [dependency], "waitsFor": [dependency]}),
+        )
+    }
+
+    /// Gives the first service the volume `data`.
+    pub(super) fn volume(self) -> Self {
+        let volume = json!({"name": "data", "dockerVolumeConfiguration": {"scope": "shared", "autoprovision": true}});
+        self.set("/spec/taskDefinitions/0/volumes", json!([volume]))
+            .set(
+                "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints",
+                json!([{"sourceVolume": "data", "containerPath": "/data"}]),
+            )
+    }
+
+    /// Publishes the first service on this port.
+    pub(super) fn port(self, port: u16, protocol: &str) -> Self {
+        let group = self.0["spec"]["services"][0]["serviceName"].clone();
+        let listener = json!({"Port": port, "Protocol": protocol, "DefaultActions": [{"Type": "forward", "TargetGroupArn": group}]});
+        self.add(
+            "targetGroups",
+            json!({"Name": group, "Protocol": protocol, "HealthCheckProtocol": protocol}),
+        )
+        .add(
+            "loadBalancers",
+            json!({"loadBalancer": {"Name": "shop"}, "listeners": [{"listener": listener}]}),
+        )
+        .set(
+            "/spec/services/0/loadBalancers",
+            json!([{"targetGroupArn": group, "containerName": "app", "containerPort": 80}]),
+        )
+    }
+
+    pub(super) fn rollback(number: Option<u32>) -> Self {
+        Self(json!({"rollback": {"project": "shop", "number": number}}))
+    }
+
+    pub(super) fn request(self) -> ReleaseRequest {
+        serde_json::from_value(self.0).unwrap()
+    }
+}
+
+impl Fixture {
+    pub(super) async fn start() -> Self {
+        Self {
+            server: Server::start().await,
+            holds_slow_tasks: Cell::new(true),
+        }
+    }
+
+    pub(super) async fn with(file: File) -> Self {
+        let fixture = Self::start().await;
+        fixture.release(file, "SUCCEEDED").await;
+        fixture
+    }
+
+    pub(super) async fn submit_as(
+        &self,
+        user: &Principal,
+        file: File,
+    ) -> Result<ReleasePlan, Status> {
+        let response = self
+            .server
+            .grpc_as(
+                user,
+                releases_rpc::SubmitRelease.0.path,
+                file.request().encode_to_vec(),
+            )
+            .await?;
+        Ok(ReleasePlan::decode(response.as_slice()).unwrap())
+    }
+
+    pub(super) async fn submit(&self, file: File) -> Result<ReleasePlan, Status> {
+        self.submit_as(&Principal::Operator("operator".to_owned()), file)
+            .await
+    }
+
+    /// Submits a release, and checks how it ends.
+    pub(super) async fn release(&self, file: File, expected: &str) -> Release {
+        self.finish(&self.submit(file).await.unwrap(), expected)
+            .await
+    }
+
+    pub(super) async fn finish(&self, plan: &ReleasePlan, expected: &str) -> Release {
+        self.until(|state| {
+            state
+                .releases
+                .values()
+                .all(|release| !release.status.is_active())
+        })
+        .await;
+        let release = self.get(plan).await;
+        assert_eq!(release.status(), expected, "{release:#?}");
+        release
+    }
+
+    pub(super) async fn get(&self, plan: &ReleasePlan) -> Release {
+        let Release {
+            project, number, ..
+        } = plan.release.clone().expect("a release has started");
+        let request = GetReleaseRequest {
+            cluster: None,
+            project,
+            number,
+        };
+        self.server
+            .grpc(&releases_rpc::GetRelease.0, &request)
+            .await
+            .unwrap()
+    }
+
+    /// Returns the active services in the form that [`File::new`] reads.
+    pub(super) fn services(&self) -> String {
+        let state = self.server.api.newest();
+        let active = state
+            .services
+            .values()
+            .filter(|service| service.status == ServiceStatus::Active);
+        let images = active.map(|service| {
+            format!(
+                "{}={}",
+                service.id.service,
+                state.task_definitions[&service.spec.task_definition]
+                    .content
+                    .containers[0]
+                    .image
+            )
+        });
+        Vec::from_iter(images).join(" ")
+    }
+
+    /// Returns each listener as `PROTOCOL:PORT>GROUP`.
+    pub(super) fn routes(&self) -> String {
+        let state = self.server.api.newest();
+        let routes = state.listeners.values().map(|listener| {
+            format!(
+                "{}:{}>{}",
+                listener.protocol.name(),
+                listener.port,
+                listener.default.forwards()[0].target_group
+            )
+        });
+        Vec::from_iter(routes).join(" ")
+    }
+
+    pub(super) fn tasks_of(&self, family: &str) -> usize {
+        let state = self.server.api.newest();
+        state
+            .tasks
+            .values()
+            .filter(|task| task.task_definition.family.as_str() == family)
+            .count()
+    }
+
+    pub(super) async fn until_a_slow_task_runs(&self) {
+        self.until(|state| {
+            state
+                .tasks
+                .values()
+                .any(|task| task.last_status == LastStatus::Running && tag(state, task) == "slow")
+        })
+        .await;
+    }
+
+    /// Acts as the host and as a load balancer until the condition holds.
+    pub(super) async fn until(&self, condition: impl Fn(&ClusterState) -> bool) {
+        let mut states = self.server.api.node.watch();
+        let play = async {
+            loop {
+                let state = states.borrow_and_update().clone();
+                if condition(&state) {
+                    return;
+                }
+                let reports = state
+                    .tasks
+                    .values()
+                    .filter_map(|task| self.report(&state, task));
+                let commands = Vec::from_iter(registration(&state).into_iter().chain(reports));
+                if !commands.is_empty() {
+                    self.server.api.write_each(commands).await.unwrap();
+                }
+                states.changed().await.unwrap();
+            }
+        };
+        let outcome = timeout(TIMEOUT, play).await;
+        let state = self.server.api.newest();
+        let events = Vec::from_iter(
+            state
+                .services
+                .values()
+                .map(|service| service.events.front()),
+        );
+        assert!(
+            outcome.is_ok(),
+            "{events:?}\n{:?}",
+            state.releases.values().next_back()
+        );
+    }
+
+    fn report(&self, state: &ClusterState, task: &Task) -> Option<Command> {
+        let (at, tag) = (clock::now(), tag(state, task));
+        let is_held = tag == "slow" && self.holds_slow_tasks.get();
+        let (last_status, health) = match task.last_status {
+            LastStatus::Stopped => return None,
+            _ if task.desired_status == DesiredStatus::Stopped => {
+                (LastStatus::Stopped, task.health)
+            }
+            status if status < LastStatus::Running => (LastStatus::Running, HealthStatus::Unknown),
+            _ if is_held => return None,
+            _ if tag == "crash" || task.service.is_none() => (LastStatus::Stopped, task.health),
+            _ if task.health != HealthStatus::Healthy => {
+                (LastStatus::Running, HealthStatus::Healthy)
+            }
+            _ => {
+                let health = TargetHealth::Healthy;
+                let group = state
+                    .target_groups_of(task)
+                    .find(|group| task.target_health.get(group) != Some(&health))?;
+                return Some(Command::SetTargetHealth {
+                    task: task.id.clone(),
+                    target_group: group.clone(),
+                    health,
+                    at,
+                });
+            }
+        };
+        let has_stopped = last_status == LastStatus::Stopped;
+        let containers = vec![Container {
+            name: "app".to_owned(),
+            last_status,
+            exit_code: has_stopped.then_some((tag == "crash").into()),
+            reason: None,
+            runtime_id: None,
+            image_digest: (tag == "moving")
+                .then(|| format!("sha256:{:064}", task.task_definition.revision.get())),
+            health,
+            port_bindings: vec![PortBinding {
+                container_port: 80,
+                host_port: 40_000,
+                protocol: Protocol::Tcp,
+            }],
+        }];
+        let change = TaskStateChange {
+            task: task.id.clone(),
+            container_instance: task.container_instance.clone(),
+            last_status,
+            containers,
+            health,
+            times: TaskTimes {
+                started: task.times.started.or(Some(at)),
+                ..TaskTimes::default()
+            },
+            stop_code: has_stopped.then_some(StopCode::EssentialContainerExited),
+            stopped_reason: has_stopped.then(|| "Essential container in task exited".to_owned()),
+            address: None,
+        };
+        Some(Command::SubmitTaskStateChanges {
+            changes: vec![change],
+            at,
+        })
+    }
+}
+
+fn tag<'a>(state: &'a ClusterState, task: &Task) -> &'a str {
+    let image = &state.task_definitions[&task.task_definition]
+        .content
+        .containers[0]
+        .image;
+    image.rsplit(':').next().unwrap()
+}
+
+/// Registers the host when it lacks a capability. It sends no heartbeats, so also whenever it counts as disconnected.
+fn registration(state: &ClusterState) -> Option<Command> {
+    let required = state
+        .task_definitions
+        .values()
+        .flat_map(|definition| definition.requirements());
+    let required = Vec::from_iter(required.map(|requirement| requirement.attribute.to_owned()));
+    let mut hosts = state.container_instances.values();
+    if hosts.any(|host| {
+        host.agent_connected && required.iter().all(|name| host.attribute(name).is_some())
+    }) {
+        return None;
+    }
+    let instance = InstanceRegistration {
+        id: ContainerInstanceId::new("0".repeat(32)),
+        cluster: ClusterName::new("default"),
+        host_name: "host".to_owned(),
+        address: "192.0.2.1".to_owned(),
+        agent_version: String::new(),
+        registered: Resources {
+            cpu_units: 4096,
+            memory_mib: 4096,
+            ..Resources::default()
+        },
+        attributes: required
+            .into_iter()
+            .map(|name| (name, String::new()))
+            .collect(),
+        network_namespace: String::new(),
+    };
+    Some(Command::RegisterContainerInstance {
+        instance,
+        at: clock::now(),
+    })
+}
