@@ -88,6 +88,17 @@ async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn a_release_ends_in_one_version_without_its_client() -> anyhow::Result<()> {
+    run("releases", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs the released binaries: `make test-long`"]
+async fn a_project_of_an_older_client_is_adopted() -> anyhow::Result<()> {
+    run("adoption", 1, &[]).await
+}
+
+#[tokio::test]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }

@@ -1,0 +1,52 @@
+"""This `ctl` and those of the last two releases take turns with a project on the same servers."""
+
+import os
+from pathlib import Path
+
+from harness import contains, ctl, edit, project, query, run
+
+COMPOSE = """
+services:
+  web:
+    image: sample:v1
+    ports: ["8000:8080"]
+    environment: {VERSION: one}
+"""
+PROJECT_FILE = """
+name: blog
+services:
+  - serviceName: blog
+    taskDefinition: {containerDefinitions: [{name: app, image: "sample:v1", memory: 32}]}
+"""
+
+
+def old(version, line):
+    return run(f"{os.environ[f'ROADSTEAD_CTL_{version}']} {line}")
+
+
+def check_adoption(line):
+    tasks = query("task list")["taskArns"]
+    contains(ctl(line), "no changes")
+    assert query("task list")["taskArns"] == tasks
+
+
+def served():
+    return run("curl -sS --max-time 30 127.0.0.1:8000").split()[0]
+
+
+project("shop", {"compose.yaml": COMPOSE})
+old("0_3_0", "up")
+check_adoption("up")
+edit("compose.yaml", "one", "two")
+ctl("up")
+assert served() == "two"
+contains(old("0_3_0", "up"), "no changes")
+contains(ctl("up --rollback"), "the state before release 1")
+assert served() == "one"
+old("0_3_0", "up")
+assert served() == "two"
+contains(old("0_3_0", "down"), "is down")
+
+Path("blog.yaml").write_text(PROJECT_FILE)
+old("0_2_0", "apply blog.yaml")
+check_adoption("apply blog.yaml")
