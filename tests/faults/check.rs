@@ -67,8 +67,6 @@ impl Guarantee {
     }
 }
 
-pub(crate) use writes::unfinished_releases;
-
 pub(crate) fn all(history: &History) -> Vec<Violation> {
     let checks = [
         writes::registers,

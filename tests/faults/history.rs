@@ -76,13 +76,15 @@ pub(crate) struct Contest {
     pub survived_deletion: bool,
 }
 
-/// The release of each service of the project, some time after `ctl up` has exited.
+/// The release of each service of the project, after the control plane has ended a release.
 #[derive(Debug, Clone)]
 pub(crate) struct Release {
     pub at: Time,
     pub number: u32,
     pub is_acknowledged: bool,
     pub services: BTreeMap<String, Option<u32>>,
+    /// The services that the file of their release has, and the cluster does not.
+    pub missing: Vec<String>,
 }
 
 #[derive(Debug, Clone)]

@@ -250,10 +250,6 @@ fn report(history: &History, violations: &mut [Violation]) {
     for (kind, (tried, succeeded)) in &history.counts {
         eprintln!("{kind:48} {tried:7} {succeeded:9}");
     }
-    eprintln!(
-        "\nKnown limit: {} failed or interrupted releases left services on several versions.",
-        check::unfinished_releases(history)
-    );
     eprint!("{}", history.usage_table());
     violations.sort_by_key(|violation| (violation.guarantee, violation.at));
     for group in violations.chunk_by(|a, b| a.guarantee == b.guarantee) {

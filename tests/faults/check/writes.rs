@@ -60,37 +60,19 @@ fn contest_fault(contest: &Contest) -> Option<&'static str> {
     }
 }
 
+/// A release that failed or lost its client may end in any version, but in only one.
 pub(super) fn releases(history: &History) -> Vec<Violation> {
-    let acknowledged = history
-        .releases
-        .iter()
-        .filter(|release| release.is_acknowledged);
-    let broken = acknowledged.filter(|release| {
-        release.services.is_empty()
-            || release
-                .services
-                .values()
-                .any(|number| *number != Some(release.number))
+    let broken = history.releases.iter().filter(|release| {
+        let versions = Vec::from_iter(BTreeSet::from_iter(release.services.values().copied()));
+        let is_whole = matches!(versions[..], [Some(only)] if only == release.number || !release.is_acknowledged);
+        !is_whole || !release.missing.is_empty()
     });
     broken
         .map(|release| {
-            Guarantee::WholeRelease.violated(
-                release.at,
-                format!("`ctl up` succeeded, but left {release:?}"),
-            )
+            Guarantee::WholeRelease
+                .violated(release.at, format!("a release ended with {release:?}"))
         })
         .collect()
-}
-
-/// Counts the failed or interrupted releases that left several versions. `ctl` drives a release, so that is a known limit.
-pub(crate) fn unfinished_releases(history: &History) -> usize {
-    let failed = history
-        .releases
-        .iter()
-        .filter(|release| !release.is_acknowledged);
-    failed
-        .filter(|release| BTreeSet::from_iter(release.services.values()).len() > 1)
-        .count()
 }
 
 #[cfg(test)]
@@ -151,22 +133,36 @@ mod tests {
     }
 
     #[test]
-    fn a_successful_release_must_reach_every_service() {
-        let services = [("a".to_owned(), Some(2)), ("b".to_owned(), Some(1))].into();
-        let mut history = History {
-            releases: vec![Release {
+    fn a_release_must_end_in_one_whole_version() {
+        for (versions, is_acknowledged, missing, is_violated) in [
+            ([2, 2], true, None, false),
+            ([1, 1], false, None, false),
+            ([1, 1], true, None, true),
+            ([2, 1], true, None, true),
+            ([2, 1], false, None, true),
+            ([1, 1], false, Some("c"), true),
+        ] {
+            let release = Release {
                 at: seconds(0),
                 number: 2,
-                is_acknowledged: true,
-                services,
-            }],
-            ..History::default()
-        };
-        assert_eq!(violated(releases, &history), [Guarantee::WholeRelease]);
-        history.releases[0].is_acknowledged = false;
-        assert_eq!(
-            (violated(releases, &history), unfinished_releases(&history)),
-            (vec![], 1)
-        );
+                is_acknowledged,
+                services: ["a", "b"]
+                    .map(str::to_owned)
+                    .into_iter()
+                    .zip(versions.map(Some))
+                    .collect(),
+                missing: Vec::from_iter(missing.map(str::to_owned)),
+            };
+            let history = History {
+                releases: vec![release],
+                ..History::default()
+            };
+            assert_eq!(
+                violated(releases, &history) == [Guarantee::WholeRelease],
+                is_violated,
+                "{:?}",
+                history.releases
+            );
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! `ctl up` of random edits to a Compose file, some of them interrupted.
+//! `ctl up` of random edits to a Compose file, some of them broken or interrupted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -23,6 +23,8 @@ struct Project {
     apps: BTreeSet<u32>,
     /// Whether a second service writes its own ledger to the database's volume.
     is_shared: bool,
+    /// Whether the last service cannot start, so that the others must return.
+    is_broken: bool,
 }
 
 impl Project {
@@ -71,6 +73,12 @@ impl Project {
                 service(Some("store-shared"), &[&database]),
             )
         }));
+        let mut last = service(None, &[]);
+        last["depends_on"] = json!({database: {"condition": "service_healthy"}});
+        if self.is_broken {
+            last["entrypoint"] = json!(["/missing"]);
+        }
+        services.insert("last".to_owned(), last);
         json!({"name": "shop", "services": services, "volumes": {"store": {}}})
     }
 }
@@ -94,8 +102,11 @@ pub(crate) fn repair(testbed: &Testbed) -> Attempt<()> {
 
 pub(crate) fn change(testbed: &Testbed, witness: &Path) -> anyhow::Result<()> {
     let (mut random, mut project) = (random_for(testbed, "project"), Project::default());
+    let mut files = BTreeMap::from([(0, project.compose(witness))]);
     while testbed.time_is_up.pace(seconds(random.random_range(5..20))) {
         let kind = project.edit(&mut random);
+        project.is_broken = random.random_bool(0.25);
+        files.insert(project.release, project.compose(witness));
         write(testbed, &project, witness)?;
         let interruption = random
             .random_bool(0.3)
@@ -105,12 +116,39 @@ pub(crate) fn change(testbed: &Testbed, witness: &Path) -> anyhow::Result<()> {
             Some(delay) => testbed.attempt("project: interrupt", &subject, || {
                 Ok(testbed.ctl.run_with(UP, "", delay).is_ok())
             })?,
+            None if project.is_broken => {
+                let rolled_back = testbed.attempt(
+                    "project: roll back a broken release",
+                    &subject,
+                    || match repair(testbed) {
+                        Err(failure) if failure.message.contains("was rolled back") => Ok(false),
+                        outcome => outcome.map(|()| true),
+                    },
+                );
+                rolled_back.unwrap_or(false)
+            }
             None => testbed.attempt(kind, &subject, || repair(testbed)).is_ok(),
         };
-        if let Ok(services) = retry(seconds(30), || releases(testbed))
-            && !testbed.was_restored(&(began..testbed.now()))
+        if let Ok(services) = retry(seconds(30), || {
+            if is_acknowledged {
+                releases(testbed)
+            } else {
+                after_the_end(testbed)
+            }
+        }) && !testbed.was_restored(&(began..testbed.now()))
         {
+            let found = services
+                .values()
+                .flatten()
+                .filter_map(|number| files.get(number)?["services"].as_object());
+            let expected = found
+                .take(1)
+                .flat_map(serde_json::Map::keys)
+                .map(|name| format!("shop-{name}"));
             let release = Release {
+                missing: expected
+                    .filter(|name| !services.contains_key(name))
+                    .collect(),
                 at: testbed.now(),
                 number: project.release,
                 is_acknowledged,
@@ -119,12 +157,30 @@ pub(crate) fn change(testbed: &Testbed, witness: &Path) -> anyhow::Result<()> {
             testbed.history().releases.push(release);
         }
     }
-    Ok(())
+    project.is_broken = false;
+    write(testbed, &project, witness)
+}
+
+/// Like [`releases`], but fails while a release is running. A submission can arrive after its client has been killed.
+fn after_the_end(testbed: &Testbed) -> Attempt<BTreeMap<String, Option<u32>>> {
+    let list = || testbed.ctl.json("ps --releases --project shop");
+    let (before, services) = (list()?, releases(testbed)?);
+    let has = |status| {
+        items(&before["releases"])
+            .iter()
+            .any(|release| release["status"] == status)
+    };
+    // Until the first release after an upgrade, the project is as the older client has left it.
+    if has("RUNNING") || has("ROLLING_BACK") || !has("SUCCEEDED") || list()? != before {
+        return Err(Failure::unknown("a release is in progress"));
+    }
+    Ok(services)
 }
 
 /// Returns the release of each active service of the project. It fails while one of them is still rolling out.
 fn releases(testbed: &Testbed) -> Attempt<BTreeMap<String, Option<u32>>> {
-    let names = ["db0", "db1", "db2", "app0", "app1", "sharer"].map(|name| format!("shop-{name}"));
+    let names =
+        ["db0", "db1", "db2", "app0", "app1", "sharer", "last"].map(|name| format!("shop-{name}"));
     let described = aws(
         testbed,
         "ecs",
