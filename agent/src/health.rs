@@ -6,6 +6,7 @@
 //! until a success, and failures there do not count: a container that is ready is seen to be.
 
 mod image;
+pub(crate) mod ports;
 mod probe;
 
 use std::time::{Duration, Instant};

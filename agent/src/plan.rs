@@ -37,6 +37,8 @@ pub(crate) enum Action {
     GiveUp { task: TaskId, container: usize },
     /// Run a health check.
     Probe { task: TaskId, container: usize },
+    /// Look at the ports on which a container listens.
+    CheckPorts { task: TaskId, container: usize },
     /// Give back what a stopped container had, but its log.
     Release { task: TaskId, container: usize },
     /// Remove what the runtime has of a task; its record and log stay.
@@ -57,6 +59,7 @@ impl Action {
             | Self::Launch { task, .. }
             | Self::GiveUp { task, .. }
             | Self::Probe { task, .. }
+            | Self::CheckPorts { task, .. }
             | Self::Release { task, .. }
             | Self::Remove { task }
             | Self::Forget { task } => task,
@@ -233,6 +236,15 @@ fn probe(task: &Task, now: Instant, plan: &mut Plan) {
                 container,
             };
             plan.at(due, now, probe);
+        }
+        // In the host's network, the sockets are not the container's alone.
+        if let Some(due) = state
+            .ports
+            .due
+            .filter(|_| task.network_mode(container) != crate::task::NetworkMode::Host)
+        {
+            let task = task.definition.id.clone();
+            plan.at(due, now, Action::CheckPorts { task, container });
         }
     }
 }

@@ -82,8 +82,17 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
         && failure.is_none()
         && (container.phase == Phase::Running
             || (container.phase >= Phase::Stopped && container.exit_code == Some(0)));
-    let reason = match image.and_then(|image| image.pull_error.as_ref()) {
-        Some(error) if is_fine => format!("CachedImageWarning: {error}"),
+    let port_warning = container
+        .ports
+        .warning
+        .as_ref()
+        .filter(|_| container.phase == Phase::Running);
+    let reason = match (
+        port_warning,
+        image.and_then(|image| image.pull_error.as_ref()),
+    ) {
+        (Some(warning), _) if is_fine => format!("PortWarning: {warning}"),
+        (_, Some(error)) if is_fine => format!("CachedImageWarning: {error}"),
         _ => container.reason.clone(),
     };
     ObservedContainer {

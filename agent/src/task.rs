@@ -25,6 +25,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 use serde::{Deserialize, Serialize};
 
 use crate::health::Health;
+use crate::health::ports::PortCheck;
 use crate::runtime::ContainerId;
 
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
@@ -150,9 +151,19 @@ pub struct Container {
     /// Its process has ended, and it starts again in place.
     pub restarts: bool,
     pub stop: Stop,
+    pub ports: PortCheck,
 }
 
 impl Container {
+    /// Returns the TCP ports that are mapped to the host.
+    pub(crate) fn mapped_ports(&self) -> std::collections::BTreeSet<u16> {
+        let bindings = self.network.iter().flat_map(|network| &network.bindings);
+        bindings
+            .filter(|binding| binding.protocol == Protocol::Tcp)
+            .map(|binding| binding.container_port)
+            .collect()
+    }
+
     /// Tells whether the task ends with this container; it does unless the definition says otherwise.
     #[must_use]
     pub fn essential(&self) -> bool {
@@ -177,6 +188,7 @@ impl Container {
             health: None,
             restarts: false,
             stop: Stop::NotBegun,
+            ports: PortCheck::default(),
         }
     }
 }

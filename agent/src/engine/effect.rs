@@ -17,7 +17,7 @@ use tracing::warn;
 use super::{Engine, now, waits};
 use crate::allocation::{AllocationError, Taken};
 use crate::firelens;
-use crate::health::ProbeResult;
+use crate::health::{ProbeResult, ports};
 use crate::names::{self, Names};
 use crate::network::is_free;
 use crate::plan::Action;
@@ -33,6 +33,8 @@ pub(super) enum Outcome {
     Pulled(Vec<Result<Image, RuntimeError>>),
     Launched(Result<(), RuntimeError>),
     Probed(Result<ProbeResult, RuntimeError>),
+    /// With a warning, if they accept no connections.
+    CheckedPorts(Option<String>),
     Released(Result<(), RuntimeError>),
     Removed(Result<(), RuntimeError>),
     Forgotten(Result<(), RecordError>),
@@ -116,6 +118,20 @@ impl<R: Runtime> Engine<R> {
                     let probed =
                         runtime.probe(&id, namespace.as_ref(), &check.probe, check.timeout);
                     Outcome::Probed(probed.await)
+                })
+            }
+            Action::CheckPorts { container, .. } => {
+                let (id, mapped) = (
+                    task.container_id(*container),
+                    task.containers[*container].mapped_ports(),
+                );
+                Box::pin(async move {
+                    let _permit = enter(&limits.cleanups).await;
+                    let process = runtime.process_id(&id).await.ok().flatten();
+                    let check = move || ports::diagnose(&mapped, &ports::listening(process?).ok()?);
+                    Outcome::CheckedPorts(
+                        roadstead_client::spawn_blocking(check).await.ok().flatten(),
+                    )
                 })
             }
             Action::Release { container, .. } => {

@@ -32,6 +32,15 @@ impl<R: Runtime> Engine<R> {
                 changed = matches!(probed, Ok(true));
                 probed.err()
             }
+            Outcome::CheckedPorts(warning) => {
+                if let Some(task) = self.tasks.get_mut(&id) {
+                    task.containers[container]
+                        .ports
+                        .observe(warning, now().monotonic);
+                }
+                changed = false;
+                None
+            }
             Outcome::Signalled(result) => self.signalled(&action, container, result),
             Outcome::Released(result) => result.err().or_else(|| {
                 if let Some(task) = self.tasks.get_mut(&id) {
@@ -189,6 +198,7 @@ fn container_of(action: &Action) -> usize {
         | Action::Kill { container, .. }
         | Action::Launch { container, .. }
         | Action::GiveUp { container, .. }
+        | Action::CheckPorts { container, .. }
         | Action::Probe { container, .. }
         | Action::Release { container, .. } => *container,
         Action::Pull { .. } | Action::Remove { .. } | Action::Forget { .. } => 0,

@@ -31,6 +31,7 @@ fn actions(task: &Task, now: Now) -> Vec<String> {
         Action::Kill { container, .. } => format!("kill {container}"),
         Action::Pull { .. } => "pull".to_owned(),
         Action::Launch { container, .. } => format!("launch {container}"),
+        Action::CheckPorts { container, .. } => format!("check ports {container}"),
         Action::Probe { container, .. } => format!("probe {container}"),
         Action::Release { container, .. } => format!("release {container}"),
         Action::Remove { .. } => "remove".to_owned(),

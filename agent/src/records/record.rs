@@ -299,6 +299,7 @@ impl From<task::Container> for Container {
             restarts,
             // The next agent begins anew with it.
             stop: _,
+            ports: _,
         } = container;
         Self {
             definition: definition.into(),
@@ -338,6 +339,7 @@ impl From<Container> for task::Container {
             health,
             restarts,
             stop: Stop::NotBegun,
+            ports: Default::default(),
         }
     }
 }

@@ -7,6 +7,7 @@ use roadstead_client::proto::agent::DesiredTask;
 use super::{
     Attachment, Container, Definition, Image, Phase, Stop, StopCause, StopCode, Task, Times, Wanted,
 };
+use crate::health::ports::PortCheck;
 use crate::health::{Check, Health, ProbeResult};
 use crate::runtime::{Exit, Found};
 use crate::task::definition::DefinitionError;
@@ -163,6 +164,9 @@ impl Task {
         container.exit_code = None;
         container.reason.clear();
         container.health = container.check().map(|_| Health::new(now.monotonic));
+        if !container.mapped_ports().is_empty() {
+            container.ports = PortCheck::start(now.monotonic);
+        }
         self.settle(now);
     }
 

@@ -5,6 +5,9 @@
 use crate::scheduler::Unfit;
 use crate::state::service::SEE_TROUBLESHOOTING;
 
+/// Starts the reason of a running container whose mapped ports accept no connections.
+pub(crate) const PORT_WARNING: &str = "PortWarning: ";
+
 /// ECS's stop reason for a task that did nothing wrong. The ID of the service's newest deployment and `)` follow.
 pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";
 /// Marks a service event that warns about the service's settings.
