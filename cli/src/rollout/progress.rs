@@ -146,6 +146,16 @@ pub(crate) fn newest_failure(deployment: &Deployment) -> Option<&str> {
 /// Returns why a deployment goes on whose tasks all run, if only their health is waited for and no load balancer tells it. It also
 /// goes on until the old tasks have stopped; their states tell that.
 pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> Option<String> {
+    let mut ours = view
+        .tasks
+        .iter()
+        .filter(|task| task.deployment == deployment.id);
+    if let Some(cause) = ours.find_map(|task| task.unready_cause.as_ref()) {
+        return Some(format!(
+            "waiting for {}",
+            crate::output::terminal::line(cause)
+        ));
+    }
     let wanted = deployment.desired_count.unwrap_or(0);
     let runs = wanted > 0 && deployment.running_count == Some(wanted);
     let going = deployment.rollout_state.as_deref() == Some("IN_PROGRESS");
@@ -172,6 +182,8 @@ pub(crate) fn told(failure: &str, service: &Service) -> String {
     let name = service.service_name.as_deref().unwrap_or_default();
     let help = if failure.contains("exit code") {
         format!("; see `ctl logs {name}`")
+    } else if failure.contains("setting rlimit") {
+        "; a ulimit is above the host's limit: lower it, or raise the limit of the host's containerd".to_owned()
     } else if failure.contains("failed ELB health checks") {
         let longer = service.health_check_grace_period_seconds.unwrap_or(0) * 2;
         let longer = longer.max(120);

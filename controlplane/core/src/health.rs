@@ -25,7 +25,7 @@ pub use service::running_tasks;
 
 pub(crate) use jobs::{BACKUPS, has_failed_job, run_report};
 pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containers, run_reports};
-pub use task::row as task;
+pub use task::{row as task, unready_cause};
 pub use volume::row as volume;
 
 /// A failure counts for so long: a task that dies every minute runs most of the time.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, Kind, instance, status, task};
 use crate::deployment::{PROBATION, healthy_by_time};
-use crate::health::running_tasks;
+use crate::health::{running_tasks, unready_cause};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
@@ -52,7 +52,10 @@ impl Subject {
         let known = match self {
             Self::Task(id) => state.tasks.get(id).map(|task| {
                 let on = instance::name_in(state, &task.container_instance);
-                let why = task::because_stopped(task);
+                let why = match unready_cause(state, task) {
+                    Some(cause) => format!(", but not ready{}", task::because(Some(&cause))),
+                    None => task::because_stopped(task),
+                };
                 if task.container_instance.is_unplaced() {
                     let status = if task.stopped() {
                         "STOPPED"
@@ -103,7 +106,13 @@ impl Subject {
 fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
     let service = state.services.get(id)?;
     let (running, unreachable) = running_tasks(state, service);
-    let mut text = format!(
+    let cause = state
+        .live_tasks_of(id)
+        .find_map(|task| unready_cause(state, task));
+    let mut text = cause
+        .map(|cause| format!("A task is not ready{} ", task::because(Some(&cause))))
+        .unwrap_or_default();
+    text += &format!(
         "Service {} is {} with {}: {running} running, {} desired.",
         id.service,
         status(&service.status),

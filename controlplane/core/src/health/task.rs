@@ -95,6 +95,30 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
     Some(format!("Task {:.8} {}", task.id.as_str(), sentence(&what)))
 }
 
+/// Says why a running task of a service does not pass its checks, if its agent knows.
+#[must_use]
+pub fn unready_cause(state: &ClusterState, task: &Task) -> Option<String> {
+    if task.desired_status != DesiredStatus::Running
+        || passes_checks(state, state.service_of(task)?, task)
+    {
+        return None;
+    }
+    let mut running = task
+        .containers
+        .iter()
+        .filter(|container| container.last_status == LastStatus::Running);
+    running.find_map(|container| {
+        let reason = container.reason.as_deref()?;
+        let check = reason
+            .strip_prefix("Health check failed: ")
+            .map(|output| format!("the health check fails: {output}"));
+        let cause = check
+            .as_deref()
+            .or(reason.strip_prefix(crate::wording::PORT_WARNING))?;
+        Some(format!("container {}: {cause}", container.name))
+    })
+}
+
 fn failed_check(task: &Task) -> Option<String> {
     if task.health == HealthStatus::Unhealthy {
         return Some("fails its container health check".to_owned());
@@ -126,7 +150,13 @@ fn awaited(state: &ClusterState, task: &Task) -> Option<String> {
         (LastStatus::Pending, Some(_), None) => "It pulls its images.",
         (LastStatus::Pending, ..) => "Its host starts its containers.",
         _ if passes_checks(state, state.service_of(task)?, task) => return None,
-        _ => "It runs, and has not passed its health checks yet.",
+        _ => {
+            let cause = unready_cause(state, task).map(|cause| format!(": {cause}"));
+            return Some(sentence(&format!(
+                "It runs, and has not passed its health checks yet{}",
+                cause.unwrap_or_default()
+            )));
+        }
     };
     Some(what.to_owned())
 }

@@ -99,7 +99,8 @@ fn obstacle(state: &ClusterState, service: &Service) -> Option<String> {
         let mut tasks = state.live_tasks_of(&service.id);
         let task =
             tasks.find(|task| service.is_primary(task) && !passes_checks(state, service, task))?;
-        let reason = crate::health::task(state, task, task.created_at).reason;
+        let reason = crate::health::unready_cause(state, task)
+            .or_else(|| crate::health::task(state, task, task.created_at).reason);
         Some(reason.unwrap_or_else(|| format!("task {} is not healthy yet", task.id)))
     })
 }

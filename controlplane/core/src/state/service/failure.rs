@@ -187,7 +187,15 @@ impl ClusterState {
         };
         let service = task.service_id().and_then(|id| self.services.get_mut(&id));
         if let Some(service) = service {
-            Arc::make_mut(service).note_failure(&task, true, reason.to_owned(), at);
+            let mut reasons = task
+                .containers
+                .iter()
+                .filter_map(|container| container.reason.as_deref());
+            let cause =
+                reasons.find_map(|reason| reason.strip_prefix(crate::wording::PORT_WARNING));
+            let reason =
+                cause.map_or_else(|| reason.to_owned(), |cause| format!("{reason}: {cause}"));
+            Arc::make_mut(service).note_failure(&task, true, reason, at);
         }
     }
 }

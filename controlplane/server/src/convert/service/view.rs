@@ -107,5 +107,6 @@ fn task_view(
         desired_status: Some(desired_status(task.desired_status).to_owned()),
         target_health: target.map(str::to_owned),
         healthy: Some(healthy),
+        unready_cause: roadstead_core::health::unready_cause(state, task),
     }
 }
