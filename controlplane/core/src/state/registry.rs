@@ -138,6 +138,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         // The copy is cheap, and a rejection drops it.
         let mut registry = self.registry.clone();
+        let mut pushed = None;
         match change {
             RegistryChange::Configure { before, after } => {
                 self.check_addresses_stay(&after)?;
@@ -166,6 +167,14 @@ impl ClusterState {
                 )?;
             }
             RegistryChange::Repository(name, change) => {
+                if let RepositoryChange::PutImage { digest, tag, .. } = &change {
+                    let references = tag
+                        .iter()
+                        .cloned()
+                        .map(Reference::Tag)
+                        .chain([Reference::Digest(digest.clone())]);
+                    pushed = Some((name.clone(), Vec::from_iter(references)));
+                }
                 let edit = Edit {
                     state: self,
                     registry: &mut registry,
@@ -182,6 +191,9 @@ impl ClusterState {
             }
         }
         self.registry = registry;
+        if let Some((repository, references)) = pushed {
+            self.retry_services_with_image(&repository, &references);
+        }
         Ok(vec![Event::RegistryChanged])
     }
 }

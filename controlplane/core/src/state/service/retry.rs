@@ -5,8 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Service;
-use crate::Timestamp;
+use crate::registry::Reference;
 use crate::state::task::{LastStatus, Task};
+use crate::{ClusterState, Timestamp};
 
 /// The first and the longest pause between tasks that fail to start.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -75,6 +76,39 @@ impl Service {
     pub(super) fn forgive(&mut self) {
         self.failed_starts = 0;
         self.retry_at = None;
+    }
+}
+
+impl ClusterState {
+    /// Ends the pause of the services whose image has just been pushed.
+    pub(in crate::state) fn retry_services_with_image(
+        &mut self,
+        repository: &str,
+        references: &[Reference],
+    ) {
+        // Logs from before format 13 must replay as they ran. Every release is an atomic write.
+        if !self.settings.has_atomic_writes {
+            return;
+        }
+        let uses_image = |service: &Service| {
+            let definition = self
+                .task_definitions
+                .get(&service.spec.task_definition)
+                .into_iter();
+            let containers = definition.flat_map(|definition| &definition.content.containers);
+            let mut images = containers
+                .filter_map(|container| self.registry.settings.own_image(&container.image));
+            images.any(|image| {
+                image.repository == repository && references.contains(&image.reference)
+            })
+        };
+        let waiting = self
+            .services
+            .values()
+            .filter(|service| service.retry_at.is_some() && uses_image(service));
+        for id in Vec::from_iter(waiting.map(|service| service.id.clone())) {
+            self.with_service(&id, Service::forgive);
+        }
     }
 }
 
