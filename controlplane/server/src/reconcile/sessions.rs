@@ -30,6 +30,13 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
             for instance in state.instances_to_tell_since(&before) {
                 presence.ask_turn(instance);
             }
+            // A host may have to inspect an image from the registry before it gets a task.
+            if state.registry.settings != before.registry.settings {
+                state
+                    .container_instances
+                    .keys()
+                    .for_each(|instance| presence.ask_turn(instance));
+            }
             let mut tasks = 0;
             while tasks < TASKS_AT_ONCE
                 && let Some(instance) = presence.wake_next_agent()

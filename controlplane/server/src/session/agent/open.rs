@@ -6,6 +6,7 @@ use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::scheduler::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
+use roadstead_core::state::registry::RegistrySettings;
 use roadstead_core::state::task::TaskStateChange;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
@@ -30,8 +31,8 @@ pub(super) struct Session<L> {
     pub(super) id: ContainerInstanceId,
     pub(super) instructions: mpsc::Sender<AgentInstruction>,
     pub(super) changed: Arc<Notify>,
-    /// The version of the desired set that was sent last, and the servers with it.
-    pub(super) sent: Option<(u64, Endpoints)>,
+    /// The version of the desired set that was sent last, with the servers and the registry's settings.
+    pub(super) sent: Option<(u64, Endpoints, Arc<RegistrySettings>)>,
     pub(super) views: ViewReceiver,
     pub(super) has_view: bool,
     /// Whether the host was registered without its GPUs and volume snapshots, which an older server does not know.
@@ -80,7 +81,11 @@ impl<L: Log> Session<L> {
             return Err(Status::not_found("the container instance is gone"));
         };
         let named = Arc::clone(&servers.borrow_and_update());
-        let current = Some((instance.desired_version, Arc::clone(&named)));
+        let current = Some((
+            instance.desired_version,
+            Arc::clone(&named),
+            Arc::clone(&state.registry.settings),
+        ));
         // A container that started before the first view would not know the resolver.
         if self.sent == current || (!self.has_view && state.member(&self.id).is_some()) {
             return Ok(self.sent == current);
