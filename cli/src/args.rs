@@ -9,6 +9,7 @@ mod manual;
 mod mistake;
 #[cfg(test)]
 mod reference;
+pub(crate) mod workloads;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -58,6 +58,7 @@ pub(crate) mod server;
 pub(crate) mod service;
 mod setting;
 mod short_id;
+mod short_name;
 mod status;
 mod suggestion;
 mod target;
@@ -104,6 +105,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   ctl up
+  ctl up worker
   ctl up --host shop.example --secret DB_PASSWORD
   ctl up --preview pr-7 --expires 3d
   ctl up --rollback")]
@@ -368,6 +370,8 @@ pub(crate) fn run(
     );
     runtime::block_on(async {
         Box::pin(join::renew(&connection, environment, retires)).await;
+        let expanded = Box::pin(short_name::expand(&connection, &command)).await;
+        let (connection, command) = expanded.unwrap_or((connection, command));
         match dispatch(command, &connection).await {
             Err(error) => Err(Box::pin(suggestion::add(error, &connection)).await),
             Ok(()) => Ok(()),

@@ -1,0 +1,121 @@
+//! Finds and replaces the names of existing services and schedules in a command line.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ffi::OsString;
+
+use clap::FromArgMatches as _;
+
+use super::{Cli, tree};
+
+/// Returns whether an argument names a service or a schedule that exists. `path` has the command and its subcommands.
+fn is_workload(path: &[&str], argument: &str) -> bool {
+    match (path, argument) {
+        (["up", ..], _) | (["schedule", "create"], "name") => false,
+        (_, "service" | "services")
+        | (["exec" | "port-forward"], "target")
+        | (["cp"], "source" | "destination")
+        | (["why" | "events" | "top" | "schedule", ..], "name") => true,
+        _ => false,
+    }
+}
+
+/// For `ctl cp`, the name is the part before a colon.
+fn name_in(value: &str, is_path: bool) -> Option<&str> {
+    if is_path {
+        value.split_once(':').map(|(name, _)| name)
+    } else {
+        Some(value)
+    }
+}
+
+pub(crate) fn named_in(line: &[OsString]) -> Vec<String> {
+    let Ok(matches) = tree().try_get_matches_from(line) else {
+        return Vec::new();
+    };
+    let (mut path, mut matches) = (Vec::new(), &matches);
+    while let Some((name, inner)) = matches.subcommand() {
+        path.push(name);
+        matches = inner;
+    }
+    let arguments = matches
+        .ids()
+        .map(clap::Id::as_str)
+        .filter(|id| is_workload(&path, id));
+    let values = arguments
+        .filter_map(|id| matches.try_get_many::<String>(id).ok()?)
+        .flatten();
+    values
+        .filter_map(|value| name_in(value, path == ["cp"]))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Parses the line as if it had these other names.
+pub(crate) fn parse_renamed(line: &[OsString], names: &BTreeMap<String, String>) -> Option<Cli> {
+    Cli::from_arg_matches(
+        &renaming(tree(), &[], names)
+            .try_get_matches_from(line)
+            .ok()?,
+    )
+    .ok()
+}
+
+fn renaming(
+    command: clap::Command,
+    path: &[&str],
+    names: &BTreeMap<String, String>,
+) -> clap::Command {
+    let replace_parser = |argument: clap::Arg| {
+        let is_text = argument.get_value_parser().type_id() == std::any::TypeId::of::<String>();
+        if !is_text || !is_workload(path, argument.get_id().as_str()) {
+            return argument;
+        }
+        let (names, is_path) = (names.clone(), path == ["cp"]);
+        argument.value_parser(move |value: &str| {
+            let renamed = name_in(value, is_path)
+                .and_then(|name| Some(value.replacen(name, names.get(name)?, 1)));
+            Ok::<_, Infallible>(renamed.unwrap_or_else(|| value.to_owned()))
+        })
+    };
+    command.mut_args(replace_parser).mut_subcommands(|inner| {
+        let name = inner.get_name().to_owned();
+        renaming(inner, &[path, &[&name]].concat(), names)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_names_of_existing_workloads_are_replaced() {
+        let words =
+            |line: &str| Vec::from_iter(format!("ctl {line}").split(' ').map(OsString::from));
+        let names = [("web".to_owned(), "shop-web".to_owned())].into();
+        for full in [
+            "service update shop-web --image web --container web",
+            "service describe db shop-web",
+            "service create web --task-definition web",
+            "exec shop-web -- ping web",
+            "cp web shop-web:/web",
+            "port-forward shop-web 80",
+            "why shop-web",
+            "task run --service shop-web --command web",
+            "scaling set shop-web --min 1 --max 2",
+            "plan update shop-web --desired-count 2",
+            "schedule run shop-web",
+        ] {
+            let short = words(&full.replace("shop-", ""));
+            assert_eq!(
+                named_in(&short).contains(&"web".to_owned()),
+                full.contains("shop-"),
+                "{full}"
+            );
+            assert_eq!(
+                format!("{:?}", parse_renamed(&short, &names).unwrap()),
+                format!("{:?}", super::super::parse(&words(full)))
+            );
+        }
+    }
+}
