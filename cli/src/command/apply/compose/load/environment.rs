@@ -50,7 +50,11 @@ pub(super) fn default_files(folder: &Path) -> Result<Vec<EnvFile>, Error> {
 impl EnvFile {
     pub(super) fn read(path: &Path, format: Format) -> Result<Self, Error> {
         let name = path.to_string_lossy().into_owned();
-        let text = input::read_text(&name)?;
+        let mut text = input::read_text(&name)?;
+        // Lines that end in a carriage return alone would be read as one value.
+        if !text.trim_end().contains('\n') {
+            text = text.replace('\r', "\n");
+        }
         Ok(Self { name, text, format })
     }
 

@@ -47,6 +47,9 @@ pub(super) fn convert(
     if source.ends_with("docker.sock") && !workload.uses_host_docker {
         report_docker_socket(scope, &mount);
     }
+    if source.starts_with("/var/lib/docker") && !workload.uses_host_docker {
+        mount.fields.remark("", "tasks run on containerd, so Docker's directories have none of the project's containers");
+    }
     let holds_data = may_hold_data(&source.to_string_lossy());
     let is_written =
         holds_data && !written_paths(scope, |written| source.starts_with(written)).is_empty();
@@ -157,8 +160,8 @@ fn check_options(mount: &mut Mount<'_>) {
 
 /// Such a service usually crashes or does nothing. `ctl apply` only warns, because version 0.2.0 accepts the mount.
 fn report_docker_socket(scope: &Scope<'_>, mount: &Mount<'_>) {
-    let problem = "tasks run on containerd, so a Docker socket shows none of the project's containers; remove the service, or set \
-        `x-roadstead: {host_docker: true}` to use a separate Docker daemon on the host";
+    let problem = "tasks run on containerd, so a Docker socket shows none of the project's containers; remove the mount if it is optional, \
+        remove the service, or set `x-roadstead: {host_docker: true}` to use a separate Docker daemon on the host";
     if scope.context.is_up {
         mount.fields.reject("", problem);
     } else {
