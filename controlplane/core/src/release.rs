@@ -134,6 +134,27 @@ pub fn after_failure(
     }
 }
 
+/// Returns the services that a release has not yet brought to their final revision.
+#[must_use]
+pub fn unfinished_services<'a>(state: &ClusterState, release: &'a Release) -> BTreeSet<&'a str> {
+    let steps = release
+        .steps
+        .iter()
+        .skip(release.next)
+        .filter(|step| step.kind == Kind::Service);
+    let deploying = release.services.iter().filter(|(name, member)| {
+        member.deployment.is_some()
+            && !matches!(
+                rollout::judge(state, release, name, false),
+                Rollout::Completed
+            )
+    });
+    steps
+        .map(|step| step.name.as_str())
+        .chain(deploying.map(|(name, _)| name.as_str()))
+        .collect()
+}
+
 fn rolls_back(state: &ClusterState, release: &Release, failure: &Failure) -> bool {
     let is_wanted = match failure.cause {
         Cause::Rejected(_) | Cause::Job => true,

@@ -60,13 +60,12 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
 /// A project has a problem while its newest release is neither complete nor undone.
 fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
     let id = &release.id;
-    if release.status != Status::Failed || release.baseline.is_none() || id.project.is_empty() {
+    if release.status != Status::Failed || release.baseline.is_none() {
         return None;
     }
     state
-        .releases_of(&id.cluster, &id.project)
-        .pop()
-        .filter(|newest| newest.id == *id)?;
+        .unfinished_release(&id.cluster, &id.project)
+        .filter(|current| current.id == *id)?;
     let reason = format!(
         "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or `ctl up --rollback`",
         id.number,
@@ -74,6 +73,7 @@ fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
     );
     Some(Row {
         cluster: Some(id.cluster.clone()),
+        project: Some(id.project.clone()),
         ..failed(
             Kind::ControlPlane,
             &format!("project {}", id.project),

@@ -1,8 +1,9 @@
 //! Chooses the steps that a rollback undoes, and the services that it leaves as they are.
 
+mod data;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::document::project::WEB_PORTS;
 use crate::id::TaskDefinitionId;
 use crate::state::release::{Baseline, Exemption, Kind, Release, Status, Step, Verb};
 use crate::state::service::{Service, ServiceStatus};
@@ -96,40 +97,51 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
         let service = state.services.get(&releases.first()?.id.service(name))?;
         (service.status == ServiceStatus::Active).then_some(service.as_ref())
     };
-    let mut application_images = BTreeSet::new();
-    for (name, steps) in &by_service {
-        if active(name).is_some_and(|service| is_application(state, service)) {
-            application_images.extend(deployed(steps).flat_map(|revision| images(state, revision)));
-        }
-    }
+    let history = releases
+        .first()
+        .map(|first| state.releases_of(&first.id.cluster, &first.id.project));
+    let applications = data::application_images(state, &history.unwrap_or_default());
 
     let (mut exemptions, mut spared) = (BTreeMap::new(), BTreeSet::new());
     for (name, own) in &by_service {
         let Some(service) = active(name) else {
+            if let Some(deletion) = deletion_after_upgrade(state, own, &applications) {
+                exemptions.insert((*name).to_owned(), Exemption::Database);
+                steps.retain(|step| !own.contains(step) || *step == deletion);
+            }
             continue;
         };
         let current = &service.spec.task_definition;
         // The revisions that would get its data: its own earlier one, or that of the service whose data it took over.
         let heirs = Vec::from_iter(by_service.iter().filter_map(|(other, steps)| {
-            let previous = steps
-                .iter()
-                .find_map(|step| step.previous_revision.as_ref())?;
-            let returns = steps[0].verb != Verb::Create
-                && (other == name || own[0].verb == Verb::Create && active(other).is_none());
-            (returns && !written_data(state, previous).is_disjoint(&written_data(state, current)))
-                .then_some((*other, previous))
+            let returns = other == name || own[0].verb == Verb::Create && active(other).is_none();
+            let previous = earliest(steps)
+                .filter(|previous| returns && data::is_shared(state, previous, current))?;
+            Some((*other, previous))
         }));
-        let own_images = &images(state, current) - &application_images;
         let is_downgrade = !heirs.is_empty()
             && heirs
                 .iter()
-                .all(|(_, previous)| !own_images.is_subset(&images(state, previous)));
-        let has_returned = own[0].previous_revision.as_ref() == Some(current);
+                .all(|(_, previous)| data::is_downgrade(state, service, previous, &applications));
+        let has_run = || {
+            let mut revisions = deployed(own).chain([current]);
+            revisions.any(|revision| {
+                images(state, revision) == images(state, current)
+                    && data::has_run(state, service, revision)
+            })
+        };
+        // After a failure, the new volume is more likely the cause than the place of newer data.
+        let has_moved = !is_automatic
+            && earliest(own).is_some_and(|previous| data::is_replaced(state, previous, current));
         let is_known =
             service.primary().rolls_back || deployed(own).any(|revision| revision == current);
-        let exemption = if is_downgrade && has_run(state, service) {
+        let exemption = if is_downgrade && has_run() {
             Exemption::Database
-        } else if !is_automatic || has_returned {
+        } else if has_moved && has_run() {
+            Exemption::OtherVolume
+        } else if own[0].verb != Verb::Create && earliest(own).is_none() {
+            Exemption::NeverWorked
+        } else if !is_automatic || earliest(own) == Some(current) {
             continue;
         } else if !is_known {
             Exemption::ChangedSince
@@ -139,9 +151,11 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
             continue;
         };
         exemptions.insert((*name).to_owned(), exemption);
-        spared.extend(heirs.iter().map(|(heir, _)| *heir).chain([*name]));
+        let services = heirs.iter().map(|(heir, _)| *heir).chain([*name]);
+        spared.extend(services.map(|name| (Kind::Service, name.to_owned())));
+        spared.extend(routes(state, service));
     }
-    steps.retain(|step| step.kind != Kind::Service || !spared.contains(step.name.as_str()));
+    steps.retain(|step| !spared.contains(&(step.kind, step.name.clone())));
     let baseline = releases.first().and_then(|first| first.baseline.clone());
     Undo {
         steps,
@@ -156,33 +170,62 @@ fn deployed<'a>(steps: &'a [&Step]) -> impl Iterator<Item = &'a TaskDefinitionId
         .filter_map(|step| step.outcome.as_ref()?.revision.as_ref())
 }
 
-/// Returns whether a service is a web application that does not convert its own data. A single task of a public image with a volume
-/// may have an embedded database, as Gitea and Grafana do.
-fn is_application(state: &ClusterState, service: &Service) -> bool {
-    let Some(definition) = state.task_definitions.get(&service.spec.task_definition) else {
-        return false;
-    };
-    let serves_web = service.spec.load_balancers.iter().any(|balancer| {
-        let group = state.target_groups.get(&balancer.target_group);
-        WEB_PORTS.contains(&balancer.container_port)
-            || group.is_some_and(|group| group.spec.protocol.is_http())
-    });
-    let is_built = images(state, &definition.id)
+/// Returns the revision that a service with these steps returns to.
+fn earliest<'a>(steps: &[&'a Step]) -> Option<&'a TaskDefinitionId> {
+    steps.first().filter(|first| first.verb != Verb::Create)?;
+    steps
         .iter()
-        .all(|image| image.contains('@') && state.registry.settings.own_image(image).is_some());
-    let shares_data = service.spec.desired_count > 1 && !definition.content.has_replica_volumes();
-    serves_web && (is_built || shares_data || definition.content.written_data().is_empty())
+        .find_map(|step| step.previous_revision.as_ref())
 }
 
-/// Returns whether a container of the service's current revision has started, or may be starting right now.
-fn has_run(state: &ClusterState, service: &Service) -> bool {
-    let revision = &service.spec.task_definition;
-    let never_started = Some(crate::state::task::StopCode::TaskFailedToStart);
-    service.completed.contains(revision)
-        || state
-            .tasks
+/// A database that was upgraded and then deleted returns as it was at its deletion.
+fn deletion_after_upgrade<'a>(
+    state: &ClusterState,
+    steps: &[&'a Step],
+    applications: &BTreeSet<&str>,
+) -> Option<&'a Step> {
+    let deletion = steps.last().filter(|last| last.verb == Verb::Delete)?;
+    let (first, last) = (earliest(steps)?, deletion.previous_revision.as_ref()?);
+    let is_upgraded = data::database_images(state, last, applications)
+        .any(|image| !images(state, first).contains(image));
+    (is_upgraded && data::is_shared(state, first, last)).then_some(deletion)
+}
+
+/// Returns a service's target groups, and the listeners and rules that forward to them, by the names of their steps.
+fn routes(state: &ClusterState, service: &Service) -> Vec<(Kind, String)> {
+    let mut routes = Vec::new();
+    for group in service
+        .spec
+        .load_balancers
+        .iter()
+        .map(|balancer| &balancer.target_group)
+    {
+        routes.push((Kind::TargetGroup, group.to_string()));
+        for listener in state
+            .listeners
             .values()
-            .any(|task| task.task_definition == *revision && task.stop_code != never_started)
+            .filter(|listener| listener.forwards_to(group))
+        {
+            let name = format!("{}:{}", listener.id.load_balancer, listener.port);
+            let rules = listener.rules.iter().map(|(_, rule)| rule);
+            let own = rules.filter(|rule| {
+                rule.action
+                    .forwards()
+                    .iter()
+                    .any(|forward| forward.target_group == *group)
+            });
+            routes.extend(own.map(|rule| (Kind::Rule, format!("{name}:{}", rule.priority))));
+            if listener
+                .default
+                .forwards()
+                .iter()
+                .all(|forward| forward.target_group == *group)
+            {
+                routes.push((Kind::Listener, name));
+            }
+        }
+    }
+    routes
 }
 
 /// Returns the images of a revision's containers.
@@ -193,11 +236,4 @@ pub fn images<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTree
     containers
         .map(|container| container.image.as_str())
         .collect()
-}
-
-fn written_data<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTreeSet<&'a str> {
-    let definition = state.task_definitions.get(revision);
-    definition.map_or_else(BTreeSet::new, |definition| {
-        definition.content.written_data()
-    })
 }

@@ -145,6 +145,8 @@ pub enum Exemption {
     Database,
     RollbackIsOff,
     ChangedSince,
+    OtherVolume,
+    NeverWorked,
 }
 
 impl fmt::Display for Exemption {
@@ -155,6 +157,8 @@ impl fmt::Display for Exemption {
             }
             Self::RollbackIsOff => "its rollback is turned off",
             Self::ChangedSince => "another client has updated it",
+            Self::OtherVolume => "its earlier volume lacks the newer data; to return anyway, deploy the earlier file",
+            Self::NeverWorked => "it has no earlier revision that worked",
         })
     }
 }
@@ -202,6 +206,15 @@ impl ReleaseId {
 }
 
 impl ClusterState {
+    /// Returns the project's release that is running, or that has failed and left its changes in place.
+    #[must_use]
+    pub fn unfinished_release(&self, cluster: &ClusterName, project: &str) -> Option<&Release> {
+        let mut releases = self.releases_of(cluster, project).into_iter();
+        let current = releases
+            .rfind(|release| !matches!(release.status, Status::RolledBack | Status::Superseded));
+        current.filter(|release| release.status != Status::Succeeded && !project.is_empty())
+    }
+
     /// Returns a project's releases, oldest first.
     #[must_use]
     pub fn releases_of(&self, cluster: &ClusterName, project: &str) -> Vec<&Release> {

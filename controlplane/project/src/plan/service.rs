@@ -139,6 +139,19 @@ pub(super) fn plan(project: &Spec, wanted: &CreateServiceRequest, current: &Curr
             ..field
         }));
     }
+    // A failed deployment starts no more tasks, so a repeated release must replace it.
+    let has_failed = service
+        .deployments
+        .first()
+        .is_some_and(|primary| primary.rollout_state() == "FAILED");
+    if has_failed && request.task_definition == existing.task_definition {
+        request.force_new_deployment = Some(true);
+        differences.push(Difference {
+            path: "deployment".to_owned(),
+            from: Some("failed".to_owned()),
+            to: Some("new".to_owned()),
+        });
+    }
     request.service = Some(name.to_owned());
     // The revision's number is certain only after its registration, so `Action::pin` adds it.
     request.task_definition.clone_from(&wanted.task_definition);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Exemption, Failure, Job, Kind, Release, ReleaseId, Status, Step, Verb};
+use super::{Cause, Exemption, Failure, Job, Kind, Release, ReleaseId, Status, Step, Verb};
 use crate::id::{ClusterName, Family, TaskId};
 use crate::state::service::RolloutState;
 use crate::{ClusterState, Command, Event, Exception, Rejection, Timestamp};
@@ -120,6 +120,41 @@ impl ClusterState {
         ids.into_iter().map(Event::ReleaseChanged).collect()
     }
 
+    /// A restore must not repeat a migration that ran after the backup. Releases without a remaining job continue.
+    pub(in crate::state) fn fail_releases_with_jobs(&mut self, at: Timestamp) {
+        for release in self
+            .releases
+            .clone()
+            .values()
+            .filter(|release| release.status.is_active())
+        {
+            let first = release
+                .job
+                .as_ref()
+                .and_then(|job| job.step)
+                .unwrap_or(release.next);
+            let Some(job) = release
+                .steps
+                .iter()
+                .skip(first)
+                .find(|step| step.kind == Kind::Job)
+            else {
+                continue;
+            };
+            let mut failed = Release::clone(release);
+            failed.failures.push(Failure {
+                cause: Cause::Job,
+                kind: Kind::Job,
+                name: job.name.clone(),
+                reason: "the control plane was restored from a backup, so its result is unknown"
+                    .to_owned(),
+                task: None,
+            });
+            failed.finish(Status::Failed, at);
+            self.releases.insert(failed.id.clone(), Arc::new(failed));
+        }
+    }
+
     fn start_release(
         &mut self,
         mut release: Release,
@@ -149,17 +184,17 @@ impl ClusterState {
             return Err(Rejection::new(Exception::LimitExceeded, message));
         }
         let expired = expired(&earlier);
-        if let Some(running) = newest.filter(|newest| newest.status.is_active()) {
-            let mut running = Release::clone(running);
-            release.job = running.job.take().map(|job| Job { step: None, ..job });
-            release.baseline.clone_from(&running.baseline);
+        if let Some(unfinished) = self.unfinished_release(&id.cluster, &id.project) {
+            if unfinished.status.is_active() || unfinished.baseline.is_none() {
+                release.baseline.clone_from(&unfinished.baseline);
+            }
             // A service with a step of its own is judged only after that step, which may repair it.
             let steps = release
                 .steps
                 .iter()
                 .filter(|step| step.kind == Kind::Service);
             let changed = BTreeSet::from_iter(steps.map(|step| step.name.clone()));
-            for (name, member) in &running.services {
+            for (name, member) in &unfinished.services {
                 if member.deployment.is_some()
                     && release.services.contains_key(name)
                     && !changed.contains(name)
@@ -167,6 +202,10 @@ impl ClusterState {
                     self.watch_deployment(&mut release, name);
                 }
             }
+        }
+        if let Some(running) = newest.filter(|newest| newest.status.is_active()) {
+            let mut running = Release::clone(running);
+            release.job = running.job.take().map(|job| Job { step: None, ..job });
             running.finish(Status::Superseded, at);
             self.releases.insert(running.id.clone(), Arc::new(running));
         }

@@ -1,0 +1,139 @@
+//! Tells whether an earlier revision of a service may get its data back.
+
+use std::collections::BTreeSet;
+
+use super::images;
+use crate::ClusterState;
+use crate::document::project::WEB_PORTS;
+use crate::id::TaskDefinitionId;
+use crate::state::release::{Kind, Release};
+use crate::state::service::Service;
+use crate::state::task::StopCode;
+
+/// Returns the images that do not convert their own data, so that an older one can follow them.
+pub(super) fn application_images<'a>(
+    state: &'a ClusterState,
+    history: &[&Release],
+) -> BTreeSet<&'a str> {
+    let mut found = BTreeSet::new();
+    for release in history {
+        for step in release
+            .applied_steps()
+            .filter(|step| matches!(step.kind, Kind::Service | Kind::Job))
+        {
+            let Some(revision) = step
+                .outcome
+                .as_ref()
+                .and_then(|outcome| outcome.revision.as_ref())
+            else {
+                continue;
+            };
+            let service = state.services.get(&release.id.service(&step.name));
+            let is_web = service.is_some_and(|service| is_web_application(state, service));
+            let is_stateless = step.kind == Kind::Job || written(state, revision).is_empty();
+            let images = images(state, revision).into_iter();
+            found.extend(
+                images
+                    .filter(|image| is_web || is_stateless && is_built(state, image))
+                    .map(program),
+            );
+        }
+    }
+    found
+}
+
+/// `ctl up` deploys the images that it builds by digest, and all versions of one are the same program.
+fn program(image: &str) -> &str {
+    image.split('@').next().unwrap_or(image)
+}
+
+/// Returns whether `previous` would run another image than the service does now, apart from the application's.
+pub(super) fn is_downgrade(
+    state: &ClusterState,
+    service: &Service,
+    previous: &TaskDefinitionId,
+    applications: &BTreeSet<&str>,
+) -> bool {
+    let current = &service.spec.task_definition;
+    // A tag such as `latest` may have moved.
+    let has_moved = previous != current
+        && service.rollback_images(previous).iter().any(|earlier| {
+            let mut resolved = service.primary().images.iter();
+            resolved.any(|image| {
+                (&image.container, &image.architecture)
+                    == (&earlier.container, &earlier.architecture)
+                    && image != earlier
+            })
+        });
+    let earlier = images(state, previous);
+    database_images(state, current, applications).any(|image| has_moved || !earlier.contains(image))
+}
+
+pub(super) fn database_images<'a>(
+    state: &'a ClusterState,
+    revision: &TaskDefinitionId,
+    applications: &BTreeSet<&str>,
+) -> impl Iterator<Item = &'a str> {
+    images(state, revision)
+        .into_iter()
+        .filter(|image| !applications.contains(program(image)))
+}
+
+/// A single task of a public image with a volume may have an embedded database, as Gitea and Grafana do.
+fn is_web_application(state: &ClusterState, service: &Service) -> bool {
+    let Some(definition) = state.task_definitions.get(&service.spec.task_definition) else {
+        return false;
+    };
+    let serves_web = service.spec.load_balancers.iter().any(|balancer| {
+        let group = state.target_groups.get(&balancer.target_group);
+        WEB_PORTS.contains(&balancer.container_port)
+            || group.is_some_and(|group| group.spec.protocol.is_http())
+    });
+    let is_own = images(state, &definition.id)
+        .iter()
+        .all(|image| is_built(state, image));
+    let shares_data = service.spec.desired_count > 1 && !definition.content.has_replica_volumes();
+    serves_web && (is_own || shares_data || definition.content.written_data().is_empty())
+}
+
+fn is_built(state: &ClusterState, image: &str) -> bool {
+    image.contains('@') && state.registry.settings.own_image(image).is_some()
+}
+
+/// Returns whether a container of this revision has started, or may be starting right now.
+pub(super) fn has_run(
+    state: &ClusterState,
+    service: &Service,
+    revision: &TaskDefinitionId,
+) -> bool {
+    let mut tasks = state.tasks.values();
+    service.completed.contains(revision)
+        || tasks.any(|task| {
+            task.task_definition == *revision && task.stop_code != Some(StopCode::TaskFailedToStart)
+        })
+}
+
+pub(super) fn is_shared(
+    state: &ClusterState,
+    one: &TaskDefinitionId,
+    other: &TaskDefinitionId,
+) -> bool {
+    !written(state, one).is_disjoint(&written(state, other))
+}
+
+/// Returns whether each revision writes to a place that the other does not have.
+pub(super) fn is_replaced(
+    state: &ClusterState,
+    one: &TaskDefinitionId,
+    other: &TaskDefinitionId,
+) -> bool {
+    let (one, other) = (written(state, one), written(state, other));
+    !one.is_subset(&other) && !other.is_subset(&one)
+}
+
+fn written<'a>(state: &'a ClusterState, revision: &TaskDefinitionId) -> BTreeSet<&'a str> {
+    let definition = state.task_definitions.get(revision);
+    definition.map_or_else(BTreeSet::new, |definition| {
+        definition.content.written_data()
+    })
+}
