@@ -5,6 +5,7 @@ mod order;
 mod prune;
 mod remarks;
 mod routing;
+mod selection;
 mod service;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use crate::{Action, Current, Revision, Spec, scaling};
 pub use prune::belongs_to;
 pub use remarks::remarks;
 pub(crate) use routing::plain_condition;
+pub use selection::destinations;
 
 /// One resource, and the action for it.
 #[derive(Debug, Clone, PartialEq)]
@@ -65,6 +67,7 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
         }
     }
     changes.extend(scaling::plan(&project.scaling, current));
+    selection::apply(project, current, &mut changes);
     prune::protect_kept_services(project, current, &mut changes);
     order::sort(project, current, &mut changes);
     changes

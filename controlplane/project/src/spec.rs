@@ -33,6 +33,8 @@ pub struct Spec {
     /// Whether `ctl up` deploys it, and not `ctl apply`.
     pub is_up: bool,
     pub prunes: bool,
+    /// The services, jobs and schedules to deploy. Empty means all.
+    pub only: BTreeSet<String>,
     pub task_definitions: Vec<RegisterTaskDefinitionRequest>,
     pub target_groups: Vec<CreateTargetGroupRequest>,
     pub load_balancers: Vec<LoadBalancer>,
@@ -127,6 +129,7 @@ impl Spec {
             new_secrets: spec.new_secrets,
             new_certificate: spec.new_certificate,
             external_volumes: spec.external_volumes.into_iter().collect(),
+            only: spec.only.into_iter().collect(),
             rollback: None,
         };
         converted.check_size()?;

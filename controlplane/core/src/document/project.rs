@@ -25,6 +25,9 @@ const REVISIONS_WITH_UPLOADS: usize = 10;
 pub struct Project {
     pub name: String,
     pub preview_of: Option<String>,
+    /// The name that the user gave a preview, before it became a DNS label.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preview_source: Option<String>,
     pub expires_at_ms: Option<i64>,
     pub site: Option<Site>,
     /// Services are found by their tag, and uploaded files by their prefix.

@@ -261,7 +261,7 @@ pub(super) fn groups_of(service: &Service) -> impl Iterator<Item = &str> {
     arns.filter_map(|one| one.target_group_arn.as_deref().map(target_group_name))
 }
 
-fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {
+pub(super) fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {
     let arns = actions.into_iter().flat_map(|action| {
         let tuples = action.forward_config.iter();
         let tuples = tuples.flat_map(|config| &config.target_groups);

@@ -46,7 +46,7 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
 }
 
 fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
-    if project.rollback.is_some() {
+    if project.rollback.is_some() || !project.only.is_empty() {
         return Vec::new();
     }
     let services =
@@ -114,7 +114,7 @@ fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> 
     (deploys && minimum == Some(0) && service.scheduling_strategy() != DAEMON).then(|| {
         format!(
             "warning: {name} is unavailable during its deployment, because its old tasks stop first; if two of its tasks can \
-             safely run at once, set {setting}"
+             safely run at once, which those of a database cannot, set {setting}"
         )
     })
 }

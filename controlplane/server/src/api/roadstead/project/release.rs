@@ -8,6 +8,7 @@ mod describe;
 mod execute;
 mod planning;
 pub(crate) mod runner;
+mod spec;
 mod submit;
 mod survey;
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use roadstead_core::ClusterState;
 use roadstead_core::document::project::{self, Project};
 use roadstead_core::id::TaskId;
 use roadstead_core::release::{self, Next, Stalls, rollback};
@@ -14,7 +15,7 @@ use roadstead_core::state::release::{
 };
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_project::arn::last_part;
-use roadstead_project::{Action, record};
+use roadstead_project::{Action, plan, record};
 use roadstead_proto::ecs::ecs_rpc;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
@@ -174,7 +175,9 @@ impl Runner<'_> {
                 .map_err(failed)?,
             Next::CompleteJob(revision) => {
                 let complete = |record: &mut Project| {
-record.completed_jobs.insert(revision.family.to_string(), revision.to_string());
+                    record
+                        .completed_jobs
+                        .insert(revision.family.to_string(), revision.to_string());
                 };
                 self.edit_record(client, &complete).await.map_err(failed)?;
                 Progress::JobEnded
@@ -260,7 +263,7 @@ record.completed_jobs.insert(revision.family.to_string(), revision.to_string());
             {
                 return Ok(None);
             }
-            Action::CreateListener(_) if inventory::listener(&state, &step.name).is_some() => {
+            Action::CreateListener(_) if has_listener(&state, &step.name, &action) => {
                 return Ok(None);
             }
             // The handler waits until the load balancers have opened the port, so it cannot run in the transaction.
@@ -341,6 +344,18 @@ record.completed_jobs.insert(revision.family.to_string(), revision.to_string());
             entry.end(outcome);
         }
     }
+}
+
+/// Returns whether an earlier attempt of this step has created its listener. Another user's listener leads elsewhere.
+fn has_listener(state: &ClusterState, name: &str, action: &Action) -> bool {
+    inventory::listener(state, name).is_some_and(|listener| {
+        let groups = listener
+            .default
+            .forwards()
+            .iter()
+            .map(|forward| forward.target_group.to_string());
+        BTreeSet::from_iter(groups) == plan::destinations(action)
+    })
 }
 
 fn job_start(

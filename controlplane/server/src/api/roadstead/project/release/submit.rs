@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_core::document::project::Project;
 use roadstead_core::id::ClusterName;
 use roadstead_core::release::rollback;
 use roadstead_core::state::release::{
-    self, Baseline, Exemption, Kind, Member, Release, ReleaseChange, ReleaseId, Verb,
+    Baseline, Exemption, Kind, Member, Release, ReleaseChange, ReleaseId, Verb,
 };
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Command, Rejection};
-use roadstead_project::{Spec, plan};
+use roadstead_project::plan;
 use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
 use serde_json::json;
 use tonic::Status;
 
 use super::client::{Client, about, invalid, is_transient};
 use super::planning::{Plan, stored_record};
+use super::spec::from_file;
 use super::{describe, execute};
 use crate::api::Api;
 use crate::clock;
-use crate::convert::{given, mirror, name};
+use crate::convert::{given, name};
 use crate::error::{Refusal, rejected};
 use crate::launch::resolve;
 
@@ -97,9 +97,11 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
     let newest = state
         .releases_of(&submission.cluster, &submission.project)
         .pop();
-    let is_open =
-        |release: &Release| release.status.is_active() || release.status == release::Status::Failed;
-    if steps.is_empty() && !(is_recorded && newest.is_some_and(is_open)) {
+    if steps.is_empty()
+        && state
+            .unfinished_release(&submission.cluster, &submission.project)
+            .is_none()
+    {
         return Ok(response);
     }
     let number = newest.map_or(1, |newest| newest.id.number + 1);
@@ -133,7 +135,7 @@ impl Submission {
         if !api.node.has_format_13() {
             return Err(rejected(&Rejection::client(
                 "Nothing was changed, because a server is older than 0.4.0 or has not reported its version. \
-                 Check `ctl server list`, and finish `ctl upgrade` first.",
+                 Check `ctl status`, and finish `ctl upgrade` first.",
             )));
         }
         let client = Client::new(api.dry_run().await?, &cluster);
@@ -335,7 +337,11 @@ impl Submission {
         if let Some((number, exemptions)) = self.rollback {
             (release.restores, release.exemptions) = (Some(number), exemptions);
         }
-        for service in &spec.services {
+        for service in spec
+            .services
+            .iter()
+            .filter(|service| spec.only.is_empty() || spec.only.contains(service.service_name()))
+        {
             let images = match spec.definition_of(service) {
                 Some(definition) => definition
                     .container_definitions
@@ -368,45 +374,4 @@ fn running_release<'a>(
         .releases_of(cluster, project)
         .pop()
         .filter(|newest| newest.status.is_active() && !project.is_empty())
-}
-
-fn from_file(
-    state: &ClusterState,
-    cluster: &ClusterName,
-    mut spec: wire::ProjectSpec,
-    skips_waits: bool,
-) -> Result<Spec, Rejection> {
-    if !spec.create_cluster() {
-        state.active_cluster(cluster)?;
-    }
-    let mut record: Project =
-        mirror::to_stored(&spec.project.take().unwrap_or_default(), "project")?;
-    if spec.prune() && record.name.is_empty() {
-        return Err(Rejection::invalid(
-            "Only a project with a name can be pruned.",
-        ));
-    }
-    // A running release changes these, so the client's copy may be out of date.
-    let stored = stored_record(state, cluster, &record.name)?;
-    (record.completed_jobs, record.known_writers) = (stored.completed_jobs, stored.known_writers);
-    record.resources.extend(stored.resources);
-    let mut spec = Spec::from_proto(spec, cluster.as_str(), record)?;
-    if let Some(job) = spec
-        .jobs
-        .iter()
-        .find(|job| job.run.count.is_some_and(|count| count != 1) || job.run.client_token.is_some())
-    {
-        return Err(Rejection::invalid(format!(
-            "Job {:.255} cannot set count or clientToken.",
-            job.run.task_definition()
-        )));
-    }
-    if skips_waits {
-        spec.waits_for.retain(|name, _| {
-            spec.jobs
-                .iter()
-                .any(|job| job.run.task_definition() == name)
-        });
-    }
-    Ok(spec)
 }

@@ -11,12 +11,14 @@ use roadstead_core::id::{Family, TargetGroupName};
 use roadstead_core::state::release::Kind;
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_project::{Current, Revision, Spec};
-use roadstead_proto::console::{ListSchedulesRequest, console_rpc, schedules_rpc};
+use roadstead_proto::console::{ListSchedulesRequest, schedules_rpc};
 use roadstead_proto::ecs::{self, ecs_rpc};
 use roadstead_proto::elb::{self, elb_rpc};
 use tonic::Status;
 
 use super::client::{Client, about};
+use crate::api::aws::ecs::task_definition;
+use crate::error::rejected;
 use crate::launch::resolve;
 use crate::store::document;
 
@@ -83,10 +85,9 @@ async fn revisions(
     );
     for definition in &project.task_definitions {
         let family = definition.family();
-        let next = client
-            .call(console_rpc::PreviewTaskDefinition, definition)
-            .await;
-        let next = next.map_err(|status| about(&format!("task definition {family}"), &status))?;
+        let next = task_definition::preview(state, definition.clone());
+        let next =
+            next.map_err(|error| about(&format!("task definition {family}"), &rejected(&error)))?;
         current.next.insert(
             family.to_owned(),
             Revision {
@@ -95,6 +96,7 @@ async fn revisions(
             },
         );
         families.insert(family);
+        tokio::task::yield_now().await;
     }
     families.retain(|family| {
         state

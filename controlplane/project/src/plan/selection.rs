@@ -1,0 +1,77 @@
+//! Limits a plan to some of the project's services, jobs and schedules.
+
+use std::collections::BTreeSet;
+
+use roadstead_core::state::release::Kind;
+
+use super::prune::{abandoned_groups, groups, groups_of};
+use crate::arn::target_group_name;
+use crate::{Action, Change, Current, Spec};
+
+/// Drops the changes that concern only other workloads. Those that concern none, such as a certificate, stay.
+pub(super) fn apply(project: &Spec, current: &Current, changes: &mut Vec<Change>) {
+    if project.only.is_empty() {
+        return;
+    }
+    let selected = BTreeSet::from_iter(project.only.iter().map(String::as_str));
+    let (mut families, mut own_groups) = (selected.clone(), BTreeSet::new());
+    for name in &selected {
+        own_groups.extend(current.services.get(*name).into_iter().flat_map(groups_of));
+        if let Some(service) = project.service(name) {
+            families.insert(service.task_definition());
+            own_groups.extend(
+                service
+                    .load_balancers
+                    .iter()
+                    .map(|target| target_group_name(target.target_group_arn())),
+            );
+        }
+    }
+    let mut missing_listeners = Vec::new();
+    changes.retain(|change| match change.kind {
+        Kind::Project
+        | Kind::Cluster
+        | Kind::Files
+        | Kind::Secret
+        | Kind::Certificate
+        | Kind::LoadBalancer => true,
+        Kind::TaskDefinition => families.contains(change.name.as_str()),
+        Kind::TargetGroup => own_groups.contains(change.name.as_str()),
+        Kind::Listener | Kind::Rule => {
+            let affected = &destinations(&change.action) | &abandoned_groups(current, change);
+            let is_own = affected
+                .iter()
+                .all(|group| own_groups.contains(group.as_str()));
+            if !is_own && matches!(change.action, Action::CreateListener(_)) {
+                missing_listeners.push(format!("{}:", change.name));
+            }
+            is_own
+                && !missing_listeners
+                    .iter()
+                    .any(|listener| change.name.starts_with(listener))
+        }
+        Kind::Service
+        | Kind::Job
+        | Kind::Schedule
+        | Kind::ScalableTarget
+        | Kind::ScalingPolicy
+        | Kind::ScalingAlarm
+        | Kind::ScheduledAction => change
+            .name
+            .split('/')
+            .next()
+            .is_some_and(|name| selected.contains(name)),
+    });
+}
+
+/// Returns the target groups that a listener or rule forwards to after this action.
+#[must_use]
+pub fn destinations(action: &Action) -> BTreeSet<String> {
+    match action {
+        Action::CreateListener(request) => groups(&request.default_actions),
+        Action::ModifyListener(request) => groups(&request.default_actions),
+        Action::CreateRule(request) => groups(&request.actions),
+        Action::ModifyRule(request) => groups(&request.actions),
+        _ => BTreeSet::new(),
+    }
+}
