@@ -1,7 +1,9 @@
 //! Releases from their submission to their end, with the real scheduler and no client that follows them.
 
 mod access;
+mod data;
 mod fixture;
+mod retries;
 mod rollbacks;
 
 use roadstead_core::health;

@@ -124,46 +124,6 @@ async fn a_failed_release_also_undoes_the_one_that_it_superseded() {
 }
 
 #[tokio::test]
-async fn a_database_does_not_return_to_an_older_image_even_under_another_name() {
-    for (name, image, expected) in [
-        ("db", "sql:16", "db=sql:16"),
-        ("store", "sql:16", "store=sql:16"),
-        ("store", "sql:15", "db=sql:15"),
-    ] {
-        let fixture = Fixture::with(File::new("db=sql:15 web=app:1").volume()).await;
-        let file = File::new(&format!("{name}={image} web=app:crash"))
-            .volume()
-            .after("web", name);
-        let release = fixture.release(file, "ROLLED_BACK").await;
-        assert_eq!(fixture.services(), format!("{expected} web=app:1"));
-        assert_eq!(
-            release.current[0]
-                .exemption()
-                .contains("converted its data"),
-            image == "sql:16"
-        );
-    }
-}
-
-#[tokio::test]
-async fn replicas_that_share_uploads_are_no_database() {
-    let file = |services| {
-        File::new(services)
-            .volume()
-            .port(80, "TCP")
-            .set("/spec/services/0/desiredCount", json!(2))
-    };
-    let fixture = Fixture::with(file("web=app:1 worker=app:1")).await;
-    fixture
-        .release(
-            file("web=app:2 worker=app:crash").after("worker", "web"),
-            "ROLLED_BACK",
-        )
-        .await;
-    assert_eq!(fixture.services(), "web=app:1 worker=app:1");
-}
-
-#[tokio::test]
 async fn without_rollback_the_project_has_a_problem_until_the_user_returns() {
     let fixture = Fixture::with(File::new("web=app:1 worker=app:1")).await;
     let file = File::new("web=app:crash worker=app:2").set(

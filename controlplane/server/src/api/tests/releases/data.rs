@@ -1,0 +1,108 @@
+//! A rollback gives no service data that it cannot read, or that is out of date.
+
+use serde_json::json;
+
+use super::fixture::{File, Fixture};
+
+#[tokio::test]
+async fn a_database_does_not_return_to_an_older_image_even_under_another_name() {
+    for (name, image, expected) in [
+        ("db", "sql:16", "db=sql:16"),
+        ("store", "sql:16", "store=sql:16"),
+        ("store", "sql:15", "db=sql:15"),
+    ] {
+        let fixture = Fixture::with(File::new("db=sql:15 web=app:1").volume()).await;
+        let file = File::new(&format!("{name}={image} web=app:crash"))
+            .volume()
+            .after("web", name);
+        let release = fixture.release(file, "ROLLED_BACK").await;
+        assert_eq!(fixture.services(), format!("{expected} web=app:1"));
+        assert_eq!(
+            release.current[0]
+                .exemption()
+                .contains("converted its data"),
+            image == "sql:16"
+        );
+    }
+}
+
+#[tokio::test]
+async fn replicas_that_share_uploads_are_no_database() {
+    let file = |services| {
+        File::new(services)
+            .volume()
+            .port(80, "TCP")
+            .set("/spec/services/0/desiredCount", json!(2))
+    };
+    let fixture = Fixture::with(file("web=app:1 worker=app:1")).await;
+    fixture
+        .release(
+            file("web=app:2 worker=app:crash").after("worker", "web"),
+            "ROLLED_BACK",
+        )
+        .await;
+    assert_eq!(fixture.services(), "web=app:1 worker=app:1");
+}
+
+#[tokio::test]
+async fn a_deleted_database_returns_with_its_last_image() {
+    let fixture = Fixture::with(File::new("db=sql:15 web=app:1").volume()).await;
+    for file in [
+        File::new("db=sql:16 web=app:2").volume(),
+        File::new("web=app:3"),
+        File::rollback(Some(1)),
+    ] {
+        fixture.release(file, "SUCCEEDED").await;
+    }
+    assert_eq!(fixture.services(), "db=sql:16 web=app:1");
+}
+
+#[tokio::test]
+async fn a_database_keeps_the_image_that_its_tag_has_moved_to() {
+    let file = |services| File::new(services).volume().after("web", "db");
+    let fixture = Fixture::with(file("db=sql:moving web=app:1")).await;
+    let edited = file("db=sql:moving web=app:crash").set(
+        "/spec/taskDefinitions/0/containerDefinitions/0/memory",
+        json!(32),
+    );
+    let release = fixture.release(edited, "ROLLED_BACK").await;
+    assert_eq!(release.current[0].task_definition(), "db:2");
+}
+
+#[tokio::test]
+async fn a_service_that_has_moved_its_data_keeps_the_new_volume() {
+    let fixture = Fixture::with(File::new("db=sql:15 web=app:1").volume()).await;
+    let moved = File::new("db=sql:16 web=app:2")
+        .volume()
+        .set("/spec/taskDefinitions/0/volumes/0/name", json!("new"))
+        .set(
+            "/spec/taskDefinitions/0/containerDefinitions/0/mountPoints/0/sourceVolume",
+            json!("new"),
+        );
+    fixture.release(moved, "SUCCEEDED").await;
+    let plan = fixture.submit(File::rollback(None)).await.unwrap();
+    assert!(
+        plan.remarks.concat().contains("lacks the newer data"),
+        "{plan:?}"
+    );
+    fixture.finish(&plan, "SUCCEEDED").await;
+    assert_eq!(fixture.services(), "db=sql:16 web=app:1");
+}
+
+#[tokio::test]
+async fn a_service_that_keeps_its_image_keeps_its_routes() {
+    let file = |services, port| {
+        File::new(services)
+            .volume()
+            .port(port, "TCP")
+            .after("web", "git")
+    };
+    let fixture = Fixture::with(File::new("git=forge:1 web=app:1").volume()).await;
+    fixture
+        .release(file("git=forge:2 web=app:crash", 81), "ROLLED_BACK")
+        .await;
+    assert_eq!(
+        [fixture.services(), fixture.routes()],
+        ["git=forge:2 web=app:1", "TCP:81>git"]
+    );
+}
