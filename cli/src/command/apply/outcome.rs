@@ -62,9 +62,9 @@ pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<
         eprintln!("\nlast log lines of {} (task {task:.8}):", failure.name());
         lines
             .iter()
-            .for_each(|line| eprintln!("  {}", terminal::line(line)));
+            .for_each(|line| eprintln!("  {}", terminal::line(&without_colours(line))));
     }
-    eprintln!("\n{}\n", terminal::plain(&summary(release)));
+    eprintln!("\n{}\n", summary(release));
     Err(error(release, failure))
 }
 
@@ -102,7 +102,18 @@ fn summary(release: &Release) -> String {
             _ => {}
         }
     }
-    lines.join("\n")
+    Vec::from_iter(lines.iter().map(|line| terminal::plain(line))).join("\n")
+}
+
+/// Drops the colour codes of a log line, which would be shown as escaped text.
+fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\x1b[");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        let rest = part
+            .trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
+        text + rest.strip_prefix('m').unwrap_or(part)
+    })
 }
 
 fn service_line(service: &ReleaseService) -> String {
