@@ -26,6 +26,7 @@ mod short;
 mod site;
 mod source;
 mod submit;
+mod subset;
 pub(super) mod up;
 mod variables;
 mod view;

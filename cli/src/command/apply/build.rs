@@ -2,6 +2,7 @@
 //!
 //! An image is tagged with its ID, so one that the registry already has is not pushed again.
 
+mod arguments;
 mod builder;
 mod context;
 mod ignore;
@@ -12,6 +13,7 @@ use roadstead_client::proto::console::{
     GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
     image_registry_rpc,
 };
+use roadstead_core::document::project::WEB_PORTS;
 
 pub(super) use self::builder::Builder;
 use super::colocation;
@@ -20,13 +22,35 @@ use super::project::Project;
 use crate::connection::Connection;
 use crate::error::Error;
 
-/// Replaces the names of the built images in the task definitions. A dry run builds, but does not push.
+/// The images of a project, in the order of its builds.
+pub(super) struct Built {
+    builder: Builder,
+    images: Vec<builder::Image>,
+}
+
+impl Built {
+    /// Returns a port that the images expose, and prefers this one.
+    pub(super) fn port(&self, preferred: Option<i32>) -> Result<i32, Error> {
+        let ports = self.images.iter().flat_map(|image| &image.ports);
+        let best = ports.min_by_key(|port| {
+            (
+                Some(i32::from(**port)) != preferred,
+                !WEB_PORTS.contains(port),
+                **port,
+            )
+        });
+        let missing = || {
+            Error::Unfit("the image exposes no TCP port; add an EXPOSE line to its Dockerfile, or pass --port".to_owned())
+        };
+        best.map(|port| i32::from(*port)).ok_or_else(missing)
+    }
+}
+
 pub(super) async fn all(
     connection: &Connection,
-    project: &mut Project,
+    project: &Project,
     builder: Option<Builder>,
-    is_dry_run: bool,
-) -> Result<(), Error> {
+) -> Result<Built, Error> {
     let builder = builder.map_or_else(Builder::detect, Ok)?;
     let mut ignore_files = Vec::new();
     for build in &project.builds {
@@ -35,23 +59,32 @@ pub(super) async fn all(
             Error::Unfit(format!("cannot build {}: {problem}", build.repository))
         })?);
     }
-    let request = GetRegistryLoginRequest {
-        host: connection.host.clone(),
-    };
-    let login = connection
-        .call(image_registry_rpc::GetRegistryLogin, &request)
-        .await?;
     let platform = foreign_platform(connection).await?;
-    let ids = Result::<Vec<_>, _>::from_iter(
+    let images = Result::<Vec<_>, _>::from_iter(
         project
             .builds
             .iter()
             .zip(&ignore_files)
             .map(|(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref())),
     )?;
+    Ok(Built { builder, images })
+}
 
+/// Replaces the names of the built images in the task definitions. A dry run does not push them.
+pub(super) async fn push(
+    connection: &Connection,
+    project: &mut Project,
+    Built { builder, images }: &Built,
+    is_dry_run: bool,
+) -> Result<(), Error> {
+    let request = GetRegistryLoginRequest {
+        host: connection.host.clone(),
+    };
+    let login = connection
+        .call(image_registry_rpc::GetRegistryLogin, &request)
+        .await?;
     if project.is_compose {
-        keep_volumes(project, builder, &ids)?;
+        keep_volumes(project, images);
     }
     let repositories = connection
         .call(
@@ -60,7 +93,7 @@ pub(super) async fn all(
         )
         .await?
         .repositories;
-    for (build, id) in project.builds.iter().zip(ids) {
+    for (build, builder::Image { id, .. }) in project.builds.iter().zip(images) {
         let (repository, tag) = (
             &build.repository,
             format!("{:.16}", id.trim_start_matches("sha256:")),
@@ -85,7 +118,7 @@ pub(super) async fn all(
                 .await?;
         }
         if digest.is_none() && !is_dry_run {
-            builder.push(&id, &format!("{name}:{tag}"), &login)?;
+            builder.push(id, &format!("{name}:{tag}"), &login)?;
             let missing = || {
                 Error::Unfit(format!(
                     "the image was pushed to {name}, but that is not this cluster's registry"
@@ -112,19 +145,17 @@ pub(super) async fn all(
     Ok(())
 }
 
-fn keep_volumes(project: &mut Project, builder: Builder, ids: &[String]) -> Result<(), Error> {
+fn keep_volumes(project: &mut Project, images: &[builder::Image]) {
     let mut declared = DeclaredVolumes::new();
-    for (build, id) in project.builds.iter().zip(ids) {
-        let paths = builder.volumes(id)?;
+    for (build, image) in project.builds.iter().zip(images) {
         declared.extend(
             project
                 .containers()
                 .filter(|container| container.image() == build.image)
-                .map(|container| (container.name().to_owned(), paths.clone())),
+                .map(|container| (container.name().to_owned(), image.volumes.clone())),
         );
     }
     super::view::print_notes(&image_volumes::keep(project, &declared));
-    Ok(())
 }
 
 async fn find_digest(

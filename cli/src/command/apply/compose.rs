@@ -40,6 +40,8 @@ const MAX_SERVICES: usize = 200;
 pub(super) struct Context {
     /// Starts the name of every resource.
     pub(super) prefix: String,
+    /// The same, except in a preview, where it names the project that the preview copies.
+    pub(super) project: String,
     pub(super) folder: PathBuf,
     /// Where the hosts keep the writable bind mounts of `folder`.
     pub(super) host_folder: PathBuf,

@@ -23,6 +23,10 @@ pub(super) struct Settings {
     pub(super) is_up: bool,
     pub(super) builds_images: bool,
     pub(super) preview: Option<String>,
+    /// The name from which the label in `preview` was made.
+    pub(super) preview_source: Option<String>,
+    /// For a folder with only a Dockerfile: the port that its image exposes, once that is built.
+    pub(super) image_port: Option<i32>,
     pub(super) expires_at_ms: Option<i64>,
     pub(super) site: ProjectSite,
     pub(super) forgets_host: bool,
@@ -62,6 +66,17 @@ pub(super) async fn project(
         record::check_kind(record.stored(), Some(&name))?;
         remembered =
             site::without_preview(record.project.site.clone(), preview).unwrap_or(remembered);
+        let earlier = std::mem::replace(
+            &mut record.project.preview_source,
+            settings.preview_source.clone(),
+        );
+        if let Some(earlier) =
+            earlier.filter(|earlier| Some(earlier) != settings.preview_source.as_ref())
+        {
+            eprintln!(
+                "warning: this replaces the preview of {earlier:?} and uses its volumes, because both names become {preview}"
+            );
+        }
         record.project.preview_of = Some(name);
         record.project.expires_at_ms = settings.expires_at_ms.or(record.project.expires_at_ms);
     }
@@ -87,7 +102,7 @@ pub(super) async fn project(
                 .map(str::to_owned)
                 .chain(settings.secrets.iter().cloned());
             let sources = dockerfile.to_compose(
-                site.container_port,
+                site.container_port.or(settings.image_port),
                 site.host.is_some(),
                 Vec::from_iter(BTreeSet::from_iter(secrets)),
             )?;
@@ -152,6 +167,7 @@ async fn from_compose(
         && host_folder == sources.folder;
     let mut context = Context {
         prefix: slug(record.project.name()),
+        project: slug(original.unwrap_or(record).project.name()),
         folder: sources.folder.clone(),
         host_folder,
         is_local,

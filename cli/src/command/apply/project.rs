@@ -37,6 +37,8 @@ pub(super) struct Project {
     pub(super) is_up: bool,
     /// By service or job: those that are deployed before it.
     pub(super) depends_on: BTreeMap<String, BTreeSet<String>>,
+    /// The workloads to deploy. Empty means all.
+    pub(super) only: BTreeSet<String>,
     pub(super) jobs: Vec<Job>,
     pub(super) schedules: Vec<PutScheduleRequest>,
     pub(super) builds: Vec<Build>,
@@ -83,6 +85,7 @@ impl Project {
             from_compose: Some(self.is_compose),
             up: Some(self.is_up),
             prune: Some(prune),
+            only: self.only.iter().cloned().collect(),
             task_definitions: self.task_definitions.clone(),
             target_groups: self.target_groups.clone(),
             load_balancers: self

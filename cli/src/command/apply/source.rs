@@ -169,12 +169,8 @@ impl Dockerfile {
     ) -> Result<Sources, Error> {
         let port =
             port.or(super::dockerfile::exposed_port(&input::read_text(self.name)?).map(i32::from));
-        let port = port.ok_or_else(|| {
-            Error::Unfit(format!(
-                "{} has no EXPOSE line with a port number; add one, or pass --port",
-                self.name
-            ))
-        })?;
+        // The built image has the last word, because a base image or a variable can supply the port.
+        let port = port.unwrap_or(80);
         let env_files = if self.options.env_files.is_empty() {
             json!([{"path": ".env", "required": false}])
         } else {

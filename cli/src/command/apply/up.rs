@@ -8,18 +8,22 @@ use roadstead_core::document::project::slug;
 use super::build::{self, Builder};
 use super::prepare::{self, Settings};
 use super::project::Project;
-use super::{Files, Flags, apply_in, check, inspect, record, release, site};
+use super::{Files, Flags, Source, apply_in, check, inspect, record, release, site, subset};
 use crate::command::certificate::order;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::{self, Format};
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
+const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Up {
+    /// Deploy only these services, with their dependencies and release steps.
+    #[arg(value_name = "SERVICE", conflicts_with_all = ["prune", "rollback"])]
+    only: Vec<String>,
     #[command(flatten)]
     files: Files,
     /// Serve the application over HTTPS under this name. Later runs remember it, and the four flags below.
@@ -44,7 +48,7 @@ pub(crate) struct Up {
     #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
     secret: Vec<String>,
     /// Deploy an isolated copy at NAME.DOMAIN.
-    #[arg(long, value_name = "NAME", value_parser = preview_label)]
+    #[arg(long, value_name = "NAME", value_parser = |name: &str| preview_label(name).map(|_| name.to_owned()))]
     preview: Option<String>,
     /// Delete the preview and its volumes after this time, such as 3d.
     #[arg(long, value_name = "DURATION", requires = "preview", value_parser = expiry_time)]
@@ -102,10 +106,12 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
     }
     let [container_port, http_port, https_port] =
         [up.port, up.http_port, up.https_port].map(|port| port.map(i32::from));
-    let settings = Settings {
+    let mut settings = Settings {
         is_up: true,
         builds_images: !up.no_build || up.flags.dry_run,
-        preview: up.preview,
+        preview: up.preview.as_deref().map(slug),
+        preview_source: up.preview,
+        image_port: None,
         expires_at_ms: up.expires,
         site: ProjectSite {
             host: up.host,
@@ -118,19 +124,42 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         creates_external_volumes: up.create_external_volumes,
         secrets: up.secret,
     };
-    let (connection, mut project) = Box::pin(prepare::project(
-        connection,
-        &up.files.require()?,
-        &settings,
-    ))
-    .await?;
+    let source = up.files.require()?;
+    let prepare = async |settings: &Settings| {
+        let (connection, mut project) =
+            Box::pin(prepare::project(connection, &source, settings)).await?;
+        subset::select(&mut project, &up.only)?;
+        Ok::<_, Error>((connection, project))
+    };
+    let (connection, mut project) = prepare(&settings).await?;
     if !project.builds.is_empty() && !up.no_build {
-        // A mistake in the file should not cost a build.
-        Box::pin(check(&connection, &mut project, &up.flags)).await?;
-        Box::pin(build::all(
+        let has_port = project
+            .record
+            .project
+            .site
+            .as_ref()
+            .is_some_and(|site| site.container_port.is_some());
+        let needs_port = matches!(source, Source::Dockerfile(_)) && !has_port;
+        if !needs_port {
+            // A mistake in the file should not cost a build.
+            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+        }
+        let built = Box::pin(build::all(&connection, &project, up.builder)).await?;
+        if needs_port {
+            let assumed = project
+                .containers()
+                .flat_map(|container| &container.port_mappings)
+                .find_map(|mapping| mapping.container_port);
+            settings.image_port = Some(built.port(assumed)?);
+            if settings.image_port != assumed {
+                (_, project) = prepare(&settings).await?;
+            }
+            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+        }
+        Box::pin(build::push(
             &connection,
             &mut project,
-            up.builder,
+            &built,
             up.flags.dry_run,
         ))
         .await?;
@@ -143,7 +172,7 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
 async fn roll_back(connection: &Connection, up: Up, number: Option<u32>) -> Result<(), Error> {
     let selection = inspect::Selection {
         files: up.files,
-        preview: up.preview,
+        preview: up.preview.as_deref().map(slug),
     };
     let (connection, name) = selection.require(connection)?;
     let mut project = Project {
@@ -190,7 +219,19 @@ pub(super) async fn conclude(
             .filter(|url| Some(*url) != main.as_ref())
             .cloned(),
     );
-    urls.sort_by_key(|url| !url.starts_with("http"));
+    // Of several web services, the one that is named like the main one is the likeliest.
+    let is_main = |url: &String| {
+        let mut owners = status
+            .workloads
+            .iter()
+            .filter(|workload| workload.urls.contains(url));
+        owners.any(|workload| {
+            MAIN_SERVICES
+                .iter()
+                .any(|name| workload.name().rsplit('-').next() == Some(name))
+        })
+    };
+    urls.sort_by_key(|url| (!is_main(url), !url.starts_with("http")));
     urls.splice(..0, main);
     if connection.format == Format::Table {
         output::write_line(&format!("\n{}", inspect::table(&status)))?;

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use roadstead_client::proto::console::RegistryLogin;
 
 use crate::command::apply::project::Build;
+use crate::command::apply::record;
 use crate::command::registry::login;
 use crate::error::Error;
 
@@ -19,6 +20,15 @@ pub(in crate::command::apply) enum Builder {
     Docker,
     Podman,
     Buildah,
+}
+
+/// An image in the builder's store.
+pub(super) struct Image {
+    pub(super) id: String,
+    /// The paths of its `VOLUME` instructions.
+    pub(super) volumes: Vec<String>,
+    /// Its exposed TCP ports.
+    pub(super) ports: Vec<u16>,
 }
 
 impl Builder {
@@ -83,13 +93,13 @@ impl Builder {
         }
     }
 
-    /// Returns the image's ID. `ignore_file` replaces the content of the context's `.dockerignore`.
+    /// `ignore_file` replaces the content of the context's `.dockerignore`.
     pub(super) fn build(
         self,
         build: &Build,
         default_platform: Option<&str>,
         ignore_file: Option<&str>,
-    ) -> Result<String> {
+    ) -> Result<Image> {
         eprintln!("building {} with {}", build.repository, self.program());
         let scratch = private_directory()?;
         let (id_file, inline_file) = (scratch.path().join("id"), scratch.path().join("Dockerfile"));
@@ -103,6 +113,9 @@ impl Builder {
         let mut dockerfile = custom_dockerfile(build);
         if let Some(content) = &build.inline_dockerfile {
             fs::write(&inline_file, content)?;
+            dockerfile = Some(inline_file.clone());
+        }
+        if self != Self::Docker && self.key_cache_by_arguments(build, &inline_file, &mut command)? {
             dockerfile = Some(inline_file.clone());
         }
         if let Some(patterns) = ignore_file {
@@ -137,21 +150,80 @@ impl Builder {
             .arg(format!("--tag=localhost/{}", build.repository))
             .args(&build.flags)
             .envs(&build.environment);
+        // With Docker's containerd image store, the ID file can hold a digest that Docker itself cannot resolve. Another build may move
+        // the usual tag, so this build gets one of its own.
+        let own_tag = format!(
+            "localhost/{}:build-{}",
+            build.repository,
+            record::random_hex()?
+        );
+        command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
         self.run(command.arg("--iidfile").arg(&id_file).arg(&build.context))
             .with_context(|| {
                 format!("cannot build {}, so nothing was changed", build.repository)
             })?;
-        Ok(fs::read_to_string(id_file)
-            .context("the build did not report an image ID")?
-            .trim()
-            .to_owned())
+        if self != Self::Docker {
+            return self.inspect(
+                fs::read_to_string(id_file)
+                    .context("the build did not report an image ID")?
+                    .trim(),
+            );
+        }
+        let image = self.inspect(&own_tag);
+        // A leftover tag does no harm.
+        drop(
+            self.command("rmi")
+                .args(["--no-prune", &own_tag])
+                .stdout(Stdio::null())
+                .status(),
+        );
+        image
     }
 
-    /// Returns an image's `VOLUME` paths.
-    pub(super) fn volumes(self, id: &str) -> Result<Vec<String>> {
+    /// Writes a Dockerfile whose cached layers depend on the build arguments to `path`, and returns whether one was needed.
+    fn key_cache_by_arguments(
+        self,
+        build: &Build,
+        path: &Path,
+        command: &mut Command,
+    ) -> Result<bool> {
+        let original = self
+            .dockerfiles(build)
+            .into_iter()
+            .find(|path| path.is_absolute() && path.is_file());
+        let Some(text) = build
+            .inline_dockerfile
+            .clone()
+            .or_else(|| fs::read_to_string(original.as_ref()?).ok())
+        else {
+            // The context is remote, or its Dockerfile is not UTF-8.
+            command.args(
+                build
+                    .flags
+                    .iter()
+                    .any(|flag| flag.starts_with("--build-arg"))
+                    .then_some("--no-cache"),
+            );
+            return Ok(false);
+        };
+        let Some(rewritten) = super::arguments::with_cache_keys(&text, &build.flags) else {
+            return Ok(false);
+        };
+        fs::write(path, rewritten)?;
+        // The builder would not find an ignore file that is named after the original.
+        let mut beside = original.iter().flat_map(|path| {
+            ["containerignore", "dockerignore"].map(|suffix| path.with_added_extension(suffix))
+        });
+        if let Some(ignore_file) = beside.find(|path| path.is_file()) {
+            command.arg("--ignorefile").arg(ignore_file);
+        }
+        Ok(true)
+    }
+
+    fn inspect(self, reference: &str) -> Result<Image> {
         let output = self
             .command("inspect")
-            .args(["--type=image", id.trim_start_matches("sha256:")])
+            .args(["--type=image", reference.trim_start_matches("sha256:")])
             .stdout(Stdio::piped())
             .output()?;
         let description: serde_json::Value =
@@ -167,12 +239,22 @@ impl Builder {
                 String::from_utf8_lossy(&output.stderr).trim()
             )
         })?;
-        Ok(config["Volumes"]
-            .as_object()
-            .into_iter()
-            .flat_map(serde_json::Map::keys)
-            .cloned()
-            .collect())
+        let keys = |field: &str| {
+            config[field]
+                .as_object()
+                .into_iter()
+                .flat_map(serde_json::Map::keys)
+        };
+        Ok(Image {
+            id: description[0]["Id"]
+                .as_str()
+                .unwrap_or(reference)
+                .to_owned(),
+            volumes: keys("Volumes").cloned().collect(),
+            ports: keys("ExposedPorts")
+                .filter_map(|port| port.trim_end_matches("/tcp").parse().ok())
+                .collect(),
+        })
     }
 
     pub(super) fn push(self, id: &str, name: &str, login: &RegistryLogin) -> Result<(), Error> {

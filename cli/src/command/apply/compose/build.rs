@@ -18,16 +18,12 @@ pub(super) fn builder_of<'a>(scope: &Scope<'a>, name: &str) -> Option<&'a str> {
             .services()
             .filter(|(_, service)| scope.context.builds_images && service["build"].is_object())
     };
-    let tag = |service: &'a Value| {
-        service["image"]
-            .as_str()
-            .map(|image| image.trim_end_matches(":latest"))
-    };
     let source = if own["build"].is_object() {
         own
     } else {
+        let image = own["image"].as_str()?;
         builders()
-            .find(|(_, other)| tag(own).is_some() && tag(other) == tag(own))?
+            .find(|(name, other)| is_image_of(scope, name, other, image))?
             .1
     };
     let sharing = builders().filter(|(_, other)| {
@@ -37,6 +33,24 @@ pub(super) fn builder_of<'a>(scope: &Scope<'a>, name: &str) -> Option<&'a str> {
     sharing
         .min_by_key(|(_, other)| (other["ports"].is_null(), !other["command"].is_null()))
         .map(|(name, _)| name.as_str())
+}
+
+/// Returns whether Compose would give this name to the image that a service builds.
+fn is_image_of(scope: &Scope<'_>, name: &str, service: &Value, image: &str) -> bool {
+    let image = image.trim_end_matches(":latest");
+    let mut tags = items(&service["build"]["tags"])
+        .iter()
+        .chain([&service["image"]])
+        .filter_map(Value::as_str);
+    // Version 1 of Compose joins the names with an underscore.
+    let is_default = service["image"].is_null()
+        && !image.contains(['/', ':'])
+        && slug(image) == default_image(scope, name);
+    is_default || tags.any(|tag| tag.trim_end_matches(":latest") == image)
+}
+
+fn default_image(scope: &Scope<'_>, service: &str) -> String {
+    format!("{}-{}", scope.context.project, slug(service))
 }
 
 pub(super) fn convert(
@@ -93,7 +107,7 @@ pub(super) fn convert(
     };
     // Other Dockerfiles of the project may start from this name.
     build.flags.extend(
-        local_tag
+        [local_tag.unwrap_or_else(|| default_image(scope, builder))]
             .into_iter()
             .chain(fields.texts("tags"))
             .map(|tag| format!("--tag={tag}")),
@@ -175,6 +189,34 @@ fn add_secrets(scope: &Scope<'_>, fields: &mut Fields<'_>, build: &mut Build) {
                 "",
                 "a build secret needs a `file`, or an `environment` variable that is set",
             ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::command::apply::compose::tests::convert;
+
+    #[test]
+    fn another_service_can_use_any_name_of_a_built_image() {
+        for (image, is_built) in [
+            ("shop-web", true),
+            ("shop_web:latest", true),
+            ("extra:1", true),
+            ("shop/web", false),
+            ("shop-web:2", false),
+        ] {
+            let file = format!(
+                "services: {{web: {{build: {{context: ., tags: ['extra:1']}}}}, worker: {{image: '{image}'}}}}"
+            );
+            let (project, _) = convert(&file).unwrap();
+            assert_eq!(
+                project
+                    .containers()
+                    .all(|container| container.image() == project.builds[0].image),
+                is_built,
+                "{image}"
+            );
         }
     }
 }

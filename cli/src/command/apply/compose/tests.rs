@@ -31,6 +31,7 @@ fn convert_with(text: &str, adjust: impl Fn(&mut Context)) -> Converted {
     .unwrap();
     let mut context = Context {
         prefix: "shop".to_owned(),
+        project: "shop".to_owned(),
         folder: sources.folder.clone(),
         host_folder: "/srv/shop".into(),
         builds_images: true,
