@@ -16,6 +16,7 @@ libraries=()
 javascript=$(dirname "$(realpath "$0")")/../target/javascript
 conda=$(dirname "$(realpath "$0")")/../target/conda
 python=$(dirname "$(realpath "$0")")/../target/python
+docker_root=
 
 # need_command COMMAND PACKAGE WHY: COMMAND must be on the path.
 need_command() { command -v "$1" >/dev/null || add "$2" "$3"; }
@@ -66,6 +67,15 @@ need_library() {
     python3 -c 'import ensurepip' 2>/dev/null || need_package python3-venv "creates virtual environments for Python"
     echo "missing: $2 ($3)"
     libraries+=("$2")
+}
+
+need_docker_root() {
+    local root
+    root=$(dirname "$(realpath "$0")")/../target/roots/docker
+    [ ! -d "$root" ] || return 0
+    need_command mmdebstrap mmdebstrap "installs Debian 13 in a directory"
+    echo "missing: Debian 13's Docker (has BuildKit and the containerd image store)"
+    docker_root=$root
 }
 
 add() {
@@ -154,6 +164,7 @@ for_mode() {
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_program minio minio-server "a bucket for images"
             need_program cosign 'cosign>=3' "signs them"
+            need_docker_root
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
             ;;
         aarch64)
@@ -298,12 +309,20 @@ install_libraries() {
     "$python/bin/python" -m pip install --quiet "${libraries[@]}"
 }
 
+install_docker_root() {
+    echo "installing Debian 13's Docker"
+    mkdir -p "$(dirname "$docker_root")"
+    rm -rf --one-file-system "$docker_root.new"
+    mmdebstrap --quiet --variant=essential --include=docker.io,docker-cli,docker-buildx trixie "$docker_root.new"
+    mv "$docker_root.new" "$docker_root"
+}
+
 [ $# -gt 0 ] || for_mode none
 for mode in "$@"; do
     for_mode "$mode"
 done
 # Two runs at once would undo each other's policy-rc.d, and share target/conda and target/javascript.
-if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}" ]; then
+if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}$docker_root" ]; then
     exec 9<"$0"
     flock 9
 fi
@@ -312,3 +331,4 @@ fi
 [ ${#modules[@]} -eq 0 ] || install_modules
 [ ${#programs[@]} -eq 0 ] || install_programs
 [ ${#libraries[@]} -eq 0 ] || install_libraries
+[ -z "$docker_root" ] || install_docker_root

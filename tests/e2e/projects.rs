@@ -99,6 +99,17 @@ async fn a_project_of_an_older_client_is_adopted() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn a_service_that_does_not_start_names_its_cause() -> anyhow::Result<()> {
+    run("causes", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "installs Debian 13's Docker: `make test-long`"]
+async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
+    run("builders", 1, &[]).await
+}
+
+#[tokio::test]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }

@@ -3,7 +3,17 @@
 import signal
 import subprocess
 
-from harness import base_image, contains, ctl, edit, eventually, project, query, requests, run
+from harness import (
+    base_image,
+    contains,
+    ctl,
+    edit,
+    eventually,
+    project,
+    query,
+    requests,
+    run,
+)
 
 COMPOSE = """
 x-app: &app {build: ., environment: {VERSION: v1}, stop_grace_period: 1s}
@@ -11,7 +21,7 @@ services:
   worker: {<<: *app, deploy: {update_config: {monitor: 2s}}}
   web:
     <<: *app
-    command: sh -c 'test $$VERSION != broken || { echo no module named shop; exit 1; }; exec sample-service'
+    command: sh -c 'test $$VERSION != broken || { printf "no \\033[31mmodule named shop\\n"; exit 1; }; exec sample-service'
     ports: [{published: 8000, target: 8080, app_protocol: http}]
     volumes: ["uploads:/uploads"]
     depends_on: {worker: {condition: service_healthy}}
@@ -25,7 +35,7 @@ def get():
 
 
 def versions():
-    return [get().split()[0], ctl("exec shop-worker -- sh -c 'echo $VERSION'").split()[-1]]
+    return [get().split()[0], ctl("exec worker -- sh -c 'echo $VERSION'").split()[-1]]
 
 
 def statuses():
@@ -46,7 +56,7 @@ def interrupted():
 def crash():
     edit("compose.yaml", "VERSION: v2", "VERSION: broken")
     output = ctl("up", code=5)
-    contains(output, "  no module named shop", "release 3 of shop failed and was rolled back", "shop-worker runs 1 task of shop-worker:2")
+    contains(output, "  no module named shop", "release 3 of shop failed and was rolled back", "\n  shop-worker runs 1 task of shop-worker:2")
     assert versions() == ["v2", "v2"]
 
 
@@ -72,3 +82,8 @@ with requests(get) as responses:
 assert {response[:2] for response in responses} == {"v1", "v2", "v4"}, set(responses)
 contains(ctl("ps --releases"), "rolled back", "shop/web@", "create site; delete web", "return to release 2")
 assert "release 2 of shop" in [event.get("via") for event in query("audit --action UpdateService")["events"]]
+
+contains(ctl("task run --service web --wait -- sh -c 'echo once $VERSION'"), "once v2")
+ctl("service update worker --desired-count 0")
+contains(ctl("service delete worker --force", code=1), "not found")
+assert query("service describe worker")["services"][0]["desiredCount"] == 0
