@@ -27,7 +27,7 @@ export function traffic(labels, deployments) {
 
 const utilization = (of, labels) => [
   metric("CPU", percent, 10, gauge(`${of}_cpu_utilization_percent`, labels)),
-  metric("Memory", percent, 100, gauge(`${of}_memory_utilization_percent`, labels)),
+  metric("Memory", bytes, 2 ** 24, gauge(of === "service" ? "service_memory_bytes" : "task_memory_bytes", labels)),
 ];
 
 export const ofService = (labels) => [

@@ -16,6 +16,15 @@ function subject(cluster, { task, service, containerInstance }) {
   return kind && link([kind, cluster, id]);
 }
 
+/** Drops ECS's summaries of the tasks that have an event of their own for the same change. */
+function withoutRepeats(actions) {
+  const hasOwnEvent = (task, summary) => actions.some((other) => other.task === task && other.createdAt === summary.createdAt);
+  return actions.filter((action) => {
+    const tasks = !action.task && / has (started|stopped) \d+ /.test(action.message) && action.message.match(/\b[0-9a-f]{32}\b/g);
+    return !tasks || !tasks.every((task) => hasOwnEvent(task, action));
+  });
+}
+
 function List({ cluster, result, command }) {
   const draw = (action) => html`
     <li key=${action.position}>
@@ -26,7 +35,7 @@ function List({ cluster, result, command }) {
   `;
   const list = ({ actions, unreachableServers: away }) => html`
     ${away.length > 0 && html`<p class="note degraded">Events that only ${away.join(" and ")} had are missing.</p>`}
-    ${actions.length ? html`<ol class="events" tabindex="0">${actions.toReversed().map(draw)}</ol>` : html`<p class="muted">There is no event.</p>`}
+    ${actions.length ? html`<ol class="events" tabindex="0">${withoutRepeats(actions).toReversed().map(draw)}</ol>` : html`<p class="muted">There is no event.</p>`}
   `;
   return html`<${Loaded} result=${result}>${list}<//><${Command} text=${command} />`;
 }
