@@ -37,6 +37,11 @@ async fn an_operator_manages_the_resources_of_a_cluster() -> anyhow::Result<()> 
 }
 
 #[tokio::test]
+async fn a_project_is_released_twice_and_rolled_back() -> anyhow::Result<()> {
+    on_one_host("project").await
+}
+
+#[tokio::test]
 async fn any_server_serves_it_and_says_when_it_does_not_know() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&[0, 1, 2]).await?;

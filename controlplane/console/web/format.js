@@ -15,7 +15,7 @@ export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** The audit name of a caller, reworded as `ctl` does it. */
 export const caller = (name) =>
-  name.replace(/^user (\d+) of this host$/, (_, uid) => (uid === "0" ? "root (local)" : `uid ${uid} (local)`));
+  name.replace(/^user (\d+) of this host(?=$| in the console$)/, (_, uid) => (uid === "0" ? "root (local)" : `uid ${uid} (local)`));
 
 /** The reason for a deployment's state, without ECS's name. */
 export const deploymentReason = (reason = "") =>

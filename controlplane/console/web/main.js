@@ -22,6 +22,7 @@ const PAGES = [
   { name: "logs", View: later("Logs"), label: "Search" },
   { name: "definitions", View: later("Definitions"), label: "Definitions" },
   { name: "create", View: later("Create"), label: "Create" },
+  { name: "project", View: later("Project") },
   { name: "service", View: later("Service") },
   { name: "deployment", View: later("Deployment") },
   { name: "task", View: later("Task") },

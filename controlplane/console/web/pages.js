@@ -9,4 +9,5 @@ export { Service } from "./pages/service.js";
 export { Task } from "./pages/task.js";
 export { ClusterTimeline } from "./pages/timeline.js";
 export { Manage } from "./pages/manage.js";
+export { Project } from "./pages/project.js";
 export { Projects } from "./pages/projects.js";

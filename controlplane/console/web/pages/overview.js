@@ -5,7 +5,7 @@ import { Field } from "../parts/field.js";
 import { Badge, HEALTHS, Name, Reason } from "../parts/health.js";
 import { Failure, Page, Table } from "../parts/page.js";
 import { useUsage } from "../parts/usage.js";
-import { setQuery } from "../route.js";
+import { link, setQuery } from "../route.js";
 import { html, useMemo } from "../view.js";
 
 // In the order of rows with the same health.
@@ -73,7 +73,6 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
     Name: (row) => html`<${Name} row=${row} />`,
     Health: (row) => html`<${Badge} health=${row.health} />`,
     ...(usage ?? { Kind: (row) => KINDS[row.kind] }),
-    ...(rows.some((row) => row.project) && { Project: (row) => row.project }),
     ...(overview.clusters.length !== 1 && { Cluster: (row) => row.cluster }),
     [usage ? "Capacity" : "Now"]: (row) => row.detail,
   };
@@ -86,6 +85,15 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
       html`<button key=${one} class="quiet" aria-pressed=${one === health} onClick=${toggle}>${badge}</button>`
     );
   }
+  // Problems stay at the top. The other rows are grouped by project.
+  const group = (row) => (["down", "degraded"].includes(row.health) ? "0" : row.project ? `1 ${row.project} ${row.cluster}` : "2");
+  const shown = found.filter((row) => !health || row.health === health).sort((one, other) => compare(group(one), group(other)));
+  const hasProjects = shown.some((row) => row.project);
+  function above(row, previous) {
+    if (!hasProjects || (previous && group(previous) === group(row))) return;
+    const project = html`<a href=${link(["project", row.cluster, row.project])}>Project ${row.project}</a>`;
+    return { 0: "Problems", 2: "Other resources" }[group(row)] ?? project;
+  }
   const below = (row, index) => row.reason && html`<${Reason} row=${row} withLog=${index < WITH_LOG} />`;
   return html`
     <div class="toolbar filters">
@@ -93,7 +101,7 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
       ${HEALTHS.map(filter)}
     </div>
     <section class="card ${usage ? "labelled resources" : ""}" aria-label="Health">
-      <${Table} rows=${found.filter((row) => !health || row.health === health)} columns=${columns} below=${below} empty="Nothing matches." />
+      <${Table} rows=${shown} columns=${columns} above=${above} below=${below} empty="Nothing matches." />
       ${overview.hidden > 0 && html`<p class="muted">Your policies hide ${plural(overview.hidden, "row")}.</p>`}
     </section>
   `;

@@ -25,7 +25,7 @@ function Project({ services, withCluster }) {
   });
   return html`
     <${Section} title="${project ?? "Without a project"}${withCluster ? ` in cluster ${cluster}` : ""}"
-      actions=${project && html`<a href=${link(["logs"], { cluster, project })}>Search its logs</a>`}>
+      actions=${project && html`<a href=${link(["project", cluster, project])} aria-label="Open project ${project}">Open project</a>`}>
       <div class="even">${table}</div>
     <//>
   `;

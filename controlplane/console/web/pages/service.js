@@ -28,7 +28,7 @@ function Status({ of, row, view: { service, tasks, listeners, deployments, urls 
   const facts = {
     Application: urls.length > 0 && urls.map((url) => html`<p>${externalLink(url)}</p>`),
     Image: containers?.map(({ image }) => html`<p><code title=${image}>${image.replace(/(@sha256:\w{12})\w+/, "$1…")}</code></p>`),
-    Project: row?.project && html`<a href=${link(["projects"])}>${row.project}</a>`,
+    Project: row?.project && html`<a href=${link(["project", of.cluster, row.project])}>${row.project}</a>`,
     Revision: html`<a href=${link(["definitions", revision.split(":")[0]], { to: revision })}>${revision}</a>`,
     Tasks: `${service.runningCount} running, ${service.pendingCount} pending, ${service.desiredCount} desired`,
     Listeners: listeners.length > 0 && listeners.map(describeListener),

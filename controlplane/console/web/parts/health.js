@@ -17,7 +17,8 @@ export const Badge = ({ health, label }) => html`<span class="badge ${health}">$
 export const TaskBadge = ({ health, stopped }) =>
   html`<${Badge} health=${health} label=${stopped ? (health === "down" ? "Failed" : "Stopped") : undefined} />`;
 
-function pathOf({ kind, cluster, id }) {
+function pathOf({ kind, cluster, id, project }) {
+  if (kind === "controlPlane") return project && ["project", cluster, project];
   if (kind === "schedule" || kind === "volume") return ["manage", `${kind}s`, cluster, id];
   if (kind === "alarm" || kind === "certificate") return ["manage", `${kind}s`, id];
   if (kind === "backup") return ["manage", "backups"];

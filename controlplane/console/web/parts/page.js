@@ -55,15 +55,17 @@ export function Facts({ of }) {
   return html`<dl class="facts">${known.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>`;
 }
 
-/** `columns` maps headings to functions of a row; the first names the row. `below` adds a line to it. */
-export function Table({ rows, columns, below, empty, rowKey }) {
+/** `columns` maps headings to functions of a row; the first names the row. `below` adds a line to it, and `above` a heading. */
+export function Table({ rows, columns, above, below, empty, rowKey }) {
   const [most, setMost] = useState(ROWS_AT_ONCE);
   if (!rows.length) return html`<p class="muted">${empty}</p>`;
   const [[, name], ...others] = Object.entries(columns);
   const draw = (row, index) => {
+    const heading = above?.(row, rows[index - 1]);
     const more = below?.(row, index);
     return html`
       <tbody key=${rowKey?.(row) ?? row.key ?? row.id ?? index}>
+        ${heading && html`<tr class="group"><th scope="rowgroup" colspan=${others.length + 1}>${heading}</th></tr>`}
         <tr><th scope="row">${name(row)}</th>${others.map(([heading, cell]) => html`<td data-heading=${heading}>${cell(row)}</td>`)}</tr>
         ${more && html`<tr class="below"><td colspan=${others.length + 1}>${more}</td></tr>`}
       </tbody>

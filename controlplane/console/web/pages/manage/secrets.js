@@ -20,7 +20,7 @@ const fields = (field, existing) => [
 ];
 
 /** @type {(existing?: Entry) => Form} */
-const setSecret = (existing) => ({
+export const setSecret = (existing) => ({
   fields: (field) => fields(field, existing),
   change({ name = existing?.Name ?? "", value }) {
     /** @type {Call} */

@@ -18,11 +18,11 @@ import { html } from "../../view.js";
  */
 
 /** @param {Protection} protection */
-const offHostCopy = ({ newestOffHostSnapshot: newest, snapshotEverySeconds }) =>
+export const offHostCopy = ({ newestOffHostSnapshot: newest, snapshotEverySeconds }) =>
   newest ? `${duration(newest.ageSeconds)} old, ${newest.location}` : snapshotEverySeconds ? "None yet" : "None";
 
 /** @param {Summary} volume */
-function status({ hostName, taskArns, protection: { health } }) {
+export function volumeStatus({ hostName, taskArns, protection: { health } }) {
   if (!hostName) return badge("down", "Host removed");
   if (health !== "healthy") return badge(health, capital(health));
   return taskArns?.length ? badge("healthy", "In use") : badge("idle", "Unused");
@@ -46,7 +46,7 @@ export function Volumes(page) {
     name: ({ name }) => name,
     columns: {
       Name: ({ name }) => html`<a href=${link(["manage", "volumes", cluster, name])}>${name}</a>`,
-      Status: status,
+      Status: volumeStatus,
       "Off-host copy": ({ protection }) => offHostCopy(protection),
       Host: ({ hostName, containerInstanceArn }) =>
         hostName && html`<a href=${link(["instance", ...containerInstanceArn.split("/").slice(1)])}>${hostName}</a>`,

@@ -26,10 +26,12 @@ use crate::error::Refusal;
 use crate::store::document;
 
 operations! {
-    [grpc(console::projects_rpc)] {
-        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
+    [grpc(console::projects_rpc), console] {
         GetProject: get, read(InCluster(Viewer)).on(&[on::clusters]);
         ListProjects: list, read(InCluster(Viewer)).on(&[on::clusters]);
+    }
+    [grpc(console::projects_rpc)] {
+        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
         CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
         SwitchProtocol: protocol::switch, write(Global(Operator));
