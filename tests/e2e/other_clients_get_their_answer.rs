@@ -116,6 +116,8 @@ async fn no_client_fills_the_log() -> anyhow::Result<()> {
     let answer = client.next_of(&[PING], "it still answers").await;
     ensure!(answer.payload == [7; 8], "{answer:?}");
     let after = fs::read_to_string(&log)?;
-    ensure!(after == before, "{after}");
+    // A port accepts connections just before its line is logged.
+    let mut added = after.lines().skip(before.lines().count());
+    ensure!(added.all(|line| line.contains("listening")), "{after}");
     Ok(())
 }
