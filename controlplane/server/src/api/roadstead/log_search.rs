@@ -159,7 +159,7 @@ pub(crate) async fn start(
     );
     if search.absent_servers == 1 {
         notes.push(
-            "A server is unreachable. Lines whose second copy was lost or evicted are missing."
+            "A server is unreachable. Lines that are stored only there are missing until it returns."
                 .to_owned(),
         );
     }
