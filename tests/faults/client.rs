@@ -77,6 +77,15 @@ impl Ctl {
 
     /// Like [`Self::run`], with a standard input. The command is killed after `timeout`.
     pub(crate) fn run_with(&self, line: &str, input: &str, timeout: Duration) -> Attempt<String> {
+        self.execute(line, input, timeout).map(|(output, _)| output)
+    }
+
+    /// Like [`Self::run`], and also returns the standard error.
+    pub(crate) fn run_with_notes(&self, line: &str) -> Attempt<(String, String)> {
+        self.execute(line, "", CTL_TIMEOUT)
+    }
+
+    fn execute(&self, line: &str, input: &str, timeout: Duration) -> Attempt<(String, String)> {
         let mut endpoints = self.endpoints.clone();
         endpoints.shuffle(&mut rand::rng());
         let output = (|| {
@@ -100,10 +109,13 @@ impl Ctl {
                 .output()
         })();
         let output = output.map_err(Failure::unknown)?;
-        if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-        }
         let errors = String::from_utf8_lossy(&output.stderr);
+        if output.status.success() {
+            return Ok((
+                String::from_utf8_lossy(&output.stdout).into_owned(),
+                errors.into_owned(),
+            ));
+        }
         match errors.rfind("error: ").map(|start| errors[start..].trim()) {
             Some(error)
                 if error.contains("(ClientException)")

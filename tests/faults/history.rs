@@ -141,13 +141,20 @@ pub(crate) struct History {
     /// The reasons in `ctl status`, each with the time at which it appeared.
     pub problems: Vec<(Time, String)>,
     pub views: Vec<HostView>,
-    /// The entries in each output of `ctl logs`.
-    pub log_reads: Vec<(Time, Vec<(WriterId, u32)>)>,
+    pub log_reads: Vec<LogRead>,
     pub exits: Vec<Exit>,
     /// Samples of each resource of each host, in order.
     pub usage: BTreeMap<(usize, &'static str), Vec<u64>>,
     /// How often each kind of work and fault was tried, and how often it succeeded.
     pub counts: BTreeMap<&'static str, (u32, u32)>,
+}
+
+/// One output of `ctl logs`.
+#[derive(Debug)]
+pub(crate) struct LogRead {
+    pub at: Time,
+    pub entries: Vec<(WriterId, u32)>,
+    pub reports_absent_server: bool,
 }
 
 impl History {

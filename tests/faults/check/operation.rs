@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Guarantee, Violation};
-use crate::history::{Exit, History, Time, median, seconds};
+use crate::history::{Exit, History, LogRead, Time, median, seconds};
 use crate::schedule::{Kind, SERVERS};
 use crate::usage::RETAINED;
 
 /// Finds lines that `ctl logs` printed twice, and gaps between two lines that no loss of a disk explains.
 pub(super) fn logs(history: &History) -> Vec<Violation> {
     let mut found = BTreeMap::new();
-    for (at, entries) in &history.log_reads {
+    for read @ LogRead { at, entries, .. } in &history.log_reads {
         let mut sorted = entries.clone();
         sorted.sort_unstable();
         for pair in sorted
@@ -28,7 +28,7 @@ pub(super) fn logs(history: &History) -> Vec<Violation> {
                     *at,
                     format!("entry {first} of writer {writer} is printed twice"),
                 ));
-            } else if !may_be_lost(history, written, *at) {
+            } else if !may_be_missing(history, written, read) {
                 found.entry((writer, false)).or_insert((*at, format!("the entries between {first} and {second} of writer {writer}, from {written:.1?}, are missing")));
             }
         }
@@ -40,8 +40,9 @@ pub(super) fn logs(history: &History) -> Vec<Violation> {
 }
 
 /// A line is stored on two servers if two are reachable, and a replaced server's copy is not rebuilt.
-fn may_be_lost(history: &History, written: Time, read: Time) -> bool {
-    let since = Vec::from_iter(history.faults_in(&(written..read), seconds(10)));
+/// An absent server's copy counts as missing only if the user was told.
+fn may_be_missing(history: &History, written: Time, read: &LogRead) -> bool {
+    let since = Vec::from_iter(history.faults_in(&(written..read.at), seconds(10)));
     let erased_disks = since
         .iter()
         .filter(|fault| matches!(fault.kind, Kind::ReplaceServer | Kind::DamagedFiles))
@@ -54,7 +55,7 @@ fn may_be_lost(history: &History, written: Time, read: Time) -> bool {
     } else {
         2
     };
-    erased_disks >= copies
+    erased_disks + usize::from(read.reports_absent_server) >= copies
         || since.iter().any(|fault| {
             fault.kind.cuts_power() || matches!(fault.kind, Kind::FullDisk | Kind::RestoreBackup)
         })
@@ -143,17 +144,19 @@ mod tests {
 
     #[test]
     fn doubled_and_missing_lines_are_found() {
-        let violations = |numbers: &[u32], faults| {
+        let read = |numbers: &[u32], faults, reports_absent_server| {
             logs(&History {
-                log_reads: vec![(
-                    seconds(9),
-                    numbers.iter().map(|number| (1, *number)).collect(),
-                )],
+                log_reads: vec![LogRead {
+                    at: seconds(9),
+                    entries: numbers.iter().map(|number| (1, *number)).collect(),
+                    reports_absent_server,
+                }],
                 faults,
                 ..History::default()
             })
             .len()
         };
+        let violations = |numbers: &[u32], faults| read(numbers, faults, false);
         assert_eq!(
             [
                 violations(&[4, 5, 6], vec![]),
@@ -165,6 +168,8 @@ mod tests {
         assert_eq!(violations(&[4, 6], vec![fault(Kind::FullDisk, 3, 1, 8)]), 0);
         let cut_off = fault(Kind::Isolate, 0, 1, 9);
         assert_eq!(violations(&[4, 6], vec![cut_off.clone()]), 1);
+        assert_eq!(read(&[4, 6], vec![cut_off.clone()], true), 0);
+        assert_eq!(read(&[4, 6], vec![], true), 1);
         let replaced = fault(Kind::ReplaceServer, 1, 7, 8);
         assert_eq!(violations(&[4, 6], vec![cut_off, replaced]), 0);
     }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::volumes::DATABASES;
 use super::{aws, web};
 use crate::client::{Attempt, items, text};
-use crate::history::{HostView, seconds};
+use crate::history::{HostView, LogRead, seconds};
 use crate::schedule::AGENTS;
 use crate::testbed::Testbed;
 
@@ -119,15 +119,20 @@ fn views(testbed: &Testbed) -> Attempt<Vec<HostView>> {
 }
 
 fn read_logs(testbed: &Testbed) {
-    let output = testbed
+    let (output, notes) = testbed
         .ctl
-        .run(&format!("logs {} --since 2m", DATABASES.join(" ")));
+        .run_with_notes(&format!("logs {} --since 2m", DATABASES.join(" ")))
+        .unwrap_or_default();
     let entry = |line: &str| {
         let (writer, number) = line.split_once("entry ")?.1.split_once(' ')?;
         writer.parse().ok().zip(number.trim().parse().ok())
     };
-    let entries = Vec::from_iter(output.unwrap_or_default().lines().filter_map(entry));
+    let entries = Vec::from_iter(output.lines().filter_map(entry));
     let (now, mut history) = (testbed.now(), testbed.history());
     history.count("on call: read logs", !entries.is_empty());
-    history.log_reads.push((now, entries));
+    history.log_reads.push(LogRead {
+        at: now,
+        entries,
+        reports_absent_server: notes.contains("A server is unreachable"),
+    });
 }
