@@ -64,9 +64,20 @@ pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
         &groups,
         "-delete",
     ];
-    let removed = Command::new("find").args(find).output()?;
+    let removed = Command::new("find")
+        .args(find)
+        .env("LC_ALL", "C")
+        .output()?;
     let said = String::from_utf8_lossy(&removed.stderr);
-    ensure!(removed.status.success(), "control groups stay: {said}");
+    // Another test can remove its own groups during the search.
+    let have_vanished = !said.is_empty()
+        && said
+            .lines()
+            .all(|line| line.ends_with("No such file or directory"));
+    ensure!(
+        removed.status.success() || have_vanished,
+        "control groups stay: {said}"
+    );
     Ok(())
 }
 
