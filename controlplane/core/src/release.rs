@@ -1,4 +1,4 @@
-//! Decides what a running release does next. See docs/design/0038-releases.md.
+//! Decides the next action of a running release. See docs/design/0038-releases.md.
 //!
 //! ```text
 //! Running ──► Succeeded
@@ -117,7 +117,7 @@ pub fn next(
     }
 }
 
-/// Decides what follows the failure of this many steps.
+/// Decides the next action after the failure of this many steps.
 #[must_use]
 pub fn after_failure(
     state: &ClusterState,

@@ -176,7 +176,7 @@ fn task_definition(request: &RegisterTaskDefinitionRequest, current: &Current) -
     }
 }
 
-/// Returns what a revision says, without what each has of its own.
+/// Returns a revision's content in the form in which two revisions are compared.
 fn content(revision: &Revision) -> Json {
     let mut content = json(&revision.task_definition);
     if let Json::Object(members) = &mut content {

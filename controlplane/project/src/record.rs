@@ -1,4 +1,4 @@
-//! Updates a project's record, from which `ctl down` learns what to delete.
+//! Updates a project's record, which lists the resources that `ctl down` deletes.
 
 use roadstead_core::document::project::{Project, Resource, ResourceKind};
 use roadstead_core::state::release::{Kind, Verb};

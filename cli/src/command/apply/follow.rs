@@ -174,7 +174,7 @@ impl Follower<'_> {
         only_local(outcome)
     }
 
-    /// Polls until the condition holds, and says what a long wait is for.
+    /// Polls until the condition holds, and prints the reason for a long wait.
     async fn wait(
         &self,
         release: &mut Release,

@@ -93,7 +93,7 @@ fn find(service: &Service, id: DeploymentId) -> Option<&Deployment> {
         .find(|deployment| deployment.id == id)
 }
 
-/// Says what a deployment is waiting for. A rollback removes the evidence.
+/// Returns the reason for a stalled deployment. It is recorded now, because a rollback stops the tasks that show it.
 fn obstacle(state: &ClusterState, service: &Service) -> Option<String> {
     service.problem.as_deref().map(wording::event).or_else(|| {
         let mut tasks = state.live_tasks_of(&service.id);
