@@ -114,8 +114,10 @@ export async function story(tell, { hasContainers = true } = {}) {
     await tell(open, browser);
     assert.deepEqual(errors, []);
   } catch (error) {
+    // CI repeats a line of this form at the end of its output.
+    const places = error.stack.match(/\w+\.mjs:\d+/g) ?? [];
+    console.error(`StoryError: ${places.join(" ")}: ${error.message.replace(/\s+/g, " ")}\n${errors.join(" ")}`);
     for (const page of pages.filter((one) => !one.isClosed())) console.error(`---- ${page.url()}\n${await page.innerText("body")}`);
-    console.error(errors);
     throw error;
   } finally {
     await Promise.all(pages.filter((one) => !one.isClosed()).map((page) => page.unrouteAll({ behavior: "ignoreErrors" })));

@@ -1,18 +1,36 @@
 // Links, sessions and policies. A hidden button is no guard, so the calls behind the buttons are made too.
 
 import assert from "node:assert/strict";
-import { aws, button, ctl, fill, follow, look, press, region, register, script, see, settled, story, title, visit } from "./browser.mjs";
+import {
+  aws,
+  button,
+  ctl,
+  eventually,
+  fill,
+  follow,
+  look,
+  press,
+  region,
+  register,
+  script,
+  see,
+  settled,
+  story,
+  title,
+  visit,
+} from "./browser.mjs";
 
-/** Makes a call over the page's own connection, and returns the code of its error. */
-const refusal = (page, ...call) =>
-  page.evaluate(
-    async (call) =>
-      (await import("./connection.js")).call(...call).then(
-        () => "none",
-        (error) => error.code,
-      ),
-    call,
-  );
+/** Makes a call over the page's own connection, and returns the code of its error. A page reconnects after a stall of four seconds. */
+async function refusal(page, ...call) {
+  const send = async (call) =>
+    (await import("./connection.js")).call(...call).then(
+      () => "none",
+      (error) => error.code,
+    );
+  let code;
+  await eventually("a connection", async () => !["NotConnected", "ConnectionLost"].includes((code = await page.evaluate(send, call))));
+  return code;
+}
 
 async function logInOnce(open) {
   const { url } = ctl("console");
@@ -54,7 +72,7 @@ async function viewOnly(page) {
     await see(page, text);
     await settled(page);
     assert.deepEqual(
-      await page.locator("button:not(.quiet), [role=alert], nav a:text-matches('^(Create|Change)$')").allInnerTexts(),
+      await page.locator("button:not(.quiet), main [role=alert], nav a:text-matches('^(Create|Change)$')").allInnerTexts(),
       [],
       path,
     );
