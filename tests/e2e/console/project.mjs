@@ -79,6 +79,14 @@ async function everydayChanges(page) {
 }
 
 /** @param {Page} page */
+async function eventsAppearOnce(page) {
+  assert.match(JSON.stringify(ctl("service describe shop-db").services[0].events), /has started 1 task/);
+  await visit(page, "service/default/shop-db");
+  await see(region(page, "Events"), "was placed on");
+  assert.doesNotMatch(await region(page, "Events").innerText(), /has started 1 task/);
+}
+
+/** @param {Page} page */
 async function rollback(page) {
   await visit(page, "project/default/shop/releases");
   await press(page, "Roll back to release 1");
@@ -94,5 +102,5 @@ async function rollback(page) {
 up("v1");
 await story(async (/** @type {() => Promise<Page>} */ open) => {
   const page = await open();
-  for (const step of [status, secondRelease, everydayChanges, rollback]) await step(page);
+  for (const step of [status, secondRelease, everydayChanges, eventsAppearOnce, rollback]) await step(page);
 });

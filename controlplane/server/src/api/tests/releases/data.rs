@@ -106,3 +106,18 @@ async fn a_service_that_keeps_its_image_keeps_its_routes() {
         ["git=forge:2 web=app:1", "TCP:81>git"]
     );
 }
+
+#[tokio::test]
+async fn a_database_that_a_superseded_release_has_upgraded_keeps_its_image() {
+    let file = |services| File::new(services).volume().after("web", "db");
+    let fixture = Fixture::with(file("db=sql:15 web=app:1")).await;
+    fixture
+        .submit(file("db=sql:16 web=app:slow"))
+        .await
+        .unwrap();
+    fixture.until_a_slow_task_runs().await;
+    fixture
+        .release(file("db=sql:16 web=app:crash"), "ROLLED_BACK")
+        .await;
+    assert_eq!(fixture.services(), "db=sql:16 web=app:1");
+}
