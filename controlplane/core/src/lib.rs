@@ -15,6 +15,7 @@ pub mod calendar;
 pub mod change;
 pub mod command;
 pub mod cost;
+pub mod delegation;
 pub mod deployment;
 pub mod document;
 pub mod event;

@@ -28,6 +28,9 @@ pub struct Project {
     /// The name that the user gave a preview, before it became a DNS label.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview_source: Option<String>,
+    /// See [`crate::delegation`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delegated: Option<bool>,
     pub expires_at_ms: Option<i64>,
     pub site: Option<Site>,
     /// Services are found by their tag, and uploaded files by their prefix.
@@ -202,6 +205,12 @@ pub fn variables_prefix(project: &str) -> String {
     format!("{}/env/", slug(project))
 }
 
+/// The prefix that Compose gives the names of a project's secrets.
+#[must_use]
+pub fn compose_prefix(project: &str) -> String {
+    format!("{}_", slug(project))
+}
+
 /// Converts a name to the characters that every kind of resource allows.
 #[must_use]
 pub fn slug(name: &str) -> String {
@@ -238,6 +247,11 @@ pub fn services<'a>(
 }
 
 impl Project {
+    #[must_use]
+    pub fn is_delegated(&self) -> bool {
+        self.delegated == Some(true)
+    }
+
     pub fn names(&self, kind: ResourceKind) -> impl Iterator<Item = &str> {
         self.resources
             .iter()
