@@ -56,8 +56,8 @@ umount --lazy /sys
 mount --rbind "$scratch/sys" /sys
 umount --lazy "$scratch/sys"
 
-# `ctl registry login` writes here, and the registries of different tests have the same address.
-for shared in /etc/docker/certs.d /run/containers; do
+# `ctl registry login` and delegated projects write here, and different tests use the same registry addresses and project names.
+for shared in /etc/docker/certs.d /run/containers /var/lib/roadstead-projects; do
     mkdir -p "$shared"
     mount -t tmpfs tmpfs "$shared"
 done

@@ -8,6 +8,7 @@ mod destination;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use flate2::read::GzDecoder;
@@ -21,6 +22,8 @@ use crate::volumes::Source;
 
 /// The container's secrets below this path are the parts of its archives.
 pub(crate) const PARTS: &str = "/.roadstead/archives/";
+/// Contains the writable bind mounts of delegated projects. The control plane's `delegation::HOST_FOLDER` is the same path.
+const PROJECT_FOLDERS: &str = "/var/lib/roadstead-projects";
 const MAX_UNPACKED_BYTES: u64 = 32 << 20;
 
 /// Several containers can mount one host path.
@@ -37,6 +40,7 @@ struct Entry {
 }
 
 pub(crate) async fn unpack_all(secrets: &Secrets, launch: &Launch) -> io::Result<()> {
+    protect_project_folders(launch)?;
     let Some(extensions) = &launch.container.definition.roadstead else {
         return Ok(());
     };
@@ -62,6 +66,18 @@ pub(crate) async fn unpack_all(secrets: &Secrets, launch: &Launch) -> io::Result
             })
         });
         unpacked.await??;
+    }
+    Ok(())
+}
+
+/// A container can create a setuid program in its folder, so the host's other users must not reach it.
+fn protect_project_folders(launch: &Launch) -> io::Result<()> {
+    let mut sources = launch.volumes.iter().map(|mount| &mount.source);
+    if sources
+        .any(|source| matches!(source, Source::Host(path) if path.starts_with(PROJECT_FOLDERS)))
+    {
+        fs::create_dir_all(PROJECT_FOLDERS)?;
+        fs::set_permissions(PROJECT_FOLDERS, fs::Permissions::from_mode(0o700))?;
     }
     Ok(())
 }
