@@ -5,9 +5,8 @@
 //! `automation` checks that author each time the leader acts.
 
 pub(crate) mod automation;
+mod delegation;
 mod traffic;
-
-use std::collections::BTreeSet;
 
 use roadstead_core::automation::{Automation, services_changed_by};
 use roadstead_core::document::event_rule::EventRule;
@@ -43,6 +42,7 @@ pub(crate) fn authorize(
     if !user.has_full_access() {
         check(state, caller, command.unwrapped())?;
     }
+    delegation::check(state, caller, command.unwrapped())?;
     let automations = match command {
         // The handler has kept the author of an automation that the user has only moved.
         Command::Authored { author, .. } if **author != *user => Vec::new(),
@@ -97,11 +97,7 @@ fn only_clusters(
         .of("ecs", &format!("{kind}/{}:*", definition.family));
     let everywhere = [Permission::new(action, family, Global(Operator))];
     user.check(state, &everywhere, Context::new()).err()?;
-    let grants = user.rights(state)?.grants.into_iter();
-    let clusters = grants
-        .filter(|grant| grant.role >= Operator)
-        .filter_map(|grant| grant.cluster);
-    Some(Vec::from_iter(BTreeSet::from_iter(clusters))).filter(|clusters| !clusters.is_empty())
+    Some(Vec::from_iter(user.operated_clusters(state))).filter(|clusters| !clusters.is_empty())
 }
 
 pub(crate) fn authored(author: Author, automations: Vec<Automation>, command: Command) -> Command {

@@ -16,7 +16,7 @@ use roadstead_core::{ClusterState, Rejection, arn, document};
 use roadstead_proto::ecs::TaskOverride;
 use roadstead_wire::protocol::Service;
 
-use super::grant::MinimumRole::{Global, InAnyCluster, InCluster};
+use super::grant::MinimumRole::{Global, InAnyCluster, InCluster, Owner};
 use super::permission::{self, Denial, Permission};
 use super::task_role::{role, role_arn};
 
@@ -99,7 +99,9 @@ pub(crate) fn to_execute(state: &ClusterState, task: &Task) -> Vec<Permission> {
     let arn = state.arns().task(&task.cluster, &task.id);
     let own = Permission::new("ecs:ExecuteCommand", arn, InCluster(Operator));
     let definition = state.task_definitions.get(&task.task_definition);
-    let host = definition.and_then(|definition| to_reach_host(state, &definition.content));
+    let host = definition
+        .into_iter()
+        .flat_map(|definition| to_reach_host(state, &definition.content));
     let all = [own].into_iter().chain(host);
     all.map(|permission| permission.in_cluster(state, &task.cluster))
         .collect()
@@ -159,7 +161,7 @@ pub(crate) fn use_host(setting: &str) -> Permission {
         .because(&format!("it is needed for {setting}"))
 }
 
-fn to_reach_host(state: &ClusterState, content: &NewTaskDefinition) -> Option<Permission> {
+fn to_reach_host(state: &ClusterState, content: &NewTaskDefinition) -> Vec<Permission> {
     let is_strict = state.settings.strict_permissions;
     // A direct mount of their export would bypass their policies.
     let has_nfs_file_systems = || {
@@ -173,12 +175,20 @@ fn to_reach_host(state: &ClusterState, content: &NewTaskDefinition) -> Option<Pe
     let found = content
         .host_access()
         .into_iter()
-        .find(|access| match access.reach {
-            Reach::Mount | Reach::Root => true,
+        .filter(|access| match access.reach {
+            Reach::ProjectFolder(_) | Reach::Mount | Reach::Root => true,
             Reach::Nfs => is_strict || has_nfs_file_systems(),
             Reach::Network => is_strict,
         });
-    Some(use_host(&found?.setting))
+    let needs = found.map(|access| match access.reach {
+        Reach::ProjectFolder(cluster) => Permission {
+            role: Owner(Operator),
+            owner: Some(cluster),
+            ..use_host(&access.setting)
+        },
+        Reach::Mount | Reach::Root | Reach::Nfs | Reach::Network => use_host(&access.setting),
+    });
+    needs.collect()
 }
 
 fn to_pull(state: &ClusterState, container: &ContainerDefinition) -> Option<Permission> {
@@ -208,7 +218,7 @@ pub(crate) fn decrypt(state: &ClusterState, via: Service, value: &Sealed) -> Opt
 
 /// A secret, parameter, environment file or image that a task reads.
 fn value(action: &str, resource: String) -> Permission {
-    Permission::new(action, resource, Global(Operator))
+    Permission::new(action, resource, Owner(Operator))
         .because("allow it to the execution role of the task")
 }
 
@@ -264,6 +274,9 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permissi
         }
     }
     let files = container.advanced.environment_files.iter();
-    rights.extend(files.map(|file| value("s3:GetObject", file.clone())));
+    rights.extend(files.map(|file| Permission {
+        role: Global(Operator),
+        ..value("s3:GetObject", file.clone())
+    }));
     rights
 }

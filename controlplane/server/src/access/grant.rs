@@ -1,10 +1,12 @@
 //! The built-in roles (viewer, operator, admin), and where a grant of one applies.
 
-use roadstead_core::ClusterState;
 use roadstead_core::document::user::{Grant, OperatorRole};
+use roadstead_core::{ClusterState, delegation};
+
+use super::permission::Permission;
 
 /// The lowest built-in role that may perform an action. IAM policies can allow or deny the action regardless.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MinimumRole {
     /// No permission is needed.
     Anyone,
@@ -12,23 +14,30 @@ pub(crate) enum MinimumRole {
     Global(OperatorRole),
     /// A grant in the cluster that the request is about is enough.
     InCluster(OperatorRole),
+    /// A grant in the cluster to which the resource is delegated is enough.
+    Owner(OperatorRole),
     /// A grant in any cluster is enough. Task definitions, load balancers and images belong to no cluster, so a role in one cluster
     /// may read them, and may change nothing that other clusters rely on.
     InAnyCluster(OperatorRole),
 }
 
-impl MinimumRole {
-    /// `clusters` has the ARNs that may name the request's cluster.
-    pub(super) fn is_met_by(self, grant: &Grant, state: &ClusterState, clusters: &[&str]) -> bool {
-        let (role, applies) = match (self, &grant.cluster) {
-            (Self::Anyone, _) => return true,
-            (Self::Global(role), cluster) => (role, cluster.is_none()),
-            (Self::InCluster(role), Some(cluster)) => (
-                role,
-                clusters.contains(&state.arns().cluster(cluster).as_str()),
-            ),
-            (Self::InCluster(role), None) | (Self::InAnyCluster(role), _) => (role, true),
-        };
-        applies && grant.role >= role
-    }
+pub(super) fn allows(grant: &Grant, state: &ClusterState, permission: &Permission) -> bool {
+    use MinimumRole::{Anyone, Global, InAnyCluster, InCluster, Owner};
+    let Permission {
+        resource, owner, ..
+    } = permission;
+    let (role, applies) = match (permission.role, &grant.cluster) {
+        (Anyone, _) => return true,
+        (Global(role), cluster) => (role, cluster.is_none()),
+        (InCluster(role), Some(cluster)) => {
+            let arn = state.arns().cluster(cluster);
+            (role, *resource == arn || permission.cluster == Some(arn))
+        }
+        (Owner(role), Some(cluster)) => (
+            role,
+            *owner == grant.cluster || delegation::owns(state, cluster, resource),
+        ),
+        (InCluster(role) | Owner(role), None) | (InAnyCluster(role), _) => (role, true),
+    };
+    applies && grant.role >= role
 }

@@ -16,7 +16,7 @@ use roadstead_core::state::author::Author;
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 
-use crate::access::grant::MinimumRole;
+use crate::access::grant::{self, MinimumRole};
 use crate::access::policies::{self, Rights};
 use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
@@ -60,6 +60,8 @@ pub(crate) struct Permission {
     pub(crate) role: MinimumRole,
     /// The value of the condition key `ecs:cluster`.
     pub(crate) cluster: Option<String>,
+    /// The cluster to which the resource is delegated, if its ARN cannot show that.
+    pub(crate) owner: Option<ClusterName>,
     /// The service in the condition key `kms:ViaService`.
     pub(crate) via: Option<Service>,
     /// A session of the task's execution role. If that has the permission, the caller does not need it.
@@ -75,6 +77,7 @@ impl Permission {
             resource,
             role,
             cluster: None,
+            owner: None,
             via: None,
             execution_role: None,
             hint: String::new(),
@@ -114,6 +117,16 @@ impl<'a> Actor<'a> {
             Self::Caller(author) => policies::rights(state, &author.principal),
             Self::Author(author) => policies::lasting_rights(state, &author.principal),
         }
+    }
+
+    /// Returns the clusters in which the user is at least an operator, or none if the user is a global operator.
+    pub(crate) fn operated_clusters(self, state: &ClusterState) -> BTreeSet<ClusterName> {
+        let grants = self
+            .rights(state)
+            .into_iter()
+            .flat_map(|rights| rights.grants);
+        let operating = grants.filter(|grant| grant.role >= user::OperatorRole::Operator);
+        Option::from_iter(operating.map(|grant| grant.cluster)).unwrap_or_default()
     }
 
     /// `request_keys` are the condition keys that come from the request's fields.
@@ -211,6 +224,7 @@ fn check_all(
             &permission.action,
             &permission.resource,
             &permission.cluster,
+            (permission.role, &permission.owner),
             permission.via.map(Service::name),
             role,
         );
@@ -276,13 +290,12 @@ fn decide(
         context,
     };
     let verdict = resource_policy::verdict(state, caller, &request);
-    let clusters = [resource.as_str(), cluster.as_deref().unwrap_or(resource)];
     let mut by_identity = evaluate(&rights.policies, &request);
     if verdict == Verdict::Allows
         || rights
             .grants
             .iter()
-            .any(|grant| role.is_met_by(grant, state, &clusters))
+            .any(|grant| grant::allows(grant, state, permission))
         || (action == ASSUME_ROLE && is_trusted_by_name(state, caller, resource))
     {
         by_identity = by_identity.max(Decision::Allowed);

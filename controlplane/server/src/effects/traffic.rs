@@ -13,7 +13,7 @@ use roadstead_core::state::service::{
 use roadstead_core::{ClusterState, arn, document};
 
 use super::to_update;
-use crate::access::grant::MinimumRole::Global;
+use crate::access::grant::MinimumRole::Owner;
 use crate::access::permission::{Actor, Denial, Permission};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -212,7 +212,7 @@ impl Route {
             ),
             Self::Name { .. } => ("servicediscovery:RegisterInstance", "*".to_owned()),
         };
-        Permission::new(action, resource, Global(Operator))
+        Permission::new(action, resource, Owner(Operator))
             .because(&format!("it is needed to add a service to {self}"))
     }
 

@@ -10,6 +10,8 @@ use super::{
     AdvancedParameters, ContainerDefinition, DockerVolume, IpcMode, LinuxParameters, NetworkMode,
     NewTaskDefinition, PidMode, VolumeSource,
 };
+use crate::delegation::host_path_owner;
+use crate::id::ClusterName;
 
 /// Mount options that affect only the new mount. `bind`, `remount` and `shared` are among those that are missing.
 const MOUNT_OPTIONS: &str = "defaults ro rw suid nosuid dev nodev exec noexec sync async dirsync mand nomand atime noatime diratime \
@@ -20,8 +22,10 @@ const NFS_OPTIONS: &str = "addr vers nfsvers minorversion proto tcp udp port mou
     resvport noresvport rdirplus nordirplus nconnect sec xprtsec bg fg _netdev";
 
 /// How far a setting reaches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reach {
+    /// Files of a project that is delegated to this cluster.
+    ProjectFolder(ClusterName),
     /// The host's network, including its loopback interface.
     Network,
     /// An NFS server, which trusts the host's root user.
@@ -87,7 +91,10 @@ impl NewTaskDefinition {
         let volumes = volumes.iter().filter_map(|volume| {
             let (reach, field) = match &volume.source {
                 VolumeSource::Task | VolumeSource::Efs(_) => return None,
-                VolumeSource::HostPath(_) => (Reach::Root, "the host path"),
+                VolumeSource::HostPath(path) => (
+                    host_path_owner(path).map_or(Reach::Root, Reach::ProjectFolder),
+                    "the host path",
+                ),
                 VolumeSource::Docker(docker) => (driver_reach(docker)?, "driverOpts"),
             };
             Some((reach, format!("{field} of volume {}", volume.name)))
@@ -255,7 +262,10 @@ fn extension_privilege(extensions: &ContainerExtensions) -> Option<&'static str>
     first([
         (*seccomp_unconfined == Some(true), "seccompUnconfined"),
         (
-            archives.iter().any(|archive| archive.host_path.is_some()),
+            archives
+                .iter()
+                .flat_map(|archive| &archive.host_path)
+                .any(|path| host_path_owner(path).is_none()),
             "archives.hostPath",
         ),
     ])
