@@ -136,6 +136,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
 
 async fn put(settings: Settings, create: bool, connection: &Connection) -> Result<(), Error> {
     let request = PutRepositoryRequest {
+        cluster: None,
         name: Some(settings.name),
         create: Some(create),
         immutable: settings.immutable,

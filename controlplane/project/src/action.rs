@@ -1,5 +1,6 @@
 //! The API calls of a plan.
 
+use roadstead_core::delegation;
 use roadstead_core::state::release::Verb;
 use roadstead_proto::acm::RequestCertificateRequest;
 use roadstead_proto::console::{PutScheduleRequest, SwitchProtocolRequest};
@@ -11,6 +12,7 @@ use roadstead_proto::elb::{
     ModifyListenerRequest, ModifyRuleRequest, ModifyTargetGroupRequest,
 };
 use roadstead_proto::secretsmanager::CreateSecretRequest;
+use roadstead_proto::{acm, elb};
 use serde::{Deserialize, Serialize};
 
 use crate::arn::last_part;
@@ -55,6 +57,19 @@ pub enum Action {
 }
 
 impl Action {
+    /// Tags the resource that the action creates, so that the operators of a cluster manage it.
+    pub fn delegate_to(&mut self, cluster: &str) {
+        let (key, value) = (Some(delegation::TAG.to_owned()), Some(cluster.to_owned()));
+        let tags = match self {
+            Self::CreateTargetGroup(request) => &mut request.tags,
+            Self::CreateLoadBalancer(request) => &mut request.tags,
+            Self::RequestCertificate(request) => return request.tags.push(acm::Tag { key, value }),
+            _ => return,
+        };
+        tags.retain(|tag| tag.key != key);
+        tags.push(elb::Tag { key, value });
+    }
+
     #[must_use]
     pub fn verb(&self) -> Verb {
         match self {

@@ -1,10 +1,15 @@
 //! Reports what a plan leaves alone, and its effects that the list of changes does not show.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use roadstead_core::delegation::host_path_owner;
 use roadstead_core::document::project::ResourceKind;
 use roadstead_core::state::release::Kind;
 
 use super::prune;
 use crate::defaults::DAEMON;
+use crate::storage::host_paths;
 use crate::{Action, Change, Current, Spec};
 
 /// Returns the notes and warnings that the user sees before anything changes.
@@ -16,6 +21,7 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
             .iter()
             .filter_map(|change| outage(project, current, change)),
     );
+    remarks.extend(abandoned_folders(project, current));
     remarks.extend(kept_settings(project, current, changes));
     remarks.extend(
         current
@@ -66,6 +72,27 @@ fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Strin
         .map(|(kind, name)| {
             format!("{kind} {name} is not in the file and was kept; use `--prune` to delete it")
         })
+        .collect()
+}
+
+/// Each source of a delegated project has its own folder, so changing `./data` to `./data/db` does not keep the files.
+fn abandoned_folders(project: &Spec, current: &Current) -> BTreeSet<String> {
+    let mounted = BTreeSet::from_iter(
+        project
+            .task_definitions
+            .iter()
+            .flat_map(host_paths)
+            .map(|(path, _)| path),
+    );
+    let earlier = project
+        .task_definitions
+        .iter()
+        .filter_map(|definition| current.newest.get(definition.family()));
+    let volumes = earlier.flat_map(|revision| &revision.task_definition.volumes);
+    volumes
+        .filter_map(|volume| volume.host.as_ref()?.source_path.as_ref())
+        .filter(|path| host_path_owner(path).is_some() && !mounted.contains(Path::new(path)))
+        .map(|path| format!("warning: {path} is no longer mounted; its files stay on the host, and a mount with another source does not get them"))
         .collect()
 }
 

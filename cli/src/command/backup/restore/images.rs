@@ -138,6 +138,8 @@ async fn create_if_missing(
         // It could expire the images that are being restored.
         lifecycle_policy: None,
         signing_keys: saved.signing_keys,
+        cluster: roadstead_core::delegation::in_tags(&saved.tags)
+            .map(|cluster| cluster.to_string()),
     };
     connection
         .call(image_registry_rpc::PutRepository, &request)

@@ -10,12 +10,12 @@ operations! {
         ImportCertificate: certificate::import, write(Global(Operator)).on(&[on::certificate]);
         DescribeCertificate: certificate::describe, read(InAnyCluster(Viewer)).on(&[on::certificate]);
         ListCertificates: certificate::list, read(InAnyCluster(Viewer));
-        DeleteCertificate: certificate::delete, write(Global(Operator)).on(&[on::certificate]);
-        RequestCertificate: order::request, write(Global(Operator)).transaction();
-        RenewCertificate: order::renew, write(Global(Operator)).on(&[on::certificate]);
+        DeleteCertificate: certificate::delete, write(Owner(Operator)).on(&[on::certificate]);
+        RequestCertificate: order::request, write(Owner(Operator)).owned_by(on::owner::request_tag).transaction();
+        RenewCertificate: order::renew, write(Owner(Operator)).on(&[on::certificate]);
     }
     [grpc(acm::acme_rpc)] {
         RegisterAccount: order::register, write(Global(Admin));
-        DescribeAccount: order::account, read(Global(Viewer));
+        DescribeAccount: order::account, read(InAnyCluster(Viewer));
     }
 }

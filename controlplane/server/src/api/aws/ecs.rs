@@ -29,7 +29,7 @@ operations! {
         DescribeTaskDefinition: task_definition::describe, read(InAnyCluster(Viewer)).on(&[on::ecs::definition]);
         ListTaskDefinitions: task_definition::list, read(InAnyCluster(Viewer));
         ListTaskDefinitionFamilies: task_definition::families, read(InAnyCluster(Viewer));
-        DeregisterTaskDefinition: task_definition::deregister, write(Global(Operator)).on(&[on::ecs::definition]);
+        DeregisterTaskDefinition: task_definition::deregister, write(Owner(Operator)).on(&[on::ecs::definition]);
         CreateService: service::create,
             write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster();
         UpdateService: service::update,

@@ -18,35 +18,35 @@ use crate::api::operations;
 
 operations! {
     [aws(ElasticLoadBalancing), grpc(elb::elb_rpc)] {
-        CreateLoadBalancer: load_balancer::create, write(Global(Operator));
+        CreateLoadBalancer: load_balancer::create, write(Owner(Operator)).owned_by(on::owner::request_tag);
         DescribeLoadBalancers: load_balancer::describe, read(InAnyCluster(Viewer)).on(&[on::elb::load_balancer]);
-        DeleteLoadBalancer: load_balancer::delete, write(Global(Operator)).on(&[on::elb::load_balancer]);
-        CreateTargetGroup: target_group::create, write(Global(Operator));
+        DeleteLoadBalancer: load_balancer::delete, write(Owner(Operator)).on(&[on::elb::load_balancer]);
+        CreateTargetGroup: target_group::create, write(Owner(Operator)).owned_by(on::owner::request_tag);
         DescribeTargetGroups: target_group::describe,
             read(InAnyCluster(Viewer)).on(&[on::elb::target_group, on::elb::load_balancer]);
-        ModifyTargetGroup: target_group::modify, write(Global(Operator)).on(&[on::elb::target_group]);
+        ModifyTargetGroup: target_group::modify, write(Owner(Operator)).on(&[on::elb::target_group]);
         ModifyTargetGroupAttributes: target_group::modify_attributes,
             write(Global(Operator)).on(&[on::elb::target_group]);
         DescribeTargetGroupAttributes: target_group::describe_attributes,
             read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
-        DeleteTargetGroup: target_group::delete, write(Global(Operator)).on(&[on::elb::target_group]);
+        DeleteTargetGroup: target_group::delete, write(Owner(Operator)).on(&[on::elb::target_group]);
         DescribeTargetHealth: target_group::health, read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
-        CreateListener: listener::create, write(Global(Operator)).on(&[on::elb::load_balancer]);
+        CreateListener: listener::create, write(Owner(Operator)).on(&[on::elb::load_balancer]);
         DescribeListeners: listener::describe,
             read(InAnyCluster(Viewer)).on(&[on::elb::listener, on::elb::load_balancer]);
-        ModifyListener: listener::modify, write(Global(Operator)).on(&[on::elb::listener]);
+        ModifyListener: listener::modify, write(Owner(Operator)).on(&[on::elb::listener]);
         AddListenerCertificates: listener::add_certificates, write(Global(Operator)).on(&[on::elb::listener]);
         RemoveListenerCertificates: listener::remove_certificates, write(Global(Operator)).on(&[on::elb::listener]);
         DescribeListenerCertificates: listener::describe_certificates,
             read(InAnyCluster(Viewer)).on(&[on::elb::listener]);
         ModifyListenerAttributes: listener::modify_attributes, write(Global(Operator)).on(&[on::elb::listener]);
         DescribeListenerAttributes: listener::describe_attributes, read(InAnyCluster(Viewer)).on(&[on::elb::listener]);
-        DeleteListener: listener::delete, write(Global(Operator)).on(&[on::elb::listener]);
-        CreateRule: rule::create, write(Global(Operator)).on(&[on::elb::listener]);
+        DeleteListener: listener::delete, write(Owner(Operator)).on(&[on::elb::listener]);
+        CreateRule: rule::create, write(Owner(Operator)).on(&[on::elb::listener]);
         DescribeRules: rule::describe, read(InAnyCluster(Viewer)).on(&[on::elb::rule, on::elb::listener]);
-        ModifyRule: rule::modify, write(Global(Operator)).on(&[on::elb::rule]);
+        ModifyRule: rule::modify, write(Owner(Operator)).on(&[on::elb::rule]);
         SetRulePriorities: rule::set_priorities, write(Global(Operator)).on(&[on::elb::prioritized_rule]);
-        DeleteRule: rule::delete, write(Global(Operator)).on(&[on::elb::rule]);
+        DeleteRule: rule::delete, write(Owner(Operator)).on(&[on::elb::rule]);
     }
     [aws(ElasticLoadBalancing)] {
         RegisterTargets: registered_target::register, write(Global(Operator)).on(&[on::elb::target_group]);

@@ -1,6 +1,7 @@
 //! Projects, for `ctl up`, `ctl ps` and `ctl down`.
 
 mod call;
+mod delegation;
 mod dry_run;
 mod inventory;
 mod protocol;
@@ -10,10 +11,12 @@ mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roadstead_core::delegation::{in_tags, repositories, retag};
 use roadstead_core::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::task_definition::ContainerDefinition;
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
@@ -31,10 +34,10 @@ operations! {
         ListProjects: list, read(InCluster(Viewer)).on(&[on::clusters]);
     }
     [grpc(console::projects_rpc)] {
-        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
+        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]).transaction();
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
         CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
-        SwitchProtocol: protocol::switch, write(Global(Operator));
+        SwitchProtocol: protocol::switch, write(Owner(Operator)).owned_by(on::owner::switched_group);
     }
 }
 
@@ -45,53 +48,57 @@ async fn put(
     request: wire::PutProjectRequest,
 ) -> Result<wire::PutProjectResponse, Refusal> {
     let cluster = name::cluster(request.cluster.as_deref());
-    let update: Project = mirror::to_stored(&request.project, "project")?;
+    let mut update: Project = mirror::to_stored(&request.project, "project")?;
     let released: BTreeSet<Resource> = mirror::to_stored(&request.released, "released")?;
     if !(1..=MAX_NAME_BYTES).contains(&update.name.len()) {
         return Err(Rejection::invalid("A project's name must have 1 to 256 bytes.").into());
     }
-    document::change(
-        api,
-        &project::key(&cluster, &update.name),
-        |state, stored: Option<Project>| {
-            state.active_cluster(&cluster)?;
-            check_preview(state, &cluster, stored.as_ref(), &update)?;
-            check_name_is_free(state, &cluster, &update.name)?;
-            if stored.is_none() {
-                state.check_project_limit(update.preview_of.is_some())?;
-            }
-            // An admin may run `ctl down` later, so the caller cannot add what it could not delete itself.
-            let inventory = inventory::Inventory {
-                state,
-                cluster: &cluster,
-                project: &update,
-            };
-            let mut project = update.clone();
-            project.resources.retain(|resource| {
-                inventory
-                    .deletions(resource)
-                    .iter()
-                    .all(|call| call.authorize(api).is_ok())
-            });
-            declare_writers(api, state, &cluster, stored.as_ref(), &mut project);
-            // The data is there, so the folder never changes.
-            project.host_folder = stored
-                .as_ref()
-                .and_then(|stored| stored.host_folder.clone())
-                .or(project.host_folder);
-            project
-                .resources
-                .extend(stored.into_iter().flat_map(|stored| stored.resources));
-            project
-                .resources
-                .retain(|resource| !released.contains(resource));
-            if project.expires_at_ms.is_some() {
-                removal::authorize_expiry(api, &cluster, &project)?;
-            }
-            Ok(Some(project))
-        },
-    )
+    let (state, key) = (api.read().await?, project::key(&cluster, &update.name));
+    let stored = document::find(&state, &key)?;
+    delegation::check_host_folder(&cluster, &update)?;
+    let changes_delegation =
+        delegation::settle(api, &state, &cluster, stored.as_ref(), &mut update)?;
+    let state = document::change(api, &key, |state, stored: Option<Project>| {
+        state.active_cluster(&cluster)?;
+        check_preview(state, &cluster, stored.as_ref(), &update)?;
+        check_name_is_free(state, &cluster, &update.name)?;
+        if stored.is_none() {
+            state.check_project_limit(update.preview_of.is_some())?;
+        }
+        // An admin may run `ctl down` later, so the caller cannot add what it could not delete itself.
+        let inventory = inventory::Inventory {
+            state,
+            cluster: &cluster,
+            project: &update,
+        };
+        let mut project = update.clone();
+        project.resources.retain(|resource| {
+            inventory
+                .deletions(resource)
+                .iter()
+                .all(|call| call.authorize(api).is_ok())
+        });
+        declare_writers(api, state, &cluster, stored.as_ref(), &mut project);
+        // The data is there, so the folder never changes.
+        project.host_folder = stored
+            .as_ref()
+            .and_then(|stored| stored.host_folder.clone())
+            .or(project.host_folder);
+        project
+            .resources
+            .extend(stored.into_iter().flat_map(|stored| stored.resources));
+        project
+            .resources
+            .retain(|resource| !released.contains(resource));
+        if project.expires_at_ms.is_some() {
+            removal::authorize_expiry(api, &cluster, &project)?;
+        }
+        Ok(Some(project))
+    })
     .await?;
+    if changes_delegation && let Some(project) = document::find(&state, &key)? {
+        api.write_all(retag(&state, &cluster, &project)?).await?;
+    }
     Ok(wire::PutProjectResponse {})
 }
 
@@ -130,13 +137,19 @@ fn check_name_is_free(
                 .split_once(':')
                 .is_some_and(|(_, other)| project::slug(other) == slug)
     };
-    match state
+    let project = state
         .documents_of(DocumentKind::Project)
         .map(|(key, _)| key)
-        .find(is_namesake)
-    {
+        .find(is_namesake);
+    let repository = repositories(state, name)
+        .into_iter()
+        .find_map(|repository| {
+            let owner = in_tags(&repository.tags).filter(|owner| owner != cluster)?;
+            Some(format!("repository {} of cluster {owner}", repository.name))
+        });
+    match project.map(|key| format!("project {key}")).or(repository) {
         Some(other) => Err(Rejection::invalid(format!(
-            "The project {other} already uses this name. Choose another with --project."
+            "The {other} already uses this name. Choose another with --project."
         ))),
         None => Ok(()),
     }
@@ -204,16 +217,26 @@ async fn get(
     if let Some(project) = &mut stored {
         project.known_writers = writers::known(&state, &cluster, project);
     }
-    let prefixes = [project::variables_prefix(name), project::files_prefix(name)];
+    let mut prefixes = vec![project::variables_prefix(name), project::files_prefix(name)];
+    let delegated = delegation::current(api, &state, &cluster, name, stored.as_ref());
+    // The cluster's operators cannot look up these secrets, and `ctl up` must not replace one with a local file.
+    prefixes.extend(delegated.map(|_| project::compose_prefix(name)));
+    let services = project::services(&state, &cluster, name).filter(|_| delegated.is_some());
+    let definitions =
+        services.filter_map(|service| state.task_definitions.get(&service.spec.task_definition));
+    let containers = definitions.flat_map(|definition| &definition.content.containers);
+    let used = BTreeSet::from_iter(containers.flat_map(ContainerDefinition::secret_references));
     let secrets = state.secrets.keys().filter(|secret| {
-        prefixes
-            .iter()
-            .any(|prefix| secret.as_str().starts_with(prefix))
+        used.contains(secret.as_str())
+            || prefixes
+                .iter()
+                .any(|prefix| secret.as_str().starts_with(prefix))
     });
     Ok(wire::GetProjectResponse {
         secrets: secrets.map(ToString::to_string).collect(),
         workloads: status::workloads(&state, &cluster, name, stored.as_ref()),
         project: mirror::to_proto(&stored),
+        delegated,
     })
 }
 

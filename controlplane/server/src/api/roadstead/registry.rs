@@ -22,9 +22,9 @@ operations! {
     [grpc(console::image_registry_rpc)] {
         DescribeRegistry: describe, read(InAnyCluster(Viewer));
         ConfigureRegistry: configure, write(Global(Admin));
-        GetRegistryLogin: login, read_secret(Global(Operator));
+        GetRegistryLogin: login, read_secret(InAnyCluster(Operator));
         PutAdvisories: put_advisories, write(Global(Admin)).large();
-        PutRepository: repository::put, write(Global(Operator));
+        PutRepository: repository::put, write(Owner(Operator)).owned_by(on::owner::new_repository);
         ScanImage: image::scan, write(Global(Operator));
     }
     [grpc(console::image_registry_rpc), console] {

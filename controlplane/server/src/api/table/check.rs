@@ -183,9 +183,10 @@ impl Check {
         if resources.is_empty() {
             resources.push("*".to_owned());
         }
-        let own = resources
-            .into_iter()
-            .map(|resource| Permission::new(&self.action(), resource, self.spec.role));
+        let own = resources.into_iter().map(|resource| Permission {
+            owner: self.spec.owner.and_then(|owner| owner(&subject)),
+            ..Permission::new(&self.action(), resource, self.spec.role)
+        });
         let needs = self.spec.also.iter().flat_map(|needs| needs(&subject));
         let permissions = own.chain(needs).map(|permission| Permission {
             cluster: permission

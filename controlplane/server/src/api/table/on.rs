@@ -6,6 +6,7 @@ pub(crate) mod ec2;
 pub(crate) mod ecs;
 pub(crate) mod elb;
 pub(crate) mod iam;
+pub(crate) mod owner;
 
 use roadstead_core::document::file_system::{self, FileSystem};
 use roadstead_core::document::kms::{KmsKey, key_arn};

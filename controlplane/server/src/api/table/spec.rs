@@ -1,6 +1,7 @@
 //! The part of a table entry that declares permissions, auditing and routing.
 
 use roadstead_core::document::user::OperatorRole;
+use roadstead_core::id::ClusterName;
 use roadstead_wire::json::Value;
 
 use super::check::{Check, Request, Requirement};
@@ -36,6 +37,7 @@ pub(crate) struct Spec {
     pub(super) role: MinimumRole,
     pub(super) resources: &'static [Resources],
     pub(super) in_cluster: bool,
+    pub(super) owner: Option<fn(&Subject<'_>) -> Option<ClusterName>>,
     pub(super) also: Option<fn(&Subject<'_>) -> Vec<Permission>>,
     pub(super) console_alias: Option<fn(&Value) -> Check>,
     pub(super) operation_field: Option<&'static str>,
@@ -52,6 +54,7 @@ const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
         role,
         resources: &[],
         in_cluster: false,
+        owner: None,
         also: None,
         console_alias: None,
         operation_field: None,
@@ -103,6 +106,14 @@ impl Spec {
     pub(crate) const fn in_cluster(self) -> Self {
         Self {
             in_cluster: true,
+            ..self
+        }
+    }
+
+    /// Finds the cluster to which the resource is delegated, for an action that is checked on `*`.
+    pub(crate) const fn owned_by(self, owner: fn(&Subject<'_>) -> Option<ClusterName>) -> Self {
+        Self {
+            owner: Some(owner),
             ..self
         }
     }

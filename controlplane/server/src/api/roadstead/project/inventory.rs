@@ -54,8 +54,15 @@ impl Inventory<'_> {
         );
         // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.
         let prefix = project::variables_prefix(&self.project.name);
+        let files = project::files_prefix(&self.project.name);
         let variables = self.state.secrets.keys().filter(|name| {
-            !self.project.resources.is_empty() && name.as_str().starts_with(&prefix)
+            let name = name.as_str();
+            if self.project.is_delegated() {
+                // Otherwise the next project of this name, in any cluster, would use them.
+                return name.starts_with(&prefix)
+                    || (name.starts_with(&files) && project::uploader(name).is_none());
+            }
+            !self.project.resources.is_empty() && name.starts_with(&prefix)
         });
         resources.extend(variables.map(|name| resource(Kind::Secret, name.as_str())));
         resources.retain(|resource| !self.deletions(resource).is_empty());

@@ -50,7 +50,7 @@ pub(super) async fn delete(
         project,
     };
     let keeps_data = !request.volumes() && project.preview_of.is_none();
-    let (mut kept, doomed): (BTreeSet<_>, _) = inventory
+    let (mut kept, mut doomed): (BTreeSet<_>, _) = inventory
         .resources()
         .into_iter()
         .partition(|resource| keeps_data && resource.kind >= Kind::Secret);
@@ -63,6 +63,19 @@ pub(super) async fn delete(
             .collect(),
         ..Default::default()
     };
+    let is_denied = |resource: &Resource| {
+        may_remain(project, resource.kind)
+            && inventory
+                .deletions(resource)
+                .iter()
+                .any(|call| call.authorize(api).is_err())
+    };
+    for resource in doomed.extract_if(.., is_denied) {
+        response
+            .kept
+            .push(describe(&resource, "a global operator can delete it"));
+        kept.insert(resource);
+    }
     if request.dry_run() {
         response.deleted = mirror::to_proto(&doomed);
         return Ok(response);
@@ -137,6 +150,11 @@ fn describe(resource: &Resource, reason: &str) -> String {
     format!("{} {}: {reason}", resource.kind(), resource.name())
 }
 
+/// A global operator can add resources to a delegated project that its cluster's operators cannot delete. The rest is still deleted.
+fn may_remain(project: &Project, kind: Kind) -> bool {
+    project.is_delegated() && (Kind::Rule..=Kind::Secret).contains(&kind)
+}
+
 /// Checks every deletion before the first one runs. A preview's volumes are its own, and need no admin.
 fn authorize(
     api: &Api,
@@ -147,6 +165,7 @@ fn authorize(
         .iter()
         .filter(|resource| resource.kind != Kind::Volume || inventory.project.preview_of.is_none());
     guarded
+        .filter(|resource| !may_remain(inventory.project, resource.kind))
         .flat_map(|resource| inventory.deletions(resource))
         .try_for_each(|call| call.authorize(api))
 }
@@ -178,7 +197,7 @@ fn authorize_kinds(api: &Api, cluster: &ClusterName, project: &Project) -> Resul
     );
     let actions = kinds
         .into_iter()
-        .filter(|kind| *kind != Kind::Volume)
+        .filter(|kind| *kind != Kind::Volume && !may_remain(project, *kind))
         .map(delete_action);
     let request = json!({"cluster": cluster.as_str()});
     actions

@@ -2,12 +2,13 @@
 
 use roadstead_core::document::repository::{Exclusion, Repository};
 use roadstead_core::state::registry::RepositoryChange;
-use roadstead_core::{ClusterState, Rejection};
+use roadstead_core::{ClusterState, Rejection, delegation};
 use roadstead_proto::console as wire;
 
 use crate::api::Api;
 use crate::api::aws::ecr;
 use crate::clock;
+use crate::convert::name;
 use crate::error::Refusal;
 use crate::registry::blocking;
 use crate::registry::lifecycle::lifecycle_policy;
@@ -32,7 +33,16 @@ pub(super) async fn put(
     let repository = if request.create() {
         let mut repository = Repository::new(request.name(), clock::now())?;
         change(&mut repository, &request)?;
+        let cluster = request
+            .cluster
+            .as_deref()
+            .map(|cluster| name::cluster(Some(cluster)));
+        repository
+            .tags
+            .extend(cluster.map(|cluster| (delegation::TAG.to_owned(), cluster.to_string())));
         ecr::add(api, &repository).await.map(|()| repository)
+    } else if request.cluster.is_some() {
+        Err(Rejection::invalid("Only a new repository can set cluster.").into())
     } else {
         ecr::change(api, request.name(), |repository| {
             change(repository, &request)

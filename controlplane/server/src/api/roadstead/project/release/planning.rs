@@ -45,12 +45,18 @@ pub(super) fn stored_record(
 impl Plan {
     pub(super) async fn new(client: &Client, spec: Spec) -> Result<Self, Status> {
         let current = Box::pin(survey::current(client, &spec)).await?;
-        Ok(crate::blocking::blocking(move || Self {
+        let mut plan = crate::blocking::blocking(move || Self {
             changes: plan::plan(&spec, &current),
             spec,
             current,
         })
-        .await)
+        .await;
+        if plan.spec.record.is_delegated() {
+            for change in &mut plan.changes {
+                change.action.delegate_to(client.cluster.as_str());
+            }
+        }
+        Ok(plan)
     }
 
     /// Records the resources before they exist, so that `ctl down` also finds those of a release that has not finished.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use roadstead_core::document::project;
 use roadstead_core::id::ClusterName;
 use roadstead_core::release::rollback;
 use roadstead_core::state::release::{
@@ -15,6 +16,7 @@ use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
 use serde_json::json;
 use tonic::Status;
 
+use super::super::delegation;
 use super::client::{Client, about, invalid, is_transient};
 use super::planning::{Plan, stored_record};
 use super::spec::from_file;
@@ -24,6 +26,7 @@ use crate::clock;
 use crate::convert::{given, name};
 use crate::error::{Refusal, rejected};
 use crate::launch::resolve;
+use crate::store::document;
 
 const MAX_TOKEN_BYTES: usize = 64;
 
@@ -168,7 +171,13 @@ impl Submission {
                 "clientToken can have at most 64 bytes, and progressTimeoutMs cannot be negative.",
             ));
         }
-        let plan = Plan::new(&client, spec.map_err(Refusal::from)?).await?;
+        let mut spec = spec.map_err(Refusal::from)?;
+        let stored = document::find(&state, &project::key(&cluster, &spec.record.name))
+            .map_err(Refusal::from)?;
+        let delegated =
+            delegation::current(api, &state, &cluster, &spec.record.name, stored.as_ref());
+        spec.record.delegated = spec.record.delegated.or(delegated);
+        let plan = Plan::new(&client, spec).await?;
         let mut submission = Self {
             remarks: plan::remarks(&plan.spec, &plan.current, &plan.changes),
             problems: plan::problems(&plan.changes),
@@ -178,6 +187,11 @@ impl Submission {
             rollback,
             plan,
         };
+        submission.remarks.extend(delegation::remark(
+            &submission.cluster,
+            stored.as_ref(),
+            &submission.plan.spec.record,
+        ));
         if submission.problems.is_empty() {
             submission.rejection = Box::pin(submission.rehearse(&client))
                 .await
