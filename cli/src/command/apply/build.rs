@@ -105,12 +105,13 @@ pub(super) async fn push(
         } else if !is_dry_run {
             project.record.add("repository", repository);
             // A project file's own cluster may not exist yet.
-            if project.cluster.is_none() {
+            if project.cluster.is_none() || project.record.project.delegated() {
                 project.record.save_repositories(connection).await?;
             }
             let request = PutRepositoryRequest {
                 name: Some(repository.clone()),
                 create: Some(true),
+                cluster: project.record.delegate(connection),
                 ..Default::default()
             };
             connection

@@ -47,6 +47,7 @@ pub(super) struct Context {
     pub(super) host_folder: PathBuf,
     /// The cluster's only host is this machine, so bind mounts need no upload.
     pub(super) is_local: bool,
+    pub(super) is_delegated: bool,
     pub(super) boundary: load::Boundary,
     pub(super) is_up: bool,
     pub(super) is_preview: bool,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use roadstead_client::proto::console::ProjectSite;
+use roadstead_core::delegation::{self, HOST_FOLDER};
 use roadstead_core::document::project::slug;
 
 use super::compose::load::Sources;
@@ -31,6 +32,7 @@ pub(super) struct Settings {
     pub(super) site: ProjectSite,
     pub(super) forgets_host: bool,
     pub(super) creates_external_volumes: bool,
+    pub(super) delegates: Option<bool>,
     /// Variables to store as secrets.
     pub(super) secrets: Vec<String>,
 }
@@ -81,6 +83,7 @@ pub(super) async fn project(
         record.project.expires_at_ms = settings.expires_at_ms.or(record.project.expires_at_ms);
     }
     remembered.host.take_if(|_| settings.forgets_host);
+    record.project.delegated = settings.delegates.or(record.project.delegated);
 
     let original = original.as_ref();
     let mut project = match source {
@@ -152,12 +155,13 @@ async fn from_compose(
 ) -> Result<Project, Error> {
     let hosts = colocation::hosts(connection, None).await?;
     let own_name = nix::unistd::gethostname().unwrap_or_default();
-    let host_folder = record
-        .project
-        .host_folder
-        .as_ref()
-        .map_or_else(|| sources.folder.clone(), PathBuf::from);
-    if host_folder != sources.folder {
+    let (prefix, delegate) = (slug(record.project.name()), record.delegate(connection));
+    let host_folder = match (&record.project.host_folder, &delegate) {
+        (Some(stored), _) => PathBuf::from(stored),
+        (None, Some(cluster)) => delegation::host_folder(cluster, &prefix).into(),
+        (None, None) => sources.folder.clone(),
+    };
+    if host_folder != sources.folder && !host_folder.starts_with(HOST_FOLDER) {
         eprintln!(
             "note: writable bind mounts stay below {host_folder:?} on the hosts, where the first deployment put them"
         );
@@ -166,11 +170,12 @@ async fn from_compose(
         && connection.host.is_none()
         && host_folder == sources.folder;
     let mut context = Context {
-        prefix: slug(record.project.name()),
+        prefix,
         project: slug(original.unwrap_or(record).project.name()),
         folder: sources.folder.clone(),
         host_folder,
         is_local,
+        is_delegated: delegate.is_some(),
         boundary: sources
             .boundary(settings.preview.is_some())
             .map_err(Error::Unfit)?,
@@ -199,7 +204,12 @@ async fn from_compose(
         preview::warn_about_plain_copies(connection, record.project.name()).await?;
     }
     for name in compose::secret_names(&model.document, &context) {
-        if secret::exists(connection, &name).await? {
+        let exists = match secret::exists(connection, &name).await {
+            // The record lists the stored secrets that concern a delegated project.
+            Err(error) if error.is_denial() && context.is_delegated => false,
+            exists => exists?,
+        };
+        if exists {
             context.secrets.insert(name);
         }
     }

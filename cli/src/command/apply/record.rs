@@ -77,6 +77,7 @@ impl Record {
         let response = unless_unavailable(get(connection, &name).await)?;
         let mut project = console::Project {
             name: Some(name),
+            delegated: response.delegated,
             ..response.project.clone().unwrap_or_default()
         };
         if project.salt.is_none() {
@@ -91,6 +92,15 @@ impl Record {
 
     pub(super) fn stored(&self) -> Option<&console::Project> {
         self.stored.as_ref()
+    }
+
+    /// Returns the name of the cluster, if the project is delegated to it.
+    pub(super) fn delegate(&self, connection: &Connection) -> Option<String> {
+        let cluster = connection
+            .cluster
+            .as_deref()
+            .map_or("default", roadstead_core::arn::short_name);
+        self.project.delegated().then(|| cluster.to_owned())
     }
 
     /// Returns the names of the stored secret variables.

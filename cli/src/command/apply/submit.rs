@@ -56,36 +56,28 @@ pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
 }
 
 pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
-    let hint = required_role(failure)
-        .map(|text| format!("\nhint: {text}"))
-        .unwrap_or_default();
+    let (kind, name, reason) = (failure.kind(), failure.name(), failure.reason());
+    let message = match required_role(reason) {
+        Some(explanation) => format!("{kind} {name}: {explanation}\n  {reason}"),
+        None => format!("{kind} {name}: {reason}"),
+    };
     Error::Refused {
-        message: format!(
-            "{} {}: {}{hint}",
-            failure.kind(),
-            failure.name(),
-            failure.reason()
-        ),
+        message,
         exception: failure.code().to_owned(),
     }
 }
 
 /// Explains a missing IAM permission in terms of the project and the built-in roles.
-fn required_role(failure: &ReleaseFailure) -> Option<String> {
-    let (_, action) = failure
-        .reason()
-        .split_once("no identity-based policy allows the ")?;
-    let (what, role) = match action.split([':', ' ']).next()? {
-        "secretsmanager" => ("secrets and uploaded files", "operator"),
-        "elasticloadbalancing" | "acm" => ("published ports and host names", "operator"),
-        _ if action.starts_with("roadstead:UseHost") => {
-            ("writable bind mounts and other access to the host", "admin")
-        }
-        _ => return None,
-    };
-    Some(format!(
-        "{what} need the {role} role in all clusters; an admin can grant it with `ctl operator grant USER --role {role}`"
-    ))
+fn required_role(reason: &str) -> Option<&'static str> {
+    let (_, action) = reason.split_once("no identity-based policy allows the ")?;
+    match action.split(':').next()? {
+        "secretsmanager" | "elasticloadbalancing" | "acm" | "ecr" => Some(
+            "this needs a global operator, who can also hand an existing project to its cluster's operators with `ctl up --delegate`",
+        ),
+        _ => action
+            .starts_with("roadstead:UseHost")
+            .then_some("this access to the host needs a global admin"),
+    }
 }
 
 /// Returns the changes, and the release unless this is a dry run or there is nothing to do.

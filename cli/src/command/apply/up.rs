@@ -56,6 +56,10 @@ pub(crate) struct Up {
     /// Create `external` volumes that are missing, instead of failing.
     #[arg(long)]
     create_external_volumes: bool,
+    /// Let the cluster's operators manage the project's secrets, images, ports and host names. Later runs remember it [default: only if
+    /// an operator of this cluster creates the project].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with = "rollback")]
+    delegate: Option<bool>,
     /// Program that builds the images [default: the first of these that works].
     #[arg(long, value_enum)]
     builder: Option<Builder>,
@@ -122,6 +126,7 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         },
         forgets_host: up.no_host,
         creates_external_volumes: up.create_external_volumes,
+        delegates: up.delegate,
         secrets: up.secret,
     };
     let source = up.files.require()?;

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use roadstead_client::proto::ecs::{FileArchive, Secret};
+use roadstead_core::document::project::files_prefix;
 
 use super::archive::{self, Archive, Attributes};
 use super::fields::Fields;
@@ -67,7 +68,7 @@ pub(super) fn convert(
                     {
                         Ok(archive) => archive::upload(scope, &archive, files, workload, project),
                         Err(problem) if section == "secrets" => {
-                            reference.reject("", format!("{problem}; fix that, or store the value with `ctl secret set {}`", scope.resource_name(section, &name)));
+                            reference.reject("", format!("{problem}; fix that, or store the value with `ctl secret set {}`", stored_name(scope, section, &name)));
                         }
                         Err(problem) => reference.reject("", problem.to_string()),
                     }
@@ -77,8 +78,20 @@ pub(super) fn convert(
     }
 }
 
+/// The operators of a delegated project can store secrets only below its own prefixes.
+fn stored_name(scope: &Scope<'_>, section: &str, name: &str) -> String {
+    let (context, usual) = (scope.context, scope.resource_name(section, name));
+    let own = format!("{}{name}", files_prefix(&context.prefix));
+    if context.secrets.contains(&own) || (context.is_delegated && !context.secrets.contains(&usual))
+    {
+        own
+    } else {
+        usual
+    }
+}
+
 fn source(scope: &Scope<'_>, section: &str, name: &str) -> Source {
-    let stored = scope.resource_name(section, name);
+    let stored = stored_name(scope, section, name);
     let mut declaration = scope.entry(section, name);
     declaration.skip(&["name", "external", "labels"]);
     let (file, variable) = (declaration.text("file"), declaration.text("environment"));

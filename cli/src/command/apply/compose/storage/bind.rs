@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use roadstead_client::proto::ecs::{FileArchive, HostVolumeProperties, Volume};
+use roadstead_core::delegation::HOST_FOLDER;
 use roadstead_core::state::task_definition::may_hold_data;
 
 use super::{Mount, attach, path_name, shared};
@@ -69,7 +70,7 @@ pub(super) fn convert(
     }
     let host_path = relative.map_or_else(
         || source.to_owned(),
-        |relative| context.host_folder.iter().chain(relative).collect(),
+        |relative| place_on_host(scope, relative),
     );
     let host_path = host_path.to_string_lossy().into_owned();
 
@@ -147,6 +148,31 @@ pub(super) fn convert(
         });
     }
     attach(volume, &mount, workload);
+}
+
+/// Operators can mount only the paths directly inside a delegated project's folder, so each mount gets one there. A mount inside a
+/// writable one stays inside it, and the control plane rejects it.
+fn place_on_host(scope: &Scope<'_>, relative: &Path) -> PathBuf {
+    let context = scope.context;
+    if !context.host_folder.starts_with(HOST_FOLDER) {
+        return context.host_folder.iter().chain(relative).collect();
+    }
+    let is_written = |path: &&Path| {
+        !written_paths(scope, |written| {
+            context.folder.join(path) == Path::new(written)
+        })
+        .is_empty()
+    };
+    let outermost = relative
+        .ancestors()
+        .filter(is_written)
+        .last()
+        .unwrap_or(relative);
+    let mut path = context
+        .host_folder
+        .join(path_name(&outermost.to_string_lossy()));
+    path.extend(relative.iter().skip(outermost.iter().count()));
+    path
 }
 
 fn check_options(mount: &mut Mount<'_>) {
