@@ -2,6 +2,7 @@
 
 mod access;
 mod data;
+mod delegation;
 mod fixture;
 mod retries;
 mod rollbacks;
