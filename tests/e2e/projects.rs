@@ -83,6 +83,11 @@ async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn an_operator_of_one_cluster_deploys_a_project() -> anyhow::Result<()> {
+    run("delegation", 1, &[]).await
+}
+
+#[tokio::test]
 async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
     run("rename", 1, &[]).await
 }
