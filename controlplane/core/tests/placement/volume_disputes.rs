@@ -222,9 +222,36 @@ fn the_old_host_alone_shows_that_its_copy_was_replaced() {
     let (mut fleet, records, _) = restored_after_failover();
     fleet.report_copies(&records, &["a", "b"]);
     fleet.set_agent_connected("c", false);
+    fleet.assert_data_health(Health::Down, "a host that has not reported: c.");
+    fleet.report_copies(&Records(vec![(records.0[2].0.clone(), Vec::new())]), &["c"]);
     fleet.assert_data_health(
         Health::Down,
         "was replaced or deleted after the restored backup",
+    );
+}
+
+#[test]
+fn a_replaced_copy_is_not_recommended_while_its_successor_may_be_on_a_silent_host() {
+    let (mut fleet, mut records, newer) = restored_after_failover();
+    let intermediate = HostCopy {
+        generation: 1001,
+        is_current: false,
+        ..records.0[2].1[0].clone()
+    };
+    records.0[1].1.push(intermediate);
+    fleet.report_copies(&records, &["a", "b"]);
+    fleet.set_agent_connected("c", false);
+    let advice = fleet.state.dispute(&data()).unwrap();
+    assert!(
+        advice.contains("has not reported: c.") && !advice.contains("1001"),
+        "{advice}"
+    );
+
+    fleet.set_agent_connected("c", true);
+    fleet.report_copies(&records, &["c"]);
+    fleet.assert_data_health(
+        Health::Down,
+        &format!("Then run `ctl volume use data {}`", newer.generation),
     );
 }
 

@@ -245,6 +245,16 @@ impl ClusterState {
             self.host_name(&files.container_instance),
         );
         let flag = id.cluster_flag();
+        // No host knows its copy as the current one, so a task may still write to that copy on a host that is cut off.
+        if since(files).is_none()
+            && let Some(silent) = self.unchecked_hosts()
+        {
+            return Some(format!(
+                "Volume {name} has changed since the restored backup, and its newest copy may be on a host that has not reported: {silent}. \
+                 Bring the host back. If it is lost, make sure that it is off, compare the copies with `ctl volume copies{flag}`, and run \
+                 `ctl volume use {name} COPY{flag}` to accept older data."
+            ));
+        }
         Some(match current {
             None => format!(
                 "Host {host} has data of volume {name}, which is not in the restored backup. Run `ctl volume use {name} {copy}{flag}` to keep it, \
@@ -261,6 +271,26 @@ impl ClusterState {
                 current.generation
             ),
         })
+    }
+
+    /// Names the registered hosts that have not reported their copies since the restore.
+    fn unchecked_hosts(&self) -> Option<String> {
+        const MAX_NAMED: usize = 5;
+        let is_registered = |id: &&ContainerInstanceId| {
+            self.container_instances
+                .get(*id)
+                .is_some_and(|host| host.status != InstanceStatus::Inactive)
+        };
+        let mut hosts = self
+            .storage
+            .copy_check
+            .as_ref()?
+            .unchecked
+            .iter()
+            .filter(is_registered);
+        let names = Vec::from_iter(hosts.by_ref().take(MAX_NAMED).map(|id| self.host_name(id)));
+        let others = hosts.next().map_or("", |_| " and others");
+        (!names.is_empty()).then(|| names.join(", ") + others)
     }
 
     /// Explains why nothing may use a volume yet after a restore of the control plane.
