@@ -9,7 +9,7 @@ provider "aws" {
   access_key              = "test"
   secret_key              = "test"
   skip_metadata_api_check = true
-  max_retries             = 1
+  max_retries             = 3
 }
 
 module "roadstead" {
