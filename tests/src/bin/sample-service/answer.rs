@@ -39,9 +39,9 @@ pub(crate) async fn answer(
     let uri = request.uri();
     if request.method() == Method::POST {
         match uri.path() {
-            "/grpc.health.v1.Health/Check" => return Ok(serving(stream::empty())),
+            "/grpc.health.v1.Health/Check" => return Ok(serving(request, stream::empty()).await),
             // What it says does not change, and the call does not end.
-            "/grpc.health.v1.Health/Watch" => return Ok(serving(stream::pending())),
+            "/grpc.health.v1.Health/Watch" => return Ok(serving(request, stream::pending()).await),
             _ => {}
         }
     }
@@ -97,7 +97,14 @@ fn shown(headers: &HeaderMap) -> String {
 }
 
 /// Answers a call of gRPC, with more messages after the first; its status is in the trailers.
-fn serving(more: impl Stream<Item = Frame<Bytes>> + Send + Sync + 'static) -> Response<Body> {
+async fn serving(
+    request: Request<Incoming>,
+    more: impl Stream<Item = Frame<Bytes>> + Send + Sync + 'static,
+) -> Response<Body> {
+    // A real server reads the message first, and curl 7.88 hangs if the response ends before its upload does.
+    if request.into_body().collect().await.is_err() {
+        return text(StatusCode::BAD_REQUEST, "the request broke off\n".into());
+    }
     let status = HeaderMap::from_iter([("grpc-status".parse().expect("it is a name"), 0.into())]);
     let first = stream::iter([Frame::data(Bytes::from_static(SERVING))]);
     let frames = first
