@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use roadstead_agent::{AgentError, Config, NameError};
 use roadstead_client::proto::agent::OpenLogs;
-use roadstead_client::proto::ecs::{ContainerDefinition, KeyValuePair};
+use roadstead_client::proto::ecs::{ContainerDefinition, KeyValuePair, Ulimit};
 
 use crate::instance::{Instance, get, until};
 use crate::tasks::{container, health_check, id, port, stopped, task, web};
@@ -84,6 +84,17 @@ async fn a_task_says_why_it_stopped() {
             vec![own(|c| c.command = vec!["/no/such/program".into()])],
         ),
         task(5, vec![own(|c| c.user = Some("nobody-here".into()))]),
+        task(
+            6,
+            vec![own(|c| {
+                // No kernel allows this many.
+                c.ulimits = vec![Ulimit {
+                    name: Some("nofile".into()),
+                    soft_limit: Some(1024),
+                    hard_limit: Some(i32::MAX),
+                }];
+            })],
+        ),
     ]);
     let essential = "Essential container in task exited";
     let first = instance.control_plane.status(&id(1), "STOPPED").await;
@@ -106,6 +117,10 @@ async fn a_task_says_why_it_stopped() {
         (
             5,
             "CannotCreateContainerError: unable to find user nobody-here",
+        ),
+        (
+            6,
+            "CannotStartContainerError: the `nofile` ulimit is higher than this host's maximum of ",
         ),
     ] {
         let failed = instance.control_plane.status(&id(number), "STOPPED").await;

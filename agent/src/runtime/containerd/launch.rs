@@ -6,6 +6,7 @@
 
 mod attempt;
 mod labels;
+mod open_files;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,7 +17,6 @@ use containerd_client::services::v1::{
     UpdateContainerRequest,
 };
 use containerd_client::types::Mount;
-use nix::sys::resource::{Resource, getrlimit};
 use prost::Message;
 use prost_types::{Any, FieldMask};
 use roadstead_client::proto::ecs::ContainerDefinition;
@@ -42,9 +42,6 @@ use attempt::{Attempt, Step};
 /// ecs-agent: container create timeout 4 minutes, start timeout 3 minutes.
 const CREATE_DEADLINE: Duration = Duration::from_secs(240);
 const START_DEADLINE: Duration = Duration::from_secs(180);
-
-/// Fargate's default for `nofile`.
-const OPEN_FILES: u64 = 65_535;
 
 pub(super) const RUNTIME: &str = "io.containerd.runc.v2";
 const SPEC_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
@@ -133,7 +130,7 @@ impl Containerd {
                 cgroup: &self.cgroups.path(id),
                 unified: self.cgroups.is_unified(),
                 counts_swap: self.cgroups.counts_swap(id.task()),
-                open_files: open_files(),
+                open_files: open_files::default_limit(),
                 process_limit: self.process_limit,
                 files: &launch.directory,
             })
@@ -326,7 +323,7 @@ impl Containerd {
                 .create(self.client.long(create, CREATE_DEADLINE))
                 .await,
         )
-        .map_err(|error| attempt.failed(Step::Process, error.into()))?;
+        .map_err(|error| attempt.failed(Step::Process, open_files::explain(definition, error)))?;
         let attempt = Attempt::of(id);
         let start = StartRequest {
             container_id: id.to_string(),
@@ -414,11 +411,6 @@ fn wanted_user(launch: &Launch, image: &Ready) -> String {
     // Root needs no entry in the image's passwd file, but gets the groups that the image gives it.
     let user = user.filter(|user| !matches!(user.as_str(), "" | "root"));
     user.unwrap_or_else(|| "0".to_owned())
-}
-
-/// Returns Fargate's default, or less where this machine does not allow it.
-fn open_files() -> u64 {
-    getrlimit(Resource::RLIMIT_NOFILE).map_or(OPEN_FILES, |(_, hard)| hard.min(OPEN_FILES))
 }
 
 fn hostname_of(id: &ContainerId, own: bool) -> String {
