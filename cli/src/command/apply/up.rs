@@ -224,7 +224,7 @@ pub(super) async fn conclude(
             .filter(|url| Some(*url) != main.as_ref())
             .cloned(),
     );
-    // Of several web services, the one that is named like the main one is the likeliest.
+    // Of several web services, the one that is named like the main one is the likeliest, and then the one on port 80 or 443.
     let is_main = |url: &String| {
         let mut owners = status
             .workloads
@@ -236,7 +236,13 @@ pub(super) async fn conclude(
                 .any(|name| workload.name().rsplit('-').next() == Some(name))
         })
     };
-    urls.sort_by_key(|url| (!is_main(url), !url.starts_with("http")));
+    let has_port = |url: &str| {
+        let address = url.trim_end_matches('/');
+        address
+            .rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
+    urls.sort_by_key(|url| (!is_main(url), !url.starts_with("http"), has_port(url)));
     urls.splice(..0, main);
     if connection.format == Format::Table {
         output::write_line(&format!("\n{}", inspect::table(&status)))?;
