@@ -44,6 +44,8 @@ pub struct Current {
     pub services: BTreeMap<String, Service>,
     /// By service: the revision of its last completed deployment.
     pub completed: BTreeMap<String, TaskDefinitionId>,
+    /// By service: the volumes that its current revision writes to.
+    pub written_volumes: BTreeMap<String, Vec<String>>,
     /// The services whose desired count auto scaling manages.
     pub scaled: BTreeSet<String>,
     pub scaling: BTreeMap<(Kind, String), serde_json::Value>,

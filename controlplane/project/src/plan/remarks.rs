@@ -6,10 +6,11 @@ use std::path::Path;
 use roadstead_core::delegation::host_path_owner;
 use roadstead_core::document::project::ResourceKind;
 use roadstead_core::state::release::Kind;
+use roadstead_proto::elb;
 
 use super::prune;
 use crate::defaults::DAEMON;
-use crate::storage::host_paths;
+use crate::storage::{host_paths, shared_volumes};
 use crate::{Action, Change, Current, Spec};
 
 /// Returns the notes and warnings that the user sees before anything changes.
@@ -21,6 +22,12 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
             .iter()
             .filter_map(|change| outage(project, current, change)),
     );
+    remarks.extend(
+        changes
+            .iter()
+            .filter_map(|change| lost_default(current, change)),
+    );
+    remarks.extend(abandoned_volumes(project, current, changes));
     remarks.extend(abandoned_folders(project, current));
     remarks.extend(kept_settings(project, current, changes));
     remarks.extend(
@@ -73,6 +80,30 @@ fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Strin
             format!("{kind} {name} is not in the file and was kept; use `--prune` to delete it")
         })
         .collect()
+}
+
+/// A file can lose a volume without mentioning it: an image's volume is named after its service, and needs a single replica.
+fn abandoned_volumes(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
+    let mounted = BTreeSet::from_iter(project.task_definitions.iter().flat_map(shared_volumes));
+    // The volumes of a revision that is not in the file, as in a rollback, are unknown.
+    let is_replaced = |change: &&Change| match change.action {
+        Action::DeleteService => project.rollback.is_none(),
+        Action::UpdateService(_) => project
+            .service(&change.name)
+            .is_some_and(|service| project.definition_of(service).is_some()),
+        _ => false,
+    };
+    let mut remarks = Vec::new();
+    for Change { name, .. } in changes.iter().filter(is_replaced) {
+        let written = current.written_volumes.get(name).into_iter().flatten();
+        remarks.extend(written.filter(|volume| !mounted.contains(volume.as_str())).map(|volume| {
+            format!(
+                "warning: {name} has its files in volume {volume}, which the new release does not mount; the volume is kept, and \
+                 to use its files, mount a volume with `name: {volume}`"
+            )
+        }));
+    }
+    remarks
 }
 
 /// Each source of a delegated project has its own folder, so changing `./data` to `./data/db` does not keep the files.
@@ -144,6 +175,22 @@ fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> 
              safely run at once, which those of a database cannot, set {setting}"
         )
     })
+}
+
+/// Warns if a listener's default action stops forwarding, as when `--host` takes over the published port 80.
+fn lost_default(current: &Current, change: &Change) -> Option<String> {
+    let Action::ModifyListener(request) = &change.action else {
+        return None;
+    };
+    let (listener, _) = current.listener(&change.name)?;
+    let has = |actions: &[elb::Action], kind| actions.iter().any(|action| action.r#type() == kind);
+    (has(&listener.default_actions, "forward") && has(&request.default_actions, "fixed-response"))
+        .then(|| {
+            format!(
+                "warning: listener {} stops forwarding requests that match no rule, such as those to an IP address or another host name",
+                change.name
+            )
+        })
 }
 
 /// A service keeps the settings that its Compose file omits, even if a new service would get safer ones.

@@ -1,6 +1,9 @@
 //! The warnings before a running Compose service changes.
 
+use roadstead_client::proto::console::ProjectSite;
+
 use super::*;
+use crate::command::apply::site;
 
 /// Plans a Compose file whose service already runs behind a listener, with ECS's defaults.
 fn replan(fields: &str) -> (Vec<Change>, Vec<String>) {
@@ -68,4 +71,22 @@ fn only_a_deployment_that_stops_first_warns_of_an_outage() {
             "{fields}: {remarks}"
         );
     }
+}
+
+#[test]
+fn a_host_name_that_takes_over_a_published_port_gets_a_warning() {
+    let file = "services: {web: {image: web, ports: ['80:80']}}";
+    let (mut project, _) = super::compose::tests::convert(file).unwrap();
+    let warns = |project: &Project| {
+        let changes = plan(project, &found(), false);
+        let remarks = plan::remarks(&spec(project, false), &found(), &changes).concat();
+        remarks.contains("listener shop:80 stops forwarding requests that match no rule")
+    };
+    assert!(!warns(&project));
+    let site = ProjectSite {
+        host: text("shop.example"),
+        ..ProjectSite::default()
+    };
+    site::route(&mut project, &site, "certificate", false).unwrap();
+    assert!(warns(&project));
 }

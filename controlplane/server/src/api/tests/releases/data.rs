@@ -27,6 +27,24 @@ async fn a_database_does_not_return_to_an_older_image_even_under_another_name() 
 }
 
 #[tokio::test]
+async fn a_release_warns_if_it_leaves_a_volume_behind() {
+    for (file, warns) in [
+        (File::new("web=app:2").volume(), false),
+        (File::new("site=app:1").volume(), false),
+        (File::new("web=app:1"), true),
+        (File::new("site=app:1"), true),
+    ] {
+        let fixture = Fixture::with(File::new("web=app:1").volume()).await;
+        let remarks = fixture.submit(file).await.unwrap().remarks.concat();
+        assert_eq!(
+            remarks.contains("web has its files in volume data, which the new release does not"),
+            warns,
+            "{remarks}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn replicas_that_share_uploads_are_no_database() {
     let file = |services| {
         File::new(services)

@@ -180,6 +180,14 @@ async fn services(
                 .first()
                 .map(|revision| (name.clone(), revision.clone())),
         );
+        let revision = state.task_definitions.get(&service.spec.task_definition);
+        let volumes = revision
+            .into_iter()
+            .flat_map(|revision| revision.content.written_data())
+            .filter(|data| !data.starts_with('/'));
+        current
+            .written_volumes
+            .insert(name.clone(), volumes.map(str::to_owned).collect());
         if in_file.contains(name.as_str())
             && document::is_there::<ScalableTarget>(state, &format!("service/{}", service.id))
         {
