@@ -77,9 +77,11 @@ fn only_a_deployment_that_stops_first_warns_of_an_outage() {
 fn a_host_name_that_takes_over_a_published_port_gets_a_warning() {
     let file = "services: {web: {image: web, ports: ['80:80']}}";
     let (mut project, _) = super::compose::tests::convert(file).unwrap();
+    let mut found = found();
+    found.services.clear();
     let warns = |project: &Project| {
-        let changes = plan(project, &found(), false);
-        let remarks = plan::remarks(&spec(project, false), &found(), &changes).concat();
+        let changes = plan(project, &found, false);
+        let remarks = plan::remarks(&spec(project, false), &found, &changes).concat();
         remarks.contains("listener shop:80 stops forwarding requests that match no rule")
     };
     assert!(!warns(&project));
