@@ -221,6 +221,12 @@ async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Erro
         project: known.project.clone(),
         number: known.number,
     };
+    let gone = || {
+        Error::Unfit(format!(
+            "{} no longer exists; the project was deleted, or the control plane was restored from a backup",
+            outcome::title(known)
+        ))
+    };
     let began = Instant::now();
     loop {
         match connection.call(releases_rpc::GetRelease, &request).await {
@@ -230,11 +236,9 @@ async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Erro
             {
                 return Ok(release);
             }
-            Ok(_) => {
-                return Err(Error::Unfit(format!(
-                    "{} no longer exists; the project was deleted or restored",
-                    outcome::title(known)
-                )));
+            Ok(_) => return Err(gone()),
+            Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+                return Err(gone());
             }
             Err(error @ Error::Refused { .. }) => return Err(error),
             Err(_) if began.elapsed() < RECONNECT_TIMEOUT => sleep(SLOW_POLL_INTERVAL).await,
