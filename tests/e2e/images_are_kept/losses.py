@@ -108,7 +108,14 @@ def collect_under_load():
             assert time.monotonic() < deadline, "nothing is collected"
             collected = bool(pushed) and registry.send("HEAD", f"busy/manifests/{pushed[0][0]}").status == 404 and not files(digest(pushed[0][1]))
             content = pushed.pop(0)[1] if collected else os.urandom(300_000)
-            pushed.append((registry.push("busy", "latest", b"base", content)["digest"], content))
+            began = time.monotonic()
+            try:
+                pushed.append((registry.push("busy", "latest", b"base", content)["digest"], content))
+            except AssertionError as error:
+                # A push may lose a layer only if it outlasts the grace period, of which a layer that exists gets nine tenths.
+                if "MANIFEST_BLOB_UNKNOWN" not in str(error) or time.monotonic() - began < 3.6:
+                    raise
+                continue
             again += collected
         return len(pushed) + again
 
