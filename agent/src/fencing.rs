@@ -1,7 +1,8 @@
 //! Keeps a task from serving clients after its volume may have failed over to another host.
 //!
 //! A task whose volume has automatic failover holds a lease. When the lease expires, the task is paused, and it resumes if the lease is
-//! renewed. A task whose volume has failed over is killed, because a graceful stop would let it acknowledge more writes.
+//! renewed. A task whose volume has failed over is killed, because a graceful stop would let it acknowledge more writes. So is a
+//! paused task that the control plane does not know, because a restored backup may have forgotten its failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -9,13 +10,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
-use roadstead_client::proto::agent::{DesiredVolumes, RenewLeasesRequest};
+use roadstead_client::proto::agent::{DesiredTask, DesiredVolumes, RenewLeasesRequest};
 use roadstead_client::{ControlPlane, durable};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::engine::Desired;
 use crate::runtime::containerd::Freezer;
 use crate::task::TaskId;
 
@@ -46,7 +48,8 @@ impl Fencing {
         &self,
         freezer: &Freezer,
         listener: &crate::peers::Listener,
-        mut desired: watch::Receiver<Option<DesiredVolumes>>,
+        volumes: watch::Receiver<Option<DesiredVolumes>>,
+        mut tasks: watch::Receiver<Desired>,
     ) {
         let mut suspended = BTreeSet::from_iter(freezer.paused_tasks());
         let mut has_opened_port = false;
@@ -73,11 +76,15 @@ impl Fencing {
                 listener.open();
             }
             suspended = expired;
-            match timeout(CHECK_INTERVAL, desired.changed()).await {
-                Ok(Ok(())) => desired
-                    .borrow_and_update()
-                    .iter()
-                    .for_each(|desired| self.accept(freezer, desired)),
+            // The session sends a set's volumes before its tasks.
+            match timeout(CHECK_INTERVAL, tasks.changed()).await {
+                Ok(Ok(())) => {
+                    let tasks = tasks.borrow_and_update().clone();
+                    if let (Some(volumes), Some(tasks)) = (&*volumes.borrow(), tasks) {
+                        kill_unknown(freezer, &suspended, &tasks);
+                        self.accept(freezer, volumes);
+                    }
+                }
                 Ok(Err(_)) => return,
                 Err(_) => {}
             }
@@ -157,6 +164,16 @@ impl Fencing {
             warn!(%error, "cannot save the leases of tasks");
         }
         *expiries = next;
+    }
+}
+
+fn kill_unknown(freezer: &Freezer, paused: &BTreeSet<TaskId>, desired: &[DesiredTask]) {
+    for task in paused {
+        let id = task.to_string();
+        if desired.iter().all(|known| known.task_id != id) {
+            warn!(%task, "killing a paused task that the control plane does not know; its files are kept");
+            freezer.kill(task);
+        }
     }
 }
 

@@ -62,7 +62,12 @@ impl HostParts {
         roadstead_client::spawn(stop.clone().run_until_cancelled_owned(async move {
             tokio::join!(
                 jobs.run(&self.listener),
-                fencing.enforce(&host.containerd.freezer, &self.listener, desired),
+                fencing.enforce(
+                    &host.containerd.freezer,
+                    &self.listener,
+                    desired,
+                    host.tasks.clone()
+                ),
                 fencing.renew(&host.control_plane, &host.container_instance_id)
             );
         }));

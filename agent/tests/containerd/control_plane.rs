@@ -10,10 +10,10 @@ use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_server::{AgentSession, AgentSessionServer};
 use roadstead_client::proto::agent::{
     AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, DesiredTask, DesiredTasks,
-    GetVolumeJobRequest, KeepLogsRequest, KeepLogsResponse, ListNeededImagesRequest,
-    ListNeededImagesResponse, LogPush, ObservedTask, OpenLogs, PushLogsResponse, Register,
-    RenewLeasesRequest, RenewLeasesResponse, ReportUsageRequest, ReportUsageResponse, TaskReport,
-    VolumeGeneration, VolumeJobSpec,
+    DesiredVolumes, GetVolumeJobRequest, KeepLogsRequest, KeepLogsResponse,
+    ListNeededImagesRequest, ListNeededImagesResponse, LogPush, ObservedTask, OpenLogs,
+    PushLogsResponse, Register, RenewLeasesRequest, RenewLeasesResponse, ReportUsageRequest,
+    ReportUsageResponse, TaskReport, VolumeGeneration, VolumeJobSpec,
 };
 use roadstead_client::proto::stream::{ToAgent, ToClient};
 use tokio::net::UnixListener;
@@ -68,6 +68,21 @@ impl ControlPlane {
         self.desired.send_modify(|set| {
             set.revision += 1;
             set.tasks = tasks;
+        });
+    }
+
+    /// Sends tasks, and a lease of so many seconds for each. No lease is ever renewed.
+    pub(crate) fn desire_with_lease(&self, tasks: Vec<DesiredTask>, seconds: Option<u64>) {
+        let leases = tasks
+            .iter()
+            .filter_map(|task| Some((task.task_id.clone(), seconds?)));
+        let volumes = DesiredVolumes {
+            leases: leases.collect(),
+            ..DesiredVolumes::default()
+        };
+        self.desired.send_modify(|set| {
+            set.revision += 1;
+            (set.tasks, set.volumes) = (tasks, Some(volumes));
         });
     }
 

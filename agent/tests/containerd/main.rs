@@ -9,6 +9,7 @@ mod adoption;
 mod awsvpc;
 mod control_plane;
 mod docker;
+mod fencing;
 mod firewall;
 mod health;
 mod image;
