@@ -71,7 +71,9 @@ def deploy_and_change():
     contains(ctl("up", code=1), "is inside a writable bind mount")
     project("shop", {"compose.yaml": COMPOSE})
 
-    alice("up --preview pr-1 --expires 2s --no-wait")
+    alice("up --preview pr-1 --no-wait")
+    # The preview may expire before this command ends.
+    alice("up --preview pr-1 --expires 2s --no-wait", code=None)
     eventually(lambda: "pr-1" not in alice("ps --all"))
     assert kinds_with("pr-1") == []
 

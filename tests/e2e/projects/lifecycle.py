@@ -104,7 +104,8 @@ def preview():
     with running("ctl port-forward shop-pr-7-db 18080:8080"):
         eventually(lambda: "200" in run("curl -s --max-time 5 -o /dev/null -w %{http_code} 127.0.0.1:18080", code=None))
     contains(ctl("up --project shop-pr-7", code=1), "is a preview of shop")
-    ctl("up --preview pr-7 --expires 1s --no-wait")
+    # The preview may expire before this command ends.
+    ctl("up --preview pr-7 --expires 1s --no-wait", code=None)
     eventually(lambda: "pr-7" not in ctl("ps --all"))
     assert kinds_with("pr-7") == []
     assert ctl("exec shop-db -- ls /data").split() == ["v1", "v2"]
