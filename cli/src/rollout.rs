@@ -1,7 +1,7 @@
-//! Follows one deployment of a service from the update to its end, and prints the receipt.
+//! Follows a service deployment until it finishes, then prints a summary (the receipt).
 //!
-//! `progress` judges a view, `live` and `lines` turn views into text, all of them pure. `watch` is
-//! the thin loop: it reads views, survives a restart of the server, and stops when the rollout has ended.
+//! `progress` evaluates a service view, and `live` and `lines` render views as text. All three are pure. `watch` is the
+//! I/O loop: it reads views, reconnects after a server restart, and returns when the rollout ends.
 
 mod lines;
 mod live;
@@ -23,7 +23,7 @@ use crate::output::{self, Format};
 pub(crate) use crate::rollout::receipt::Receipt;
 use crate::rollout::watch::Display;
 
-/// How long a command stays with the rollout that it starts.
+/// Flags that control how a command waits for the rollout it starts.
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct Follow {
     /// Do not wait for the rollout to finish.
@@ -44,17 +44,17 @@ impl Follow {
         Ok(Watch::new(&self.progress_timeout, self.verbose)?.progress_timeout)
     }
 
-    /// Returns how to follow the rollout, or `None` if it is not followed.
+    /// Returns the watch options, or `None` with `--no-wait`.
     ///
     /// # Errors
-    /// Fails when that is no duration.
+    /// Fails if `--progress-timeout` is not a valid duration.
     pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
         let watch = Watch::new(&self.progress_timeout, self.verbose)?;
         Ok((!self.no_wait).then_some(watch))
     }
 }
 
-/// How long `service create` stays: not at all, unless it is asked to.
+/// Wait flags for `service create`, which does not wait by default.
 #[derive(Debug, Default, Clone, clap::Args)]
 pub(crate) struct Wait {
     /// Wait for the first rollout to finish.
@@ -74,10 +74,10 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
-    /// Returns how to follow the rollout, or `None` if it is not followed.
+    /// Returns the watch options, or `None` without `--wait`.
     ///
     /// # Errors
-    /// Fails when that is no duration.
+    /// Fails if `--progress-timeout` is not a valid duration.
     pub(crate) fn watch(&self) -> Result<Option<Watch>, ConfigError> {
         if !self.wait {
             return Ok(None);
@@ -86,7 +86,7 @@ impl Wait {
     }
 }
 
-/// How to follow a rollout.
+/// Options for following a rollout.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Watch {
     progress_timeout: Duration,
@@ -126,10 +126,10 @@ pub(crate) struct Rollout {
     pub(crate) task_definition: String,
 }
 
-/// Follows what an update has started, or says that it has started nothing.
+/// Follows the rollout that an update started, or reports that it started none.
 ///
 /// # Errors
-/// Fails when the rollout does, when the control plane stays away, and when the user interrupts.
+/// Fails if the rollout fails, the control plane remains unreachable, or the user interrupts.
 pub(crate) async fn follow(
     connection: &Connection,
     before: &Service,
@@ -154,13 +154,13 @@ pub(crate) async fn follow_primary(
 ) -> Result<(), Error> {
     let (receipt, outcome) = watched(connection, &primary(service), options).await;
     if connection.format == Format::Json {
-        // One object, whatever comes of it: what was counted so far, and the state that was seen last.
+        // Print one object even on failure, with the counts so far and the last known state.
         output::write_json(&receipt)?;
     }
     outcome
 }
 
-/// Returns the receipt of an update that needed no deployment, and says so unless JSON is asked for.
+/// Returns the receipt for an update that needed no deployment. Also prints a notice unless the format is JSON.
 pub(crate) fn without_deployment(
     format: Format,
     service: &Service,
@@ -173,7 +173,7 @@ pub(crate) fn without_deployment(
     (Receipt::nothing(&rollout, state(service)), shown)
 }
 
-/// Follows the first deployment of a service, and shows it unless JSON is asked for.
+/// Follows a service's first deployment, printing progress unless the format is JSON.
 ///
 /// # Errors
 /// As [`follow`].
@@ -186,7 +186,7 @@ pub(crate) async fn follow_first(
     watched(connection, &rollout, options).await.1
 }
 
-/// Watches a rollout, and returns what it cost and how it ended; people see both.
+/// Watches a rollout and returns its receipt and outcome. Text output shows both.
 async fn watched(
     connection: &Connection,
     rollout: &Rollout,
@@ -201,7 +201,7 @@ async fn watched(
     .await
 }
 
-/// Like [`watched`], but ends early with `stop`.
+/// Like [`watched`], but returns early when `stop` completes.
 pub(crate) async fn watch_until(
     connection: &Connection,
     rollout: &Rollout,
@@ -234,7 +234,7 @@ pub(crate) async fn watch_until(
     (receipt, outcome)
 }
 
-/// The newest deployment stands first.
+/// Returns the newest deployment, which is listed first.
 fn primary(service: &Service) -> Rollout {
     let primary = service.deployments.first().cloned().unwrap_or_default();
     Rollout {

@@ -1,4 +1,4 @@
-//! The two shapes of every view: a grid of rows, and a list of named fields.
+//! Text layouts shared by all views: tables and lists of named fields.
 //!
 //! Each value is escaped to one line, so that it cannot forge a row.
 
@@ -10,10 +10,10 @@ use comfy_table::presets::NOTHING;
 use super::arn::last_part;
 use super::terminal::plain;
 
-/// What stands for a value that is absent.
+/// Placeholder for a missing value.
 pub(super) const ABSENT: &str = "-";
 
-/// Returns rows under their headings, columns two spaces apart.
+/// Formats a table with two spaces between columns.
 pub(crate) fn grid<const COLUMNS: usize>(
     headings: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,
@@ -21,7 +21,7 @@ pub(crate) fn grid<const COLUMNS: usize>(
     table(&headings, rows.into_iter().map(Vec::from))
 }
 
-/// Does the same for any number of columns.
+/// Like [`grid`], for a column count that is only known at run time.
 pub(crate) fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     let headings = Vec::from_iter(headings.iter().copied().map(plain));
@@ -46,17 +46,17 @@ pub(super) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) ->
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns a text, or a dash.
+/// Returns the string, or a dash if it is missing.
 pub(crate) fn text(value: Option<&String>) -> String {
     value.map_or_else(|| ABSENT.to_owned(), Clone::clone)
 }
 
-/// Returns a number, or a dash.
+/// Formats the number, or a dash if it is missing.
 pub(super) fn number<N: ToString>(value: Option<N>) -> String {
     value.map_or_else(|| ABSENT.to_owned(), |number| number.to_string())
 }
 
-/// Returns texts with a comma and a space between them, or a dash.
+/// Formats a comma-separated list, or a dash if it is empty.
 pub(super) fn joined(values: &[String]) -> String {
     if values.is_empty() {
         ABSENT.to_owned()
@@ -65,12 +65,12 @@ pub(super) fn joined(values: &[String]) -> String {
     }
 }
 
-/// Returns the last part of an ARN: the name or id that people use.
+/// Returns the name or ID at the end of an ARN.
 pub(crate) fn short(arn: Option<&String>) -> String {
     last_part(&text(arn)).to_owned()
 }
 
-/// Returns a point in time, given in seconds since the epoch, as RFC 3339 in UTC.
+/// Formats a Unix timestamp in seconds as RFC 3339 in UTC.
 pub(crate) fn time(seconds: Option<f64>) -> String {
     seconds
         .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok())

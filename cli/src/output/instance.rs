@@ -1,4 +1,4 @@
-//! Container instances and what is left on them, for people.
+//! Text output for container instances and their remaining resources.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ pub(crate) fn instance(instance: &ContainerInstance) -> String {
         let remaining = amount(&instance.remaining_resources, &name);
         [name, value(resource), remaining]
     });
-    // ECS's words: for ports, what remains is the list of those that are used.
+    // As in ECS, the "remaining" value for ports lists the ports in use.
     let resources = grid(["RESOURCE", "REGISTERED", "REMAINING"], rows);
     let rows = instance.attributes.iter().map(|attribute| {
         [

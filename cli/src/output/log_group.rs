@@ -1,4 +1,4 @@
-//! Log groups, for people.
+//! Text output for log groups.
 
 use roadstead_client::proto::console::{LogArchive, LogGroup};
 
@@ -41,7 +41,7 @@ pub(crate) fn archive(archive: &LogArchive) -> String {
     )
 }
 
-/// Says how long a group is kept.
+/// Formats a log group's retention period.
 pub(crate) fn retention(days: Option<i32>) -> String {
     match days {
         None => "until the space is needed".to_owned(),

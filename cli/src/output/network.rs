@@ -1,4 +1,4 @@
-//! The task network, for people.
+//! Text output for the task network.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(crate) fn describe(network: &DescribeNetworkResponse) -> String {
     format!("{settings}\n\n{hosts}{}", problems(&network.problems))
 }
 
-/// Returns a paragraph to put at the end of a page, or nothing.
+/// Formats the problems as a trailing paragraph. Returns an empty string if there are none.
 pub(super) fn problems(problems: &[String]) -> String {
     if problems.is_empty() {
         return String::new();

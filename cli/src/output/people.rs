@@ -1,4 +1,4 @@
-//! Who may do what, and who has done what, for people.
+//! Text output for access control and the audit log.
 
 use roadstead_client::proto::console::{
     AuditChange, AuditEvent, AuthorityDescription, Automation, LoginProvider, Operator,

@@ -1,4 +1,4 @@
-//! Plans, daemons, and where the tasks of a service go, for people.
+//! Text output for plans, daemons and task placement.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use roadstead_client::proto::ecs::{
 
 use super::grid::{grid, number, short, text};
 
-/// Returns the fields of a service's description that say where its tasks go, as the flags spell them.
+/// Returns the placement fields of a service description, in the syntax of the command-line flags.
 pub(super) fn of_service(service: &Service) -> impl Iterator<Item = (&'static str, String)> {
     let constraints = service
         .placement_constraints
@@ -93,7 +93,7 @@ pub(crate) fn daemons(daemons: &[(DaemonDetail, DaemonRevision)]) -> String {
     )
 }
 
-/// Returns the moves of a plan, and how each service fares.
+/// Formats a plan's moves and their effect on each service.
 pub(crate) fn plan(plan: &PlanResponse) -> String {
     let mut parts = vec![moves(plan)];
     if plan.omitted_moves() > 0 {
@@ -177,7 +177,7 @@ fn action(planned: &PlannedMove) -> String {
     }
 }
 
-/// Says why a plan does not end with every service in its steady state.
+/// Explains why a plan does not bring every service to a steady state. Returns `None` if it does.
 pub(crate) fn unfinished(plan: &PlanResponse) -> Option<String> {
     if plan.cut_short() {
         return Some(

@@ -1,4 +1,4 @@
-//! How much of a long copy is done, on a terminal.
+//! Terminal progress indicator for long transfers.
 
 use std::borrow::BorrowMut;
 use std::io::{self, IsTerminal as _, Read};
@@ -9,12 +9,12 @@ use super::terminal::write_status;
 const PAUSE: Duration = Duration::from_millis(250);
 const MIB: u64 = 1 << 20;
 
-/// A line on standard error that counts, and goes when it is over.
+/// A byte counter on standard error, cleared on drop.
 #[derive(Debug)]
 pub(crate) struct Progress {
     what: &'static str,
     bytes: u64,
-    /// When it was last shown; `None` where nobody looks.
+    /// Time of the last redraw, or `None` if standard error is not a terminal.
     shown: Option<Instant>,
     visible: bool,
 }
@@ -29,7 +29,7 @@ impl Progress {
         }
     }
 
-    /// Counts what is read from `source`.
+    /// Wraps `source` to count the bytes read from it.
     pub(crate) fn count<R: Read>(&mut self, source: R) -> Counted<&mut Self, R> {
         Counted {
             progress: self,
@@ -37,7 +37,7 @@ impl Progress {
         }
     }
 
-    /// Does the same for as long as the reader lives.
+    /// Like `count`, but the returned reader owns the indicator.
     pub(crate) fn into_count<R: Read>(self, source: R) -> Counted<Self, R> {
         Counted {
             progress: self,

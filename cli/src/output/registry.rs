@@ -1,4 +1,4 @@
-//! The registry, for people.
+//! Text output for the registry.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use roadstead_client::proto::console::{
 use super::grid::{fields, grid, joined, number, text, time};
 use super::terminal::plain;
 
-/// Returns the settings, and a table for each of stored blobs, caches and advisories that there are.
+/// Formats the settings, followed by tables of any stored blobs, caches and advisories.
 pub(crate) fn registry(registry: &RegistryDescription) -> String {
     let duration = |seconds| humantime::format_duration(Duration::from_secs(seconds)).to_string();
     let mut parts = vec![fields([
@@ -53,7 +53,7 @@ pub(crate) fn registry(registry: &RegistryDescription) -> String {
     parts.join("\n\n") + &problems(&registry.problems)
 }
 
-/// Returns a paragraph to put at the end of a page, or nothing.
+/// Formats the problems as a trailing paragraph. Returns an empty string if there are none.
 pub(super) fn problems(problems: &[String]) -> String {
     let lines: String = problems
         .iter()
@@ -166,7 +166,7 @@ pub(crate) fn scans(response: &ScanImageResponse) -> String {
     parts.join("\n\n")
 }
 
-/// Returns `sha256:` and the twelve digits that people tell images apart by.
+/// Abbreviates a digest to `sha256:` and its first twelve hex digits.
 pub(crate) fn short(digest: &str) -> String {
     format!("{digest:.19}")
 }

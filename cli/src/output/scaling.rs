@@ -1,4 +1,4 @@
-//! Scalable targets, policies and activities, for people, from Application Auto Scaling's JSON.
+//! Text output for Application Auto Scaling's targets, policies and activities.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use super::alarm::{alarms, cell, items};
 use super::arn::last_part;
 use super::grid::{grid, joined, time};
 
-/// What can be suspended: the member, and a word for it.
+/// The kinds of scaling that can be suspended, as JSON field and short name.
 pub(crate) const SUSPENSIONS: [(&str, &str); 3] = [
     ("DynamicScalingOutSuspended", "out"),
     ("DynamicScalingInSuspended", "in"),
@@ -31,7 +31,7 @@ pub(crate) fn targets(response: &Value) -> String {
     grid(["SERVICE", "MIN", "MAX", "SUSPENDED"], rows)
 }
 
-/// Returns a table for each kind of thing that scales a service.
+/// Formats a service's scaling configuration, with one table per resource type.
 pub(crate) fn scaling(all: &Value) -> String {
     let policies =
         items(&all["ScalingPolicies"]).map(|one| [cell(&one["PolicyName"]), effect(one)]);

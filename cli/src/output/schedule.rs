@@ -1,4 +1,4 @@
-//! Schedules of tasks, for people.
+//! Text output for task schedules.
 
 use roadstead_client::proto::console::Schedule;
 

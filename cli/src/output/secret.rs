@@ -1,4 +1,4 @@
-//! Secrets, parameters and environment files, for people; never with their values.
+//! Text output for secrets, parameters and environment files. Values are never included.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,7 @@ pub(crate) fn secret(secret: &DescribeSecretResponse) -> String {
     format!("{about}\n\n{}", versions(&secret.version_ids_to_stages))
 }
 
-/// Those that a stage points to come first.
+/// Lists versions with a staging label first.
 fn versions(versions: &BTreeMap<String, VersionStages>) -> String {
     let mut versions: Vec<_> = versions.iter().collect();
     versions.sort_by_key(|(_, of)| (of.stages.is_empty(), of.stages.first()));

@@ -1,4 +1,4 @@
-//! Services, their deployments and their events, for people.
+//! Text output for services, deployments and service events.
 
 use roadstead_client::proto::ecs::{DeploymentConfiguration, Service, ServiceEvent};
 use roadstead_core::wording;
@@ -103,7 +103,7 @@ fn circuit_breaker(configuration: &DeploymentConfiguration) -> &'static str {
     }
 }
 
-/// Returns why rollouts that have not completed fail, one line for each, with an empty one before.
+/// Formats the latest failure of each unfinished rollout, one per line, after a blank line.
 fn failures(service: &Service) -> String {
     let deployments = service.deployments.iter();
     let failures = deployments.filter_map(|deployment| {

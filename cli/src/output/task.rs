@@ -1,4 +1,4 @@
-//! Tasks and their containers, for people.
+//! Text output for tasks and their containers.
 
 use roadstead_client::proto::ecs::{Container, Task};
 use roadstead_core::state::task::Task as StoredTask;
@@ -68,13 +68,13 @@ pub(crate) fn tasks(tasks: &[Task]) -> String {
     )
 }
 
-/// Returns one row for each stopped task, the newest first, with why it stopped.
+/// Returns one row for each stopped task, newest first, including the stop reason.
 pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
     let at = |task: &Task| task.stopped_at.unwrap_or_default();
     tasks.sort_by(|one, other| at(other).total_cmp(&at(one)));
     let rows = tasks.iter().map(|task| {
         let mut containers = task.containers.iter();
-        // The one that ended by itself says more than those that were ended with it.
+        // Prefer the container that failed over those that were stopped as a result.
         let failed = containers.clone().find(|one| one.reason.is_some());
         let code = containers.find_map(|one| one.exit_code.filter(|code| *code != 0));
         let code = code.or_else(|| task.containers.iter().find_map(|one| one.exit_code));
@@ -84,7 +84,7 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
             failed.and_then(|one| one.reason.as_deref()),
         ];
         let mut reasons: Vec<_> = reasons.into_iter().flatten().collect();
-        // A container that never began says the same as its task.
+        // A container that never started has the same reason as its task.
         reasons.dedup();
         [
             short(task.task_arn.as_ref()),
@@ -98,7 +98,7 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
     task_grid(&tasks, headings, rows)
 }
 
-/// Returns one task with its containers, and why it stopped if it did.
+/// Formats a task with its containers and its stop reason, if any.
 pub(crate) fn task(task: &Task) -> String {
     let gpus = Vec::from_iter(task.containers.iter().flat_map(|container| {
         let ids = container.gpu_ids.iter();
@@ -157,7 +157,7 @@ fn stop_reason(task: &Task) -> Option<String> {
     Some(wording::stop_reason(reason, task.started_by.as_deref()))
 }
 
-/// Returns the address that a task in network mode `awsvpc` has of its own.
+/// Returns the private IP address of an `awsvpc` task.
 fn address(task: &Task) -> String {
     let mut interfaces = task
         .containers

@@ -1,10 +1,10 @@
-//! Task definitions, for people.
+//! Text output for task definitions.
 
 use roadstead_client::proto::ecs::{ContainerDefinition, Tag, TaskDefinition};
 
 use super::grid::{ABSENT, fields, grid, joined, number, short, text, time};
 
-/// Returns one row for each ARN of a revision.
+/// Returns one row for each revision ARN.
 pub(crate) fn revisions(arns: &[String]) -> String {
     grid(
         ["TASK DEFINITION", "ARN"],
@@ -17,7 +17,7 @@ pub(crate) fn families(families: &[String]) -> String {
     grid(["FAMILY"], families.iter().map(|family| [family.clone()]))
 }
 
-/// Returns one task definition with its containers; what it does not say has no line.
+/// Formats a task definition and its containers, omitting optional fields that are unset.
 pub(crate) fn task_definition(definition: &TaskDefinition, tags: &[Tag]) -> String {
     let always = [
         (
@@ -46,7 +46,7 @@ pub(crate) fn task_definition(definition: &TaskDefinition, tags: &[Tag]) -> Stri
     format!("{head}\n\n{}", containers(definition))
 }
 
-/// The logs have a column where a container says where its own goes.
+/// Includes a log column only if a container has a log configuration.
 fn containers(definition: &TaskDefinition) -> String {
     let all = definition.container_definitions.iter();
     let own_address = definition.network_mode.as_deref() == Some("awsvpc");
@@ -112,7 +112,7 @@ fn pairs(tags: &[Tag]) -> Vec<String> {
     tags.iter().map(pair).collect()
 }
 
-/// The driver, and the group in which `awslogs` keeps the log.
+/// Formats the log driver and, for `awslogs`, the log group.
 fn log(container: &ContainerDefinition) -> String {
     let Some(log) = &container.log_configuration else {
         return ABSENT.to_owned();
@@ -124,7 +124,7 @@ fn log(container: &ContainerDefinition) -> String {
     }
 }
 
-/// A host port of 0 is chosen when the task starts, and a task with an address of its own has none.
+/// Omits the host port if it is 0 (assigned when the task starts) or the task has its own address.
 fn ports(container: &ContainerDefinition, own_address: bool) -> Vec<String> {
     let mappings = container.port_mappings.iter().map(|mapping| {
         let protocol = mapping.protocol.as_deref().unwrap_or("tcp");

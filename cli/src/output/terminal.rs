@@ -92,7 +92,7 @@ fn with_colours(text: &str) -> String {
     shown
 }
 
-/// Returns the length of the sequence that only sets colours, if the text begins with one.
+/// Returns the length of the colour (SGR) escape sequence at the start of `text`, if any.
 fn colour(text: &str) -> Option<usize> {
     let parameters = text.strip_prefix("\u{1b}[")?;
     let parameter = |character: char| character.is_ascii_digit() || matches!(character, ';' | ':');

@@ -1,4 +1,4 @@
-//! Join tokens, for people.
+//! Text output for join tokens.
 
 use roadstead_client::proto::console::JoinToken;
 

@@ -1,4 +1,4 @@
-//! Volumes, for people.
+//! Text output for volumes.
 
 use roadstead_client::proto::console::{
     Volume, VolumeCopy, VolumeJob, VolumeProtection, VolumeSnapshot,

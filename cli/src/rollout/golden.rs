@@ -1,4 +1,4 @@
-//! What a scripted rollout looks like: in a pipe, on a terminal, and on the receipt.
+//! Golden tests for a scripted rollout: piped output, terminal output and the receipt.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn rollout() -> Rollout {
     }
 }
 
-/// A deployment with its running and pending tasks, of four.
+/// Builds a deployment with a desired count of four.
 fn deployment(number: u32, running: i32, pending: i32, rollout_state: &str) -> Deployment {
     Deployment {
         id: Some(format!("ecs-svc/{number}")),
@@ -276,7 +276,7 @@ fn a_rollout_without_load_balancer_says_what_it_waits_for() {
     assert!(frame.contains("  waiting for the new tasks"), "{frame}");
 }
 
-/// The elapsed time is aligned to the right; the expectations stand without the common margin.
+/// Strips the padding of the right-aligned elapsed time, which the expected output omits.
 fn without_margin(lines: &[String]) -> String {
     let lines = lines.iter().map(|line| line.trim_start());
     lines.collect::<Vec<_>>().join("\n")

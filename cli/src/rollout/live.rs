@@ -1,7 +1,7 @@
-//! The view on a terminal: one frame, drawn again in place.
+//! Live rollout display for terminals: a single frame, redrawn in place.
 //!
-//! A frame is a pure function of the view and the elapsed time. Line wrap is off while it is drawn,
-//! so that the number of lines to go back is the number that was written, at any width.
+//! A frame is a pure function of the view and the elapsed time. Line wrapping is disabled while drawing, so the cursor
+//! can move up by the number of lines written, regardless of terminal width.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::output::terminal::{paragraphs, plain};
 const BAR: usize = 24;
 const NEWEST_EVENTS: usize = 5;
 
-/// What stands on the terminal.
+/// State of the terminal display.
 #[derive(Debug, Default)]
 pub(crate) struct Screen {
     view: Option<ServiceView>,
@@ -32,18 +32,18 @@ impl Screen {
         }
     }
 
-    /// Takes a newer view; a note about the connection is settled by it.
+    /// Replaces the view and clears any connection note.
     pub(crate) fn set_view(&mut self, view: ServiceView) {
         self.view = Some(view);
         self.note = None;
     }
 
-    /// Takes a note to show below the frame.
+    /// Sets the note shown below the frame.
     pub(crate) fn set_note(&mut self, note: String) {
         self.note = Some(note);
     }
 
-    /// Returns what to write so that the new frame replaces the old one.
+    /// Returns the text and escape sequences that replace the previous frame.
     pub(crate) fn redraw(&mut self, rollout: &Rollout, elapsed: Duration) -> String {
         let mut text = match &self.view {
             Some(view) => frame(rollout, view, elapsed, self.verbose),
@@ -62,7 +62,7 @@ impl Screen {
     }
 }
 
-/// Returns one frame, each line ended.
+/// Renders one frame. Every line ends with a newline.
 pub(crate) fn frame(
     rollout: &Rollout,
     view: &ServiceView,
@@ -127,7 +127,7 @@ fn name(deployment: &Deployment) -> &str {
     progress::short(deployment.task_definition.as_deref())
 }
 
-/// The full bar is the service's desired count, so that old and new are seen in proportion.
+/// Scales the bar to the service's desired count, so that old and new deployments are comparable.
 fn bar(deployment: &Deployment, service: &Service, widest: usize) -> String {
     let whole = at_least_zero(service.desired_count);
     let (running, pending) = (

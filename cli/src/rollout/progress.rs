@@ -1,4 +1,4 @@
-//! What a view of a service says about one of its deployments.
+//! Derives a deployment's progress from a service view.
 
 use std::collections::BTreeMap;
 
@@ -11,19 +11,18 @@ use roadstead_core::wording;
 
 use crate::output::arn::last_part;
 
-/// Where a rollout stands.
 #[derive(Debug, PartialEq)]
 pub(crate) enum RolloutState {
     InProgress,
     Completed,
-    /// With the reason.
+    /// Contains the failure reason.
     Failed(String),
 }
 
-/// Judges a deployment by the newest view of its service.
+/// Determines a rollout's state from the latest description of its service.
 ///
-/// A rollout is at its end when its deployment is COMPLETED and no older one is left: only then has
-/// the last old task stopped, and its last request been counted.
+/// A rollout is complete once its deployment is COMPLETED and no older deployment remains. Only then has the last old
+/// task stopped and its last request been counted.
 pub(crate) fn judge(service: &Service, deployment: &str) -> RolloutState {
     let status = service.status.as_deref().unwrap_or("ACTIVE");
     if status != "ACTIVE" {
@@ -63,7 +62,7 @@ fn replaced(service: &Service, deployment: &str) -> String {
     }
 }
 
-/// Returns one deployment of a service.
+/// Finds a deployment by ID.
 pub(crate) fn find<'a>(service: &'a Service, deployment: &str) -> Option<&'a Deployment> {
     service
         .deployments
@@ -71,7 +70,7 @@ pub(crate) fn find<'a>(service: &'a Service, deployment: &str) -> Option<&'a Dep
         .find(|candidate| candidate.id.as_deref() == Some(deployment))
 }
 
-/// Returns a deployment with its report. A view has it also when its service does not list it any more.
+/// Returns a deployment and its report. The view includes them even after the service stops listing the deployment.
 pub(crate) fn reported<'a>(
     view: &'a ServiceView,
     deployment: &str,
@@ -83,7 +82,7 @@ pub(crate) fn reported<'a>(
     all.find(|(_, report)| report.deployment() == deployment)
 }
 
-/// Returns how a deployment's answers compare with the old revision's.
+/// Returns the comparison of a deployment's responses with the old revision's.
 pub(crate) fn comparison<'a>(
     view: &'a ServiceView,
     deployment: &str,
@@ -91,7 +90,7 @@ pub(crate) fn comparison<'a>(
     reported(view, deployment)?.1.comparison.as_ref()
 }
 
-/// Returns the pause or the hook that waits for a person; a pause is ended first.
+/// Returns the pause or hook that awaits manual action. A pause takes precedence.
 pub(crate) fn awaited_hook(
     deployment: &ServiceDeployment,
 ) -> Option<&DeploymentLifecycleHookDetail> {
@@ -99,7 +98,7 @@ pub(crate) fn awaited_hook(
     hooks.rfind(|hook| hook.status() == "AWAITING_ACTION")
 }
 
-/// Returns the step of a deployment, its weights, and what it needs from a person, each with a label.
+/// Returns labelled fields for a deployment's step, traffic weights and any required manual action.
 pub(crate) fn standing(view: &ServiceView, deployment: &str) -> Vec<(&'static str, String)> {
     let Some((ours, report)) = reported(view, deployment) else {
         return Vec::new();
@@ -130,21 +129,21 @@ pub(crate) fn rolled_back<'a>(view: &'a ServiceView, deployment: &str) -> Option
     Some(reported(view, deployment)?.0.rollback.as_ref()?.reason())
 }
 
-/// Returns the newest deployment if it is another one.
+/// Returns the newest deployment, unless it is `deployment`.
 pub(crate) fn successor<'a>(service: &'a Service, deployment: &str) -> Option<&'a Deployment> {
     let newest = service.deployments.first();
     newest.filter(|newest| newest.id.as_deref() != Some(deployment))
 }
 
-/// Returns why the newest task of a deployment failed, if one did: the control plane says so behind these words.
+/// Extracts the latest task failure, if any, from a deployment's rollout state reason.
 pub(crate) fn newest_failure(deployment: &Deployment) -> Option<&str> {
     let reason = deployment.rollout_state_reason.as_deref()?;
     let (_, failure) = reason.split_once(" Newest failure: ")?;
     Some(failure)
 }
 
-/// Returns why a deployment goes on whose tasks all run, if only their health is waited for and no load balancer tells it. It also
-/// goes on until the old tasks have stopped; their states tell that.
+/// Explains why a deployment whose tasks are all running is still in progress, if it is only waiting for health checks
+/// that no load balancer reports. Waiting for old tasks to stop is already visible in the task states.
 pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> Option<String> {
     let mut ours = view
         .tasks
@@ -177,7 +176,7 @@ pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> O
     )
 }
 
-/// Returns a line about a failure, with what helps where that is known.
+/// Formats a task failure, with a hint for known causes.
 pub(crate) fn told(failure: &str, service: &Service) -> String {
     let name = service.service_name.as_deref().unwrap_or_default();
     let help = if failure.contains("exit code") {
@@ -196,7 +195,7 @@ pub(crate) fn told(failure: &str, service: &Service) -> String {
     format!("a task failed: {}{help}", wording::event(failure))
 }
 
-/// Returns how many targets are in which state of health.
+/// Counts targets by health state.
 pub(crate) fn target_health(view: &ServiceView) -> BTreeMap<&str, usize> {
     let states = view
         .tasks
@@ -205,7 +204,7 @@ pub(crate) fn target_health(view: &ServiceView) -> BTreeMap<&str, usize> {
     count(states)
 }
 
-/// Returns how many tasks are in which state; one that was told to stop counts as STOPPING.
+/// Counts tasks by state. A task that was asked to stop counts as STOPPING.
 pub(crate) fn task_states(view: &ServiceView) -> BTreeMap<&str, usize> {
     let states = view.tasks.iter().map(|task| {
         let told_to_stop = task.desired_status.as_deref() == Some("STOPPED");
@@ -239,7 +238,7 @@ pub(crate) fn events_since<'a>(
     service: &'a Service,
     deployment: &str,
 ) -> impl DoubleEndedIterator<Item = &'a ServiceEvent> + use<'a> {
-    // A deployment that is gone has no beginning: nothing counts as since then.
+    // If the deployment no longer exists, its start time is unknown and no event matches.
     let began = find(service, deployment)
         .and_then(|ours| ours.created_at)
         .unwrap_or(f64::INFINITY);

@@ -1,4 +1,4 @@
-//! The answers in the shape of the AWS CLI.
+//! Golden tests for JSON output, which follows the AWS CLI's format.
 
 use expect_test::{ExpectFile, expect_file};
 use roadstead_client::proto::ecs::{
