@@ -1,5 +1,7 @@
-//! What containers ask at 169.254.170.2: who they are, and the credentials of their task's role. The firewall leads them here, and the
-//! control plane has the answers. While it is away, what a container has heard of itself before is told again.
+//! The task metadata and role credentials endpoint at 169.254.170.2.
+//!
+//! The firewall redirects container requests here, and the agent proxies them to the control plane. Cached metadata is
+//! served while the control plane is unreachable.
 
 mod stats;
 
@@ -29,28 +31,28 @@ use tracing::{debug, warn};
 
 pub(crate) use stats::Stats;
 
-/// Where Amazon ECS tells containers of their tasks.
+/// The address of Amazon ECS's task metadata endpoint.
 pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
-/// Amazon ECS's own port for it; containers see 80.
+/// The same port that Amazon ECS listens on. Containers connect to port 80.
 pub(crate) const PORT: u16 = 51679;
 const LARGEST_BODY: usize = 1 << 20;
 const MOST_CONNECTIONS: usize = 256;
 const BACKLOG: u32 = 128;
 const DEADLINE: Duration = Duration::from_secs(10);
 const BETWEEN_TRIES: Duration = Duration::from_secs(5);
-/// Of a few KiB each.
+/// Each cached response is a few KiB.
 const MOST_REMEMBERED: usize = 2048;
-/// What a container hears of itself. All else is for who has signed a request, or ends soon.
+/// Metadata path prefixes. Other responses are not cacheable: they require a signed request or expire soon.
 const METADATA: [&str; 2] = ["/v3/", "/v4/"];
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// Passes requests of containers on.
+/// Proxies container requests to the control plane.
 #[derive(Debug)]
 pub(crate) struct TaskEndpoint {
     control_plane: ControlPlane,
     container_instance: String,
-    /// By what was asked.
+    /// Cached responses, keyed by request.
     remembered: Mutex<BTreeMap<String, ContainerResponse>>,
     stats: Arc<Stats>,
 }
@@ -69,7 +71,7 @@ impl TaskEndpoint {
         }
     }
 
-    /// Listens where the bridge has its address, for as long as the agent works.
+    /// Serves on the bridge's address for the lifetime of the agent.
     pub(crate) async fn run(self, gateway: Ipv4Addr) {
         let endpoint = Arc::new(self);
         let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
@@ -124,7 +126,7 @@ impl TaskEndpoint {
         };
         let target = head.uri.path_and_query().map_or("/", |one| one.as_str());
         let is_metadata = METADATA.iter().any(|start| target.starts_with(start));
-        // The metadata of the same container or task proves who asks, and names the containers to measure.
+        // Fetching the corresponding metadata authenticates the caller and identifies the containers to measure.
         let measured = head
             .uri
             .path()
@@ -203,7 +205,7 @@ impl TaskEndpoint {
     }
 }
 
-/// Listens also before the bridge has its address, so that the first container finds somebody there.
+/// Binds even if the bridge has no address yet, so that the endpoint is ready for the first container.
 fn listen(gateway: Ipv4Addr) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;

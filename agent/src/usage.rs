@@ -1,6 +1,6 @@
-//! What this host and its containers use. The leader asks every ten seconds, and for `ctl top`.
+//! Host and container resource usage. The leader samples it every ten seconds, and for `ctl top`.
 //!
-//! These are counters: whoever asks twice has a rate. Times are this host's own.
+//! Values are counters, so a rate needs two samples. Times come from this host's clock.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,14 +22,14 @@ use crate::config::Config;
 use crate::runtime::{ContainerId, Runtime};
 use crate::volumes::Volumes;
 
-/// Nobody waits longer for an answer.
+/// Callers do not wait longer than this for a response.
 const DEADLINE: Duration = Duration::from_secs(3);
-/// Linux counts times of processors in hundredths of a second, whatever its own clock does (proc(5), `USER_HZ`).
+/// Linux reports CPU times in hundredths of a second, regardless of the kernel's tick rate (proc(5), `USER_HZ`).
 const MICROSECONDS_OF_A_TICK: i64 = 10_000;
-/// /proc/diskstats counts in these, whatever a disk's own sectors are.
+/// The unit of /proc/diskstats, regardless of a disk's actual sector size.
 const BYTES_OF_A_SECTOR: u64 = 512;
 
-/// What a container has used, and may.
+/// A container's resource usage and memory limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Usage {
     pub cpu_microseconds: u64,
@@ -41,14 +41,14 @@ pub struct Usage {
     pub disk_bytes: Option<(u64, u64)>,
 }
 
-/// A question of the control plane, and the way to answer it.
+/// A usage request from the control plane, and the client to reply with.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) request: SampleUsage,
     pub(crate) client: AgentSessionClient,
 }
 
-/// Answers questions one after another until `stop`.
+/// Handles usage requests sequentially until `stop` is cancelled.
 pub(crate) async fn answer<R: Runtime>(
     runtime: Arc<R>,
     config: &Config,
@@ -105,7 +105,7 @@ pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport)
                 continue;
             };
             let process = usage.processes.first().copied();
-            // Containers that share a network count once, and those that have the host's do not.
+            // Count each network namespace once, and skip the host's.
             let own = process.filter(|process| networks.insert(network(Some(*process))));
             let own =
                 own.map(|process| traffic(&text(&format!("/proc/{process}/net/dev")), |_| true));
@@ -152,20 +152,20 @@ fn whole(count: u64) -> Option<i64> {
     i64::try_from(count).ok()
 }
 
-/// Names the network of a process, or that of this agent.
+/// Identifies the network namespace of a process, or of this agent if `None`.
 fn network(process: Option<i32>) -> Option<std::path::PathBuf> {
     let process = process.map_or_else(|| "self".to_owned(), |process| process.to_string());
     fs::read_link(Path::new("/proc").join(process).join("ns/net")).ok()
 }
 
-/// Reads /proc/uptime, which has hundredths of a second.
+/// Parses /proc/uptime, whose resolution is a hundredth of a second, into microseconds.
 fn uptime(text: &str) -> Option<i64> {
     let (seconds, hundredths) = text.split_whitespace().next()?.split_once('.')?;
     let hundredths: i64 = format!("{seconds}{hundredths}").parse().ok()?;
     Some(hundredths * MICROSECONDS_OF_A_TICK)
 }
 
-/// Reads for how long processors have worked, from the first line of /proc/stat: `cpu user nice system idle iowait irq softirq steal …`.
+/// Parses busy CPU time from the first line of /proc/stat: `cpu user nice system idle iowait irq softirq steal …`.
 fn busy(text: &str) -> Option<i64> {
     let times = text.lines().next()?.strip_prefix("cpu ")?;
     let times: Vec<i64> = times
@@ -178,7 +178,7 @@ fn busy(text: &str) -> Option<i64> {
     Some((user + nice + system + irq + softirq) * MICROSECONDS_OF_A_TICK)
 }
 
-/// Reads how much memory there is and how much of it is in use, from /proc/meminfo.
+/// Parses total and used memory, in bytes, from /proc/meminfo.
 pub(crate) fn host_memory(text: &str) -> (u64, u64) {
     let value = |name: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(name));
@@ -189,7 +189,7 @@ pub(crate) fn host_memory(text: &str) -> (u64, u64) {
     (total, total.saturating_sub(value("MemAvailable:")))
 }
 
-/// Returns the interfaces by which this host reaches all others, from /proc/net/route.
+/// Returns the interfaces that have a default route in /proc/net/route.
 fn default_route(text: &str) -> BTreeSet<String> {
     let routes = text.lines().skip(1);
     let default = routes.filter_map(|route| {
@@ -200,7 +200,7 @@ fn default_route(text: &str) -> BTreeSet<String> {
     default.collect()
 }
 
-/// Adds up what interfaces but the loopback have received and sent, from /proc/net/dev.
+/// Sums the bytes received and sent in /proc/net/dev, excluding loopback.
 fn traffic(text: &str, counts: impl Fn(&str) -> bool) -> (u64, u64) {
     let interfaces = text.lines().filter_map(|line| {
         let (name, counters) = line.split_once(':')?;
@@ -220,7 +220,7 @@ fn traffic(text: &str, counts: impl Fn(&str) -> bool) -> (u64, u64) {
     )
 }
 
-/// Adds up what disks have read and written, from /proc/diskstats. Partitions and mapped devices would count it again.
+/// Sums the bytes read and written in /proc/diskstats. Skips partitions and mapped devices to avoid double counting.
 fn disks(text: &str, is_disk: impl Fn(&str) -> bool) -> (u64, u64) {
     let disks = text.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();

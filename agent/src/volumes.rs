@@ -1,12 +1,12 @@
-//! Where the volumes of tasks are, and where a container has them.
+//! The on-disk layout of task volumes, and their mounts in containers.
 //!
 //! ```text
 //! DATA_DIR/volumes/shared/NAME/GENERATION    outlives its tasks
 //! DATA_DIR/volumes/snapshots/REPOSITORY      snapshots, usually of another host's volume
 //! DATA_DIR/volumes/moved/NAME/GENERATION     the name of the host that these files were moved to
-//! DATA_DIR/volumes/roles                     since when each copy has been current, or has not
+//! DATA_DIR/volumes/roles                     when each copy became, or stopped being, current
 //! DATA_DIR/volumes/jobs/JOB                  temporary files of a snapshot, move or restore
-//! DATA_DIR/volumes/tasks/TASK/NAME           goes with its task
+//! DATA_DIR/volumes/tasks/TASK/NAME           deleted with its task
 //! DATA_DIR/volumes/tasks/TASK/image.C/N      the Nth `VOLUME` of container C's image; deleted with its task
 //! ```
 
@@ -27,22 +27,22 @@ use tracing::{info, warn};
 use crate::runtime::ContainerId;
 use crate::task::{Definition, Task, TaskId};
 
-/// What a container finds at a path.
+/// A volume mounted in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeMount {
     pub container_path: String,
     pub source: Source,
     pub read_only: bool,
-    /// The container has it by `volumesFrom`.
+    /// Whether the mount is inherited through `volumesFrom`.
     pub inherited: bool,
 }
 
-/// Where the content of a volume is.
+/// The storage that backs a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
-    /// A directory of the agent's; it begins with what the image has at the path.
+    /// An agent-managed directory, initialized from the image's files at the mount path.
     Own(PathBuf),
-    /// A path of the host.
+    /// A host path.
     Host(PathBuf),
     /// An EFS volume, which the agent mounts at `point` before the container starts.
     Efs {
@@ -99,7 +99,7 @@ impl Volumes {
         self.namesakes.send_replace(namesakes);
     }
 
-    /// Returns the directory of the volumes that go with a task.
+    /// Returns the directory of a task's task-scoped volumes.
     #[must_use]
     pub(crate) fn of_task(&self, task: &TaskId) -> PathBuf {
         self.directory.join("tasks").join(task.as_str())
@@ -127,12 +127,12 @@ impl Volumes {
         self.directory.join("jobs")
     }
 
-    /// Removes the volumes that go with a task.
+    /// Removes a task's task-scoped volumes.
     pub(crate) async fn forget(&self, task: &TaskId) {
         remove(&self.of_task(task)).await;
     }
 
-    /// Removes volumes that the control plane says are not wanted any more; most are gone already.
+    /// Removes volumes that the control plane has deleted. Most were already removed by an earlier call.
     pub(crate) async fn remove(&self, volumes: &[VolumeGeneration]) {
         for volume in volumes {
             if !is_name(&volume.name) {
@@ -147,13 +147,13 @@ impl Volumes {
         }
     }
 
-    /// Returns where the files of a volume are gathered until all of them are there.
+    /// Returns the staging directory that holds a volume's files until they are complete.
     #[must_use]
     pub(crate) fn draft(&self, name: &str, generation: u64) -> PathBuf {
         self.shared(name, generation).with_extension(DRAFT)
     }
 
-    /// Removes what the last agent had begun to gather. Nobody waits for it.
+    /// Removes, in the background, staging directories left by the previous agent process.
     pub(crate) fn remove_drafts(&self) {
         let volumes = fs::read_dir(self.directory.join("shared"));
         let volumes = volumes.into_iter().flatten().flatten();
@@ -170,11 +170,11 @@ impl Volumes {
         }
     }
 
-    /// Returns the names of the volumes that outlive their tasks and have files here.
+    /// Returns the names of the shared volumes that have files on this host.
     pub(crate) fn kept(&self) -> Vec<String> {
         let shared = fs::read_dir(self.directory.join("shared"));
         let volumes = shared.into_iter().flatten().flatten();
-        // One that was removed leaves the directory of its name.
+        // A removed volume leaves an empty `NAME` directory.
         let kept = volumes.filter(|volume| {
             let mut generations = fs::read_dir(volume.path()).into_iter().flatten();
             generations.next().is_some()
@@ -186,7 +186,7 @@ impl Volumes {
         names
     }
 
-    /// Returns the volumes of a container: its own, those of its image, and those of others that it has by `volumesFrom`.
+    /// Returns a container's mounts: its own, its image's, and those inherited through `volumesFrom`.
     #[must_use]
     pub(crate) fn mounts(&self, task: &Task, container: usize) -> Vec<VolumeMount> {
         let mut mounts = Vec::new();
@@ -217,7 +217,7 @@ impl Volumes {
         for owner in self.collect(task, own, &mut vec![container], &mut mounts) {
             self.add_image_volumes(task, owner, &mut mounts);
         }
-        // What lies in another volume comes after it.
+        // Nested mounts must come after their parents.
         mounts.sort_by_key(|mount| mount.container_path.matches('/').count());
         mounts
     }
@@ -367,7 +367,7 @@ pub(crate) fn remove_if_empty(directory: &Path) {
     }
 }
 
-/// A part of a path, and nothing that leads elsewhere.
+/// Returns whether `name` is a single path component that is safe from path traversal.
 pub(crate) fn is_name(name: &str) -> bool {
     let allowed = |one: char| one.is_ascii_alphanumeric() || "-_".contains(one);
     !name.is_empty() && name.chars().all(allowed)

@@ -1,11 +1,11 @@
-//! The order in which the containers of a task start, and the reverse one in which they stop.
+//! The start order of a task's containers. They stop in reverse order.
 
 use std::time::{Duration, Instant};
 
 use super::{Now, Phase, Task};
 use crate::health;
 
-/// How far another container must have come before one starts.
+/// The state that a dependency must reach before its dependent container starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Condition {
     Start,
@@ -30,13 +30,13 @@ impl Condition {
 enum Readiness {
     Ready,
     Waiting,
-    /// What it waits for cannot happen any more.
+    /// A dependency's condition can no longer be met.
     Never(String),
 }
 
 impl Task {
-    /// Returns the container that starts next: in the order of the definition, each when the one before it is there
-    /// and those that it depends on have come far enough.
+    /// Returns the next container to start. Containers launch one at a time, in definition order, once their dependency
+    /// conditions are met.
     #[must_use]
     pub(crate) fn next_to_start(&self) -> Option<usize> {
         let launching = |container: &super::Container| container.phase == Phase::Launching;
@@ -50,7 +50,7 @@ impl Task {
         (0..self.containers.len()).find(ready)
     }
 
-    /// Returns a pending container that waits for what cannot happen any more, and why.
+    /// Returns a pending container whose dependency conditions can no longer be met, and the reason.
     pub(super) fn waits_in_vain(&self) -> Option<(usize, String)> {
         let pending = |container: &usize| self.containers[*container].phase == Phase::Pending;
         let mut pending = (0..self.containers.len()).filter(pending);
@@ -60,7 +60,7 @@ impl Task {
         })
     }
 
-    /// Tells whether a running container is still needed by another one, which stops first.
+    /// Returns whether a container still has a dependent, which must stop first.
     #[must_use]
     pub(crate) fn is_needed(&self, container: usize) -> bool {
         let others = self.containers.iter().enumerate();
@@ -68,7 +68,8 @@ impl Task {
         others.any(|(other, _)| self.dependencies(other).any(|(on, _)| on == container))
     }
 
-    /// Returns when those that wait for more than the start of a container give up; `None` when nobody does.
+    /// Returns a container's `startTimeout` deadline, or `None` if no dependent is waiting for a condition beyond
+    /// `START`.
     #[must_use]
     pub(crate) fn start_timeout(&self, container: usize, now: Now) -> Option<Instant> {
         let timeout = self.containers[container].definition.start_timeout?;
@@ -83,7 +84,7 @@ impl Task {
         Some(now.monotonic + timeout.saturating_sub(age))
     }
 
-    /// Fails those that have waited too long for a container.
+    /// Fails the pending containers that timed out waiting for `awaited`.
     pub(crate) fn give_up(&mut self, awaited: usize, now: Now) {
         let name = self.containers[awaited].name().to_owned();
         let timeout = self.containers[awaited].definition.start_timeout;
@@ -163,7 +164,7 @@ impl Task {
         }
     }
 
-    /// Returns the containers that one needs, with how far each must have come.
+    /// Returns a container's dependencies and the condition that each must meet.
     fn dependencies(&self, container: usize) -> impl Iterator<Item = (usize, Condition)> {
         let definition = &self.containers[container].definition;
         let conditions = definition.depends_on.iter().map(|one| {
@@ -201,7 +202,7 @@ mod tests {
         }
     }
 
-    /// `app` waits for `first`, which stands behind it.
+    /// `app` depends on `first`, which is defined after it.
     fn task(condition: &str) -> Task {
         let mut desired = desired("a1", &["app", "first"]);
         desired.containers[0].depends_on = vec![ContainerDependency {

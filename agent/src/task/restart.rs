@@ -1,14 +1,14 @@
-//! Containers that start again in place, by their `restartPolicy`.
+//! In-place container restarts (`restartPolicy`).
 
 use std::time::Duration;
 
 use super::{Container, Now};
 
-/// Seconds that a container must have run for another restart, unless its policy says otherwise.
+/// The default minimum time, in seconds, that a container must run to be eligible for a restart.
 const ATTEMPT_PERIOD: i32 = 300;
 
 impl Container {
-    /// Tells whether a container that ran until now and ended with this code starts again.
+    /// Returns whether to restart a container that just exited with `code`.
     pub(super) fn is_to_restart(&self, code: i32, now: Now) -> bool {
         let Some(policy) = &self.definition.restart_policy else {
             return false;

@@ -1,4 +1,4 @@
-//! How a task moves on: what each observation changes, and what follows from it.
+//! Task state transitions.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ const HOST_RESTARTED: &str =
 const EVICTED: &str = "Evicted: ";
 const LOST: &str = "The container instance has lost the task";
 
-/// The time of an observation, on both clocks: one to report, one to measure with.
+/// The time of an event: wall-clock time for reports, and monotonic time for measuring durations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Now {
     /// Milliseconds since the epoch.
@@ -30,13 +30,13 @@ pub(crate) struct Now {
 }
 
 impl Task {
-    /// Takes on a task that the agent has not seen before.
+    /// Admits a task that the agent has not seen before.
     ///
-    /// A task that has been past PENDING must have run here once. It is lost, and not run again: a
-    /// task runs at most once.
+    /// A task that is already past PENDING must have run here before. It is marked as lost, because a task runs at most
+    /// once.
     ///
     /// # Errors
-    /// Fails when the task has an id that could not be kept.
+    /// Fails if the task's ID cannot be stored.
     pub(crate) fn admit(desired: &DesiredTask, now: Now) -> Result<Self, DefinitionError> {
         let (definition, refusal) = Definition::read(desired)?;
         let containers = desired.containers.iter().cloned().map(Container::new);
@@ -60,8 +60,8 @@ impl Task {
         Ok(task)
     }
 
-    /// Takes in what the control plane wants now, and tells whether that is new. A stop is final; a
-    /// task that was gone and is named again is reported again.
+    /// Updates the desired status and returns whether it changed. A stop is final. A task that reappears in the desired
+    /// set is reported again.
     pub(crate) fn want(&mut self, wanted: Wanted, now: Now) -> bool {
         let wanted = match (self.wanted, wanted) {
             (Wanted::Stopped | Wanted::Gone, Wanted::Running) => Wanted::Stopped,
@@ -88,7 +88,8 @@ impl Task {
         true
     }
 
-    /// Kills the task because of its disk usage, and returns whether that is new. A task that is already stopping loses its grace period.
+    /// Kills the task because of its disk usage, and returns whether the task changed. A task that is already stopping
+    /// loses its grace period.
     pub(crate) fn evict(&mut self, why: &str, now: Now) -> bool {
         if self.has_stopped() || self.is_evicted() {
             return false;
@@ -106,7 +107,7 @@ impl Task {
         cause.is_some_and(|cause| cause.reason.starts_with(EVICTED))
     }
 
-    /// Fails a task that has not begun and will not get its secrets, and tells whether that is new.
+    /// Fails a task that has not started because its secrets are unavailable. Returns whether the task changed.
     pub(crate) fn lacks_secrets(&mut self, error: &str, now: Now) -> bool {
         let begun = self.containers.iter().any(|c| c.phase != Phase::Pending);
         if error.is_empty() || begun || self.is_ending() {
@@ -117,15 +118,14 @@ impl Task {
         true
     }
 
-    /// Notes that the images are being fetched.
+    /// Records the start of the image pull.
     pub(crate) fn pull_begins(&mut self, now: Now) {
         if self.times.pull_started_at == 0 {
             self.times.pull_started_at = now.wall;
         }
     }
 
-    /// Takes in the images, one result for each container in order; a failure is a reason in ECS's
-    /// words.
+    /// Records the pull results, one per container in order. Errors are ECS-style stop reasons.
     pub(crate) fn pulled(&mut self, images: Vec<Result<Image, String>>, now: Now) {
         self.times.pull_stopped_at = now.wall;
         for (index, image) in images.into_iter().enumerate() {
@@ -141,21 +141,21 @@ impl Task {
         self.settle(now);
     }
 
-    /// Notes that a container is about to be created at this place in the network.
+    /// Records that a container is about to be created with this network attachment.
     pub(crate) fn launch_begins(&mut self, container: usize, network: Attachment) {
         let container = &mut self.containers[container];
         container.network = Some(network);
         container.phase = Phase::Launching;
     }
 
-    /// Goes back before a launch that nothing came of, so that it can be tried again. The container
-    /// keeps its place in the network: part of it may exist.
+    /// Resets an interrupted launch so that it can be retried. The container keeps its network attachment, which may be
+    /// partly set up.
     pub(crate) fn launch_interrupted(&mut self, container: usize, now: Now) {
         self.containers[container].phase = Phase::Pending;
         self.settle(now);
     }
 
-    /// Takes in that a container runs.
+    /// Records that a container is running.
     pub(crate) fn launched(&mut self, container: usize, now: Now) {
         let container = &mut self.containers[container];
         container.phase = Phase::Running;
@@ -170,13 +170,13 @@ impl Task {
         self.settle(now);
     }
 
-    /// Takes in that a container could not be launched, for a reason in ECS's words.
+    /// Records a launch failure. `reason` is an ECS-style stop reason.
     pub(crate) fn launch_failed(&mut self, container: usize, reason: String, now: Now) {
         self.fail(container, reason);
         self.settle(now);
     }
 
-    /// Takes in that a container's process is gone.
+    /// Records that a container's process has exited.
     pub(crate) fn exited(&mut self, container: usize, exit: Exit, now: Now) {
         let ending = self.is_ending();
         let container = &mut self.containers[container];
@@ -195,7 +195,8 @@ impl Task {
                 out_of_memory,
             } => {
                 container.exit_code = Some(code);
-                // The kernel may have killed others in it before, and the agent this one.
+                // If the agent killed the container, the OOM flag may refer to an earlier kill of another process in
+                // it.
                 if out_of_memory && container.stop != Stop::Killed {
                     OUT_OF_MEMORY.clone_into(&mut container.reason);
                 }
@@ -205,7 +206,7 @@ impl Task {
         self.settle(now);
     }
 
-    /// Notes that a container has been asked to stop.
+    /// Records that a container was sent its stop signal.
     pub(crate) fn signalled(&mut self, container: usize, now: Now) {
         let stop = &mut self.containers[container].stop;
         if *stop != Stop::Killed {
@@ -213,7 +214,7 @@ impl Task {
         }
     }
 
-    /// Notes that the runtime would not ask a container to stop; the first time counts.
+    /// Records the first time that the runtime failed to send a container its stop signal.
     pub(crate) fn stop_refused(&mut self, container: usize, now: Now) {
         let stop = &mut self.containers[container].stop;
         if *stop == Stop::NotBegun {
@@ -221,12 +222,11 @@ impl Task {
         }
     }
 
-    /// Notes that a container has been killed.
     pub(crate) fn killed(&mut self, container: usize) {
         self.containers[container].stop = Stop::Killed;
     }
 
-    /// Takes in a probe of a container's health, and tells whether the record changed with it.
+    /// Records a health probe result and returns whether the task record changed.
     pub(crate) fn probed(&mut self, container: usize, result: &ProbeResult, now: Now) -> bool {
         let container = &mut self.containers[container];
         let check = container.check();
@@ -236,25 +236,25 @@ impl Task {
         }
     }
 
-    /// Notes that nothing but the record and the log is left of a stopped container.
+    /// Records that a stopped container's resources were released. Only its record and log remain.
     pub(crate) fn released(&mut self, container: usize) {
         self.containers[container].phase = Phase::Released;
     }
 
-    /// Notes that the runtime has nothing of the task any more.
+    /// Records that the task was removed from the runtime.
     pub(crate) fn removed(&mut self) {
         self.removed = true;
     }
 
-    /// Goes on from a record, with what the runtime has now (`found` by the container's index).
+    /// Reconciles a stored record with the runtime's current state. `found` looks up a container by index.
     ///
-    /// A container that runs or ran counts as running: waiting for it tells the rest.
+    /// Any container that has started is treated as running. Waiting on it reveals whether it has exited.
     pub(crate) fn adopt(&mut self, found: impl Fn(usize) -> Option<Found>, now: Now) {
         for index in 0..self.containers.len() {
             let begun = matches!(found(index), Some(Found::Begun));
             let container = &mut self.containers[index];
             match container.phase {
-                // One that starts again still has the process that ended.
+                // A restarting container still has its old, exited process.
                 Phase::Pending | Phase::Launching if begun && !container.restarts => {
                     self.launched(index, now);
                 }
@@ -281,7 +281,7 @@ impl Task {
         }
     }
 
-    /// Draws the conclusions of everything known so far.
+    /// Applies all transitions that follow from the current state.
     pub(super) fn settle(&mut self, now: Now) {
         while !self.is_ending()
             && let Some((container, reason)) = self.waits_in_vain()
@@ -313,7 +313,7 @@ impl Task {
         if self.is_ending() {
             let pending = |c: &&mut Container| c.phase == Phase::Pending;
             for container in self.containers.iter_mut().filter(pending) {
-                // Stopped, not released: an interrupted launch may have left something.
+                // Not `Released`, because an interrupted launch may have left resources behind.
                 container.phase = Phase::Stopped;
             }
         }
@@ -378,7 +378,6 @@ impl StopCause {
 }
 
 impl Wanted {
-    /// Returns what a desired task asks for.
     #[must_use]
     pub(crate) fn of(desired: &DesiredTask) -> Self {
         match desired.desired_status.as_str() {

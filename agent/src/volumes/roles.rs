@@ -1,4 +1,5 @@
-//! Records when each copy of a volume became current, or stopped being so. A restored control plane learns from that what it has lost.
+//! Records when each copy of a volume became, or stopped being, current. A restored control plane uses these records to
+//! detect the changes that it lost.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Containers outlive whoever looks after them.
+//! Containers survive restarts of the processes that manage them.
 
 use roadstead_client::proto::agent::DesiredTasks;
 use roadstead_client::proto::agent::agent_instruction::Instruction;
@@ -25,7 +25,7 @@ async fn containers_outlive_a_killed_agent_and_are_adopted() {
     instance.kill_agent();
     instance.control_plane.forget();
     assert!(get("127.0.0.1", port).is_some(), "the port is gone");
-    // While nobody looks, one of them ends.
+    // One container exits while the agent is down.
     let other = &instance.pids(&format!("{}-0", id(2)))[0];
     std::process::Command::new("kill")
         .args(["-9", other])
@@ -135,7 +135,7 @@ async fn containers_outlive_an_agent_that_cannot_read_their_record() {
         std::fs::write(directory.join(file), of_another_agent).unwrap();
     }
     instance.control_plane.forget();
-    // Not even when the control plane does not want them any more.
+    // The containers keep running even when they are no longer desired.
     let other = task(2, vec![container("one", "sleep 600")]);
     instance.control_plane.desire(vec![other.clone()]);
     instance.start_agent();
@@ -143,7 +143,7 @@ async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     assert_eq!(instance.pids(&name)[0], pid);
     assert!(get("127.0.0.1", port).is_some(), "the port is gone");
 
-    // What the log says to do.
+    // Apply the remedy that the log suggests.
     instance.kill_agent();
     std::fs::remove_dir_all(directory).unwrap();
     instance.start_agent();
@@ -198,7 +198,7 @@ async fn sets_from_the_past_and_from_strangers_are_refused() {
     };
     send("stranger", revision + 10, vec![]);
     send("test", revision - 1, vec![]);
-    // Both went before this one on the same stream.
+    // The stream is ordered, so both earlier messages are handled before this one.
     let second = task(2, vec![container("one", "sleep 600")]);
     send("test", revision + 1, vec![running, second]);
     instance.control_plane.status(&id(2), "RUNNING").await;

@@ -7,7 +7,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, port, stopped, task, web};
 
-/// Says on port 81 what the container beside it says on port 80 of localhost.
+/// Fetches a sibling container's page from localhost:80 and serves it on port 81.
 const REPEAT: &str = "trap 'exit 143' TERM
     ask() { printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc 127.0.0.1 80 | tail -n 1; }
     until heard=$(ask) && test -n \"$heard\"; do sleep 0.1; done

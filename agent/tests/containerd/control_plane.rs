@@ -1,4 +1,4 @@
-//! A control plane of a few lines: says what is desired, and remembers what was reported.
+//! A minimal fake control plane that sends desired tasks and records reports.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,14 +24,14 @@ use tonic::{Request, Response, Status, Streaming};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// What the test and the server share.
+/// State shared by the test and the server.
 #[derive(Debug)]
 pub(crate) struct ControlPlane {
     desired: watch::Sender<DesiredTasks>,
     report: watch::Sender<TaskReport>,
     pub registered: Mutex<Option<Register>>,
     instructions: broadcast::Sender<Instruction>,
-    /// Where the log goes that was asked for last.
+    /// Receives the chunks of the most recently requested log.
     pushes: Mutex<Option<mpsc::Sender<LogPush>>>,
 }
 
@@ -63,7 +63,7 @@ impl ControlPlane {
         this
     }
 
-    /// Makes these the desired tasks.
+    /// Replaces the desired tasks.
     pub(crate) fn desire(&self, tasks: Vec<DesiredTask>) {
         self.desired.send_modify(|set| {
             set.revision += 1;
@@ -71,7 +71,7 @@ impl ControlPlane {
         });
     }
 
-    /// Sends tasks, and a lease of so many seconds for each. No lease is ever renewed.
+    /// Sends tasks, each with a lease of `seconds`. Leases are never renewed.
     pub(crate) fn desire_with_lease(&self, tasks: Vec<DesiredTask>, seconds: Option<u64>) {
         let leases = tasks
             .iter()
@@ -86,7 +86,7 @@ impl ControlPlane {
         });
     }
 
-    /// Says that a volume is not wanted any more.
+    /// Tells the agent to remove a volume.
     pub(crate) fn remove_volume(&self, name: &str, generation: u64) {
         let name = name.to_owned();
         self.desired.send_modify(|set| {
@@ -95,7 +95,7 @@ impl ControlPlane {
         });
     }
 
-    /// Sends one instruction beside the desired set, in order.
+    /// Sends an instruction separately from the desired set. Instructions arrive in order.
     pub(crate) fn send(&self, instruction: Instruction) {
         let sent = self.instructions.send(instruction);
         sent.expect("an agent is connected");
@@ -105,7 +105,7 @@ impl ControlPlane {
         self.desired.borrow().revision
     }
 
-    /// Forgets what was reported, as a control plane that starts again.
+    /// Discards the last report, as a control plane restart would.
     pub(crate) fn forget(&self) {
         self.report.send_replace(TaskReport::default());
     }
@@ -147,7 +147,7 @@ impl ControlPlane {
         let request_id = request.request_id.clone();
         self.send(Instruction::OpenLogs(request));
         let mut log = Log(pushed);
-        // The first chunk alone names the request.
+        // Only the first chunk carries the request ID.
         assert_eq!(log.next_push().await.request_id, request_id);
         log
     }

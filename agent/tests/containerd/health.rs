@@ -1,4 +1,4 @@
-//! What a health check may do: print, and hang.
+//! Health checks that print output or hang.
 
 use roadstead_client::proto::ecs::{ContainerDefinition, HealthCheck};
 
@@ -44,7 +44,7 @@ async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
         let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline"));
         line.is_ok_and(|line| line.starts_with("sleep\x004321"))
     });
-    // At least two have run into their time by now; the next one may be under way.
+    // At least two checks have timed out by now. The next may be running.
     assert!(hanging.count() <= 1, "what a check began outlives it");
     instance.remove().await;
 }

@@ -1,4 +1,4 @@
-//! An image made on the spot: a static busybox and a user, as an archive with an OCI layout.
+//! Builds test images as OCI layout archives, with a static busybox and a user account.
 
 use std::io::Write;
 use std::path::Path;
@@ -19,7 +19,7 @@ pub(crate) fn archive(path: &Path, name: &str) {
     archive_with(path, name, 1);
 }
 
-/// Writes an archive with one image, which consists of so many times the same layer.
+/// Writes an archive with one image that repeats the same layer `layers` times.
 pub(crate) fn archive_with(path: &Path, name: &str, layers: usize) {
     write_archive(path, name, layers, "");
 }
@@ -66,7 +66,7 @@ fn write_archive(path: &Path, name: &str, layers: usize, fields: &str) {
     archive.finish().unwrap();
 }
 
-/// Writes one image as `docker save IMAGE | gzip` does, with the layer behind a link as some versions have it.
+/// Writes one image in the format of `docker save IMAGE | gzip`. The layer is a symlink, as in some Docker versions.
 pub(crate) fn saved_by_docker(path: &Path, name: &str) {
     let layer = layer(name);
     let config = format!(
