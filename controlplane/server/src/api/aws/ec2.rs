@@ -108,12 +108,12 @@ operations! {
     }
 }
 
-/// Refuses something that is not there, with the code that Amazon EC2 has for it.
+/// Builds a not-found error with the given EC2 error code.
 fn not_found(code: &str, what: &str, id: &str) -> Refusal {
     Fault::new(code, format!("The {what} '{id}' does not exist")).into()
 }
 
-/// Refuses a name that is not there.
+/// Rejects a missing or empty parameter.
 fn required(text: &str, member: &str) -> Result<(), Rejection> {
     if text.is_empty() {
         let text = format!("The request must contain the parameter {member}");

@@ -1,4 +1,5 @@
-//! Amazon ECR over the cluster's registry; its repositories are in this file. Nobody calls it by gRPC: its messages are beside their handlers.
+//! The Amazon ECR API, backed by the cluster's registry. This file has the repository operations. There are no gRPC
+//! clients, so messages are defined next to their handlers.
 
 pub(in crate::api) mod cache;
 mod image;
@@ -114,14 +115,14 @@ fn found(state: &ClusterState, name: &str) -> Result<Repository, Refusal> {
     Ok(Repository::find(state, name)?)
 }
 
-/// Returns an object with the members that name a repository, and without those that are null.
+/// Adds `registryId` and `repositoryName` to a response and removes null fields.
 fn about(state: &ClusterState, repository: &str, mut members: Value) -> Value {
     members["registryId"] = state.identity.account.as_str().into();
     members["repositoryName"] = repository.into();
     without_nulls(members)
 }
 
-/// Returns one page of a list with unique keys, in the order of these. ECR allows longer pages than are sent here.
+/// Returns one page of items, sorted by their unique keys. Pages are capped at 100 items, although ECR allows more.
 fn page_of<T>(
     items: impl Iterator<Item = (String, T)>,
     token: Option<&str>,
@@ -184,7 +185,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
     })
 }
 
-/// Keeps a new repository.
+/// Stores a new repository.
 pub(in crate::api) async fn add(api: &Api, repository: &Repository) -> Result<(), Refusal> {
     let name = &repository.name;
     let added = document::change(api, name, |state, known: Option<Repository>| {
@@ -240,7 +241,6 @@ async fn describe(
     })
 }
 
-/// Names one repository; each operation reads what it needs besides.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct DeleteRepositoryRequest {
@@ -273,13 +273,13 @@ async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneReposi
 #[serde(rename_all = "camelCase", default)]
 struct PutImageScanningConfigurationRequest {
     repository_name: Option<String>,
-    /// Clients leave `false` out.
+    /// Clients omit this when the setting is `false`.
     image_scanning_configuration: Option<Scanning>,
     #[serde(rename = "registryId")]
     _registry_id: Option<String>,
 }
 
-/// What a repository says after one of its settings was read or changed.
+/// The response to reading or changing a repository setting.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Said {

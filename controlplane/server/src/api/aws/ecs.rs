@@ -1,4 +1,4 @@
-//! Amazon ECS over gRPC: each operation and the handler that carries it out.
+//! Maps the Amazon ECS operations served over gRPC to their handlers.
 
 pub(in crate::api) mod account_setting;
 pub(in crate::api) mod attribute;

@@ -1,4 +1,4 @@
-//! Elastic Load Balancing v2 over gRPC: each operation and the handler that carries it out.
+//! Maps the Elastic Load Balancing v2 operations served over gRPC to their handlers.
 
 mod action;
 mod listener;
@@ -54,7 +54,7 @@ operations! {
     }
 }
 
-/// Returns the command that gives something new its tags, if there are any.
+/// Returns the command that tags a new resource, if there are any tags.
 pub(in crate::api) fn tags(resource: Tagged, tags: Vec<wire::Tag>) -> Option<Command> {
     let tags = tags.into_iter();
     let pair = |tag: wire::Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());

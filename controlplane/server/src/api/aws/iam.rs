@@ -1,4 +1,4 @@
-//! AWS Identity and Access Management: each operation and the handler that carries it out.
+//! Maps AWS IAM operations to their handlers.
 
 pub(in crate::api) mod access_key;
 mod boundary;

@@ -1,4 +1,4 @@
-//! CloudWatch Logs over the log groups that containers write to. Nobody calls it by gRPC: its messages are here.
+//! The CloudWatch Logs API over container log groups. It has no gRPC clients, so its messages are defined here.
 
 mod declared_stream;
 mod event;
@@ -278,7 +278,7 @@ async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refu
     Ok(Nothing {})
 }
 
-/// Returns the name of a group by its ARN, with or without the `:*` that stands for its streams.
+/// Extracts a group name from an ARN, with or without the `:*` stream suffix.
 pub(in crate::api) fn of_arn(arn: Option<&str>) -> Result<String, Rejection> {
     let arn = given(arn, "resourceArn")?;
     let name = arn

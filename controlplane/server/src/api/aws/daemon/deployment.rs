@@ -1,4 +1,4 @@
-//! The deployments of managed daemons. Nobody calls these operations by gRPC: their messages are here.
+//! Managed daemon deployments. These operations have no gRPC clients, so their messages are defined here.
 
 use roadstead_core::id::DeploymentId;
 use roadstead_core::state::service::{
@@ -26,7 +26,7 @@ operations! {
 
 pub(super) const MOST_DESCRIBED: usize = 20;
 
-/// A deployment, with what its daemon said at its time.
+/// A deployment, with the daemon configuration that applied to it.
 #[derive(Clone, Copy)]
 pub(super) struct Found<'a> {
     pub(super) service: &'a Service,
@@ -97,7 +97,7 @@ impl Found<'_> {
     }
 }
 
-/// What a summary and a description both have.
+/// Fields shared by a deployment's summary and its full description.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Head {

@@ -99,7 +99,7 @@ pub(super) async fn describe(
     })
 }
 
-/// Counts the instances on which a revision runs. Those without any task of the daemon count for the newest revision.
+/// Counts the instances that run a revision. Instances with no task of the daemon count toward the newest revision.
 pub(super) fn counted(
     state: &ClusterState,
     service: &Service,

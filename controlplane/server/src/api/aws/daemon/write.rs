@@ -81,7 +81,7 @@ pub(super) async fn create(
         deployment: id::deployment(),
         at: clock::now(),
     };
-    // ECS's answer to this one has no such member.
+    // ECS omits `updatedAt` from this response.
     Ok(DaemonSummary {
         updated_at: None,
         ..write(api, &id, command).await?
@@ -117,7 +117,7 @@ pub(super) async fn update(
         &request.capacity_provider_arns,
     )?;
     update.settings.managed_daemon = Some(daemon);
-    // A deployment that was given up starts nothing more, so the same revision needs a new one.
+    // A failed deployment starts no more tasks, so retrying the same revision needs a new deployment.
     update.force_new_deployment = service.primary().rollout_state == RolloutState::Failed;
     let command = Command::UpdateService {
         id: service.id.clone(),
@@ -170,7 +170,7 @@ fn active<'a>(
     ))
 }
 
-/// Gives a daemon the providers that a request names, if it names any. Each must have been created, or have a host.
+/// Sets a daemon's capacity providers, if the request lists any. Each must have been created or have a host.
 fn set_providers(
     state: &ClusterState,
     cluster: &ClusterName,
@@ -204,7 +204,7 @@ fn set_providers(
     Ok(())
 }
 
-/// Says in a service's words how a daemon is deployed. Its circuit breaker is always on, as in ECS.
+/// Converts a daemon's deployment configuration to a service's. The circuit breaker is always on, as in ECS.
 fn rollout(
     given: &DaemonDeploymentConfiguration,
 ) -> Result<ecs::DeploymentConfiguration, Rejection> {

@@ -1,4 +1,4 @@
-//! Filters of lists: each names something of an object, and the values that it may have.
+//! Filters for `Describe*` operations. Each filter names an attribute and its accepted values.
 
 use roadstead_core::wildcard;
 use roadstead_wire::Fault;
@@ -12,8 +12,8 @@ pub(super) struct Filter {
     value: Vec<String>,
 }
 
-/// Returns whether an object fits all filters. `values` has what it is by the name of each; tags are filtered too, and an object
-/// without them fits none of their filters.
+/// Returns whether a resource matches all filters. `values` looks up the resource's values by filter name. A resource
+/// without tags matches no tag filter.
 pub(super) fn fits(
     filters: &[Filter],
     values: impl Fn(&str) -> Option<Vec<String>>,
@@ -32,7 +32,7 @@ pub(super) fn fits(
     Ok(fits)
 }
 
-/// Returns what the filters of tags compare: `tag:KEY`, `tag-key` and `tag-value`.
+/// Returns the values to match for the tag filters `tag:KEY`, `tag-key` and `tag-value`.
 pub(super) fn of_tags(tags: &[(String, String)], name: &str) -> Option<Vec<String>> {
     let wanted = name.strip_prefix("tag:");
     let values = tags.iter().filter_map(|(key, value)| match (wanted, name) {

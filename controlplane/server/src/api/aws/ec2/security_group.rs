@@ -49,7 +49,7 @@ fn named(
     Ok(found.ok_or_else(|| unknown(&name))?.id)
 }
 
-/// Changes a group that is there.
+/// Updates an existing group.
 async fn change(
     api: &Api,
     id: &str,
@@ -94,7 +94,7 @@ pub(super) struct CreateSecurityGroupResponse {
     tag_set: Vec<TagItem>,
 }
 
-/// In the XML of Amazon EC2 the names of members begin small.
+/// A tag in a response. EC2's XML element names start with a lowercase letter.
 #[derive(Debug, Serialize)]
 struct TagItem {
     key: String,
@@ -271,7 +271,7 @@ pub(super) async fn delete(
     })
 }
 
-/// Returns what needs a group, if anything does.
+/// Returns the name of a resource that depends on the group, if any.
 fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
     if let Some(target) = mount_target_using(state, id) {
         return Ok(Some(format!("mount target {target}")));
@@ -289,7 +289,7 @@ fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
     if let Some(service) = service {
         return Ok(Some(format!("service {}", service.id)));
     }
-    // It would fall into the default group.
+    // Deleting the group would move these tasks into the default group.
     let mut tasks = state
         .tasks
         .values()

@@ -24,7 +24,7 @@ pub(super) struct Zone {
     pub(super) is_duplicate: bool,
 }
 
-/// Returns the zones of the region and those that hosts are in.
+/// Returns the region's standard zones and any other zones that contain hosts.
 pub(super) fn zones(state: &ClusterState) -> Vec<Zone> {
     let [usual, home] = [state.identity.region.as_str(), state.home_region()]
         .map(|region| LETTERS.map(|letter| format!("{region}{letter}")));

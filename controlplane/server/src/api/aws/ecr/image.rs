@@ -1,4 +1,4 @@
-//! Images, in ECR's words.
+//! ECR image operations.
 
 use roadstead_core::registry::{Digest, Reference};
 use roadstead_core::state::registry::{Contents, RepositoryChange};
@@ -16,7 +16,7 @@ use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};
 
 const MOST_IDS: usize = 100;
-/// Of the manifests in one answer.
+/// Limit on the total size of the manifests in one response.
 const MOST_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -85,7 +85,7 @@ struct ImageFilter {
 }
 
 impl ImageFilter {
-    /// Returns the images that pass, each with its tags.
+    /// Returns the matching images with their tags.
     fn select<'a>(
         &self,
         contents: &'a Contents,

@@ -1,4 +1,4 @@
-//! ECR's own way to push and pull layers.
+//! ECR's layer upload and download operations.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::convert::within;
 use crate::error::Refusal;
 
-/// The smallest that ECR takes.
+/// ECR's minimum part size.
 const PART_SIZE: u64 = 5 << 20;
 
 #[derive(Debug, Default, Deserialize)]

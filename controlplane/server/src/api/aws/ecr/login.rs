@@ -1,4 +1,4 @@
-//! Where clients log in: at the cluster's registry, unless a secret names another one.
+//! Registry login. Clients log in to the cluster's registry, unless a secret configures an external one.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -37,7 +37,7 @@ async fn elsewhere(api: &Api, state: &ClusterState) -> Result<Option<Login>, Ref
         .map(Some)
 }
 
-/// Returns the address that names of images begin with.
+/// Returns the registry host that prefixes image names.
 pub(super) async fn host(api: &Api, state: &ClusterState) -> Result<String, Refusal> {
     match elsewhere(api, state).await? {
         Some(login) => Ok(without_scheme(&login.endpoint).to_owned()),

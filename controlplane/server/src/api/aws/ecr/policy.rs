@@ -1,4 +1,4 @@
-//! Policies of repositories: which images go, and who may have them.
+//! Lifecycle policies and access policies of repositories.
 
 use roadstead_core::Rejection;
 use roadstead_core::policy::Policy;

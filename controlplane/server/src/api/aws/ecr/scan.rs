@@ -1,4 +1,4 @@
-//! Scans, in the words of ECR's basic scanning. An index stands for its first image.
+//! ECR basic scanning. An image index is represented by its first image.
 
 use std::collections::BTreeMap;
 

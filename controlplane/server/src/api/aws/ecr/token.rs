@@ -1,4 +1,4 @@
-//! Passwords of the registry. No state has them: a token holds whose it is, sealed with the key that all servers have.
+//! Registry passwords. Tokens are stateless: each contains its principal, sealed with the key that all servers share.
 
 use std::time::Duration;
 
@@ -14,22 +14,23 @@ use crate::api::Api;
 use crate::error::Refusal;
 use crate::{clock, sealing};
 
-/// The name with which AWS's guides log in.
+/// The login user name that AWS documents.
 pub(crate) const USER: &str = "AWS";
-/// The scope of a password. That of a download is its path.
+/// The scope of a login token. A download token is scoped to its path.
 pub(crate) const EVERYTHING: &str = "*";
-/// As in ECR.
+/// Token lifetime, as in ECR.
 pub(crate) const VALID: Duration = Duration::from_hours(12);
 
 #[derive(Serialize, Deserialize)]
 struct Token {
     principal: Principal,
     until: Timestamp,
-    /// Those that its user had. One of them has asked for it, so it ends with any of them.
+    /// The principal's access keys when the token was issued. Any of them may have requested it, so revoking any of
+    /// them invalidates it.
     access_keys: Vec<AccessKeyId>,
 }
 
-/// Makes a token for the caller. It has no colon, at which the AWS CLI would split it.
+/// Issues a token for the caller. It contains no colon, because the AWS CLI would split it there.
 pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
     let (state, principal) = (api.newest(), Principal::clone(&api.context.caller));
     let keys = state.access_keys.iter().filter(|(_, key)| {
@@ -50,7 +51,7 @@ pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
     ))
 }
 
-/// Returns whose token it is, if a server has made it for this scope and it still holds.
+/// Returns the token's principal, if a server issued the token for this scope and it is still valid.
 pub(crate) async fn open(
     api: &Api,
     state: &ClusterState,

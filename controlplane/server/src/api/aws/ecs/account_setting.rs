@@ -1,5 +1,5 @@
-//! Account settings of Amazon ECS. They are kept for their clients: ARNs are long and tags are taken whatever they say. Nobody calls these
-//! operations by gRPC: their messages are here.
+//! Amazon ECS account settings, stored for client compatibility: ARNs are always long and tags are always accepted.
+//! These operations have no gRPC clients, so their messages are defined here.
 
 use roadstead_core::Rejection;
 use roadstead_core::document::account_setting::Setting;
@@ -19,7 +19,7 @@ operations! {
     }
 }
 
-/// Those that Amazon ECS has, with what they are until somebody changes them.
+/// ECS's account settings and their defaults.
 const KNOWN: [(&str, &str); 11] = [
     ("awsvpcTrunking", "disabled"),
     ("containerInsights", "disabled"),
@@ -58,7 +58,7 @@ fn usual(api: &Api, name: &str) -> Result<Setting, Refusal> {
     })
 }
 
-/// A setting is for the whole account.
+/// Settings apply to the whole account, so `principalArn` is ignored.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct PutAccountSettingRequest {
@@ -88,7 +88,7 @@ struct ListAccountSettingsRequest {
     effective_settings: Option<bool>,
     #[serde(rename = "principalArn")]
     _principal_arn: Option<String>,
-    /// Settings come whole, so that there is no next page.
+    /// Ignored: results are not paginated.
     #[serde(rename = "maxResults")]
     _max_results: Option<i32>,
 }

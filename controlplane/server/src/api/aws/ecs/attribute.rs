@@ -1,5 +1,5 @@
-//! Attributes of container instances, and settings of clusters by their own operation. Nobody calls these by gRPC: their messages are
-//! here.
+//! Container instance attributes and `UpdateClusterSettings`. These operations have no gRPC clients, so their messages
+//! are defined here.
 
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{Command, Rejection};
@@ -13,7 +13,7 @@ use crate::convert::name;
 use crate::convert::within;
 use crate::error::Refusal;
 
-/// As ECS takes them.
+/// ECS's limit on attributes per request.
 const MOST_AT_ONCE: usize = 10;
 
 operations! {
@@ -33,7 +33,7 @@ struct ListAttributesRequest {
     target_type: Option<String>,
     attribute_name: Option<String>,
     attribute_value: Option<String>,
-    /// Attributes come whole, so that there is no next page.
+    /// Ignored: results are not paginated.
     #[serde(rename = "maxResults")]
     _max_results: Option<i32>,
 }
@@ -119,10 +119,10 @@ async fn remove(
     .await
 }
 
-/// What is added to the attributes of an instance, and the names of those that go.
+/// The attributes to add to an instance, and the names of those to remove.
 type Change = (Vec<(String, String)>, Vec<String>);
 
-/// Changes all of these attributes, or none.
+/// Changes the attributes atomically.
 async fn change(
     api: &Api,
     cluster: Option<&str>,

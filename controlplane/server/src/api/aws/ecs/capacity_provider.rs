@@ -1,5 +1,5 @@
-//! Capacity providers: groups of hosts, by the name that each host has in its attribute `capacity-provider`. Nobody calls ECS's operations
-//! on them by gRPC: their messages are here.
+//! Capacity providers: groups of hosts with the same `capacity-provider` attribute. The ECS operations have no gRPC
+//! clients, so their messages are defined here.
 
 use roadstead_core::document::capacity_provider::{AutoScalingGroupProvider, CapacityProvider};
 use roadstead_core::state::service::check_capacity;
@@ -26,7 +26,7 @@ operations! {
     }
 }
 
-/// Every cluster has them.
+/// Built-in providers, available in every cluster.
 const OWN: [&str; 2] = ["FARGATE", "FARGATE_SPOT"];
 const UPDATED: &str = "UPDATE_COMPLETE";
 
@@ -36,7 +36,7 @@ struct Described {
     capacity_provider_arn: String,
     name: String,
     status: &'static str,
-    /// Terraform waits until a change is over.
+    /// Terraform polls this until an update completes.
     update_status: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
@@ -85,7 +85,7 @@ pub(super) fn tags(state: &ClusterState, name: &str) -> Result<Vec<(String, Stri
     Ok(provider.ok_or_else(|| unknown(name))?.tags)
 }
 
-/// Adds tags to a provider, and takes others away.
+/// Adds and removes a provider's tags.
 pub(super) async fn change_tags(
     api: &Api,
     name: &str,
@@ -131,7 +131,7 @@ async fn put_of_cluster(
     })
 }
 
-/// Gives a cluster its default strategy, and makes the providers of it that are new.
+/// Sets a cluster's default strategy, and creates any of its providers that do not exist yet.
 pub(in crate::api) async fn set_default_strategy(
     api: &Api,
     request: ecs::SetDefaultStrategyRequest,
@@ -214,7 +214,7 @@ async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<One
 #[serde(rename_all = "camelCase", default)]
 struct DescribeCapacityProvidersRequest {
     capacity_providers: Vec<String>,
-    /// Providers come whole, so that there is no next page.
+    /// Ignored: providers are returned in full, without pagination.
     #[serde(rename = "include")]
     _include: Vec<String>,
     #[serde(rename = "maxResults")]

@@ -29,7 +29,7 @@ pub(super) async fn create(
     }];
     let (settings, tags) = (settings(request.settings), convert::tags(&request.tags));
     let state = api.read().await?;
-    // One that is there stays as it is.
+    // An existing cluster is left unchanged.
     let is_new = state.active_cluster(&name).is_err();
     if is_new && !api.node.has_member_before_format(12) {
         commands.push(Command::SetBorrowsHosts {
@@ -107,7 +107,7 @@ pub(in crate::api) async fn set_borrows_hosts(
     })
 }
 
-/// An empty name takes the default away.
+/// An empty name clears the default namespace.
 fn default_namespace(
     state: &ClusterState,
     cluster: &ClusterName,
@@ -185,9 +185,9 @@ pub(super) async fn list(
     })
 }
 
-/// What a description has only when it is asked for.
+/// Optional parts of a description, selected with `include`.
 pub(super) const ALL: [&str; 3] = ["CONFIGURATIONS", "SETTINGS", "TAGS"];
-/// Of a cluster of which nothing is said.
+/// Reported for a cluster with no explicit setting.
 const DEFAULT_SETTING: (&str, &str) = ("containerInsights", "disabled");
 
 fn settings(given: Vec<ClusterSetting>) -> Vec<(String, String)> {

@@ -69,7 +69,7 @@ pub(super) async fn describe(
     let mut response = DescribeContainerInstancesResponse::default();
     for reference in &request.container_instances {
         let id = name::container_instance(Some(reference))?;
-        // A task names its host, which may be borrowed.
+        // A task's host may be borrowed from another cluster.
         let instance = state.container_instances.get(&id);
         match instance.filter(|one| state.may_use_hosts(&cluster, &one.cluster)) {
             Some(instance) => response

@@ -1,4 +1,4 @@
-//! `ExecuteCommand`, as the AWS CLI and its session plugin ask for it: an address and a token, with which the plugin comes back.
+//! `ExecuteCommand` for the AWS CLI. Returns a URL and a token, which the session plugin uses to connect.
 
 use std::time::Duration;
 
@@ -25,11 +25,11 @@ operations! {
     }
 }
 
-/// The plugin comes at once.
+/// Token lifetime. It is short because the plugin connects immediately.
 const VALID: Duration = Duration::from_secs(60);
-/// Under this name tokens are sealed.
+/// The name under which tokens are sealed.
 const NAME: &str = "execute-command";
-/// What only a shell understands.
+/// Shell metacharacters.
 const OF_SHELLS: [char; 17] = [
     '|', '&', ';', '<', '>', '(', ')', '$', '`', '\\', '"', '\'', '*', '?', '[', '#', '~',
 ];
@@ -63,22 +63,22 @@ struct ExecuteCommandResponse {
     session: Session,
 }
 
-/// What a token allows.
+/// The command that a token authorizes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Allowed {
     pub(crate) cluster: String,
     pub(crate) task: String,
     pub(crate) container: String,
     pub(crate) command: Vec<String>,
-    /// Who asked.
+    /// The caller that requested the session.
     pub(crate) caller: String,
-    /// The name and the unique id of who asked, if that is a user.
+    /// The caller's name and unique ID, if the caller is a user.
     user: Option<(String, String)>,
     until: Timestamp,
 }
 
 impl Allowed {
-    /// Returns whether the user who asked is gone.
+    /// Returns whether the requesting user has been deleted.
     pub(crate) fn is_withdrawn(&self, state: &ClusterState) -> bool {
         let user = self.user.as_ref();
         user.is_some_and(|(name, id)| user::unique_id(state, name).as_ref() != Some(id))
@@ -134,7 +134,7 @@ async fn execute(
     })
 }
 
-/// A plain command needs no shell, which not every image has.
+/// Runs a plain command without a shell, because some images have none.
 fn arguments(command: &str) -> Vec<String> {
     if command.contains(OF_SHELLS) {
         return ["sh", "-c", command].map(str::to_owned).into();
@@ -142,7 +142,7 @@ fn arguments(command: &str) -> Vec<String> {
     command.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Returns what a token allows, if it still does.
+/// Returns the command that a token authorizes, if the token is still valid.
 pub(crate) async fn allowed(api: &Api, token: &str) -> Option<Allowed> {
     let (with, bytes) = token.split_once('.')?;
     let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;

@@ -12,7 +12,7 @@ use crate::convert::task as convert;
 use crate::error::Refusal;
 use crate::launch::{Wanted, check_instances, resolve};
 
-/// A placement that another write has overtaken is made afresh so many times.
+/// Maximum placement attempts when concurrent writes invalidate a placement.
 const TRIES: usize = 5;
 
 pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, Refusal> {

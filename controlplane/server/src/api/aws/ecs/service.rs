@@ -136,7 +136,8 @@ fn role_arn(state: &ClusterState, role: String) -> Result<String, Rejection> {
     ))
 }
 
-/// A mistyped alarm would guard nothing. AWS's tools may name one that they create after the service.
+/// Rejects unknown alarms, because a mistyped alarm would never fire. AWS clients are exempt: they may create the alarm
+/// after the service.
 fn check_alarms(
     api: &Api,
     state: &ClusterState,

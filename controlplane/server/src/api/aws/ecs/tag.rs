@@ -1,4 +1,4 @@
-//! Tags of ECS's resources, by their ARNs. Nobody calls these operations by gRPC: their messages are here.
+//! Tagging of ECS resources by ARN. These operations have no gRPC clients, so their messages are defined here.
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
 use roadstead_core::state::tagged::Tagged;
@@ -98,7 +98,7 @@ async fn list(
     })
 }
 
-/// Returns the name of a capacity provider, whose tags are kept with it.
+/// Returns the provider name if the ARN is a capacity provider's. A provider's tags are stored in its document.
 fn provider(arn: Option<&str>) -> Option<&str> {
     match arn::resource(arn?)?.as_slice() {
         ["capacity-provider", name] => Some(*name),
@@ -106,7 +106,7 @@ fn provider(arn: Option<&str>) -> Option<&str> {
     }
 }
 
-/// Tasks and container instances get theirs when they begin.
+/// Resolves the ARN of a taggable resource. Tasks and container instances are tagged when they are created.
 fn resource(state: &ClusterState, arn: Option<&str>) -> Result<Tagged, Rejection> {
     let arn = given(arn, "resourceArn")?;
     match arn::resource(arn).as_deref() {

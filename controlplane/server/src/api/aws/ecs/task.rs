@@ -1,4 +1,4 @@
-//! Operations on tasks, but for RunTask.
+//! Operations on tasks, except `RunTask`.
 
 use std::sync::Arc;
 
@@ -171,7 +171,7 @@ impl Filter {
     }
 }
 
-/// Finds a task of a cluster for an operation on that one task.
+/// Finds a task in a cluster, for single-task operations.
 pub(in crate::api) fn find<'a>(
     state: &'a ClusterState,
     cluster: Option<&str>,

@@ -22,7 +22,7 @@ use crate::clock;
 use crate::convert::{name, task_definition as convert};
 use crate::error::Refusal;
 
-/// ECS takes definitions of up to 64 KiB.
+/// ECS limits a task definition to 64 KiB.
 const LARGEST_DEFINITION: usize = 64 << 10;
 
 pub(super) async fn register(
@@ -30,7 +30,8 @@ pub(super) async fn register(
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, Refusal> {
     let mut definition = parsed(request)?;
-    // AWS clients and version 0.2.0 of `ctl` register a copy of what they can see. That must not remove a task from its networks.
+    // AWS clients and `ctl` 0.2.0 register a copy with only the fields they know. That must not remove a task from its
+    // networks.
     if let Ok(newest) = api
         .read()
         .await?
@@ -41,7 +42,7 @@ pub(super) async fn register(
     }
     definition.check()?;
     definition.resolve_file_systems(&api.newest())?;
-    // An older server would drop them.
+    // An older server would drop `empty_fields`.
     definition.empty_fields = api
         .context
         .empty_fields
@@ -83,7 +84,7 @@ fn in_dialect(
     definition
 }
 
-/// Answers as `register` would, on a copy of the state.
+/// Returns the response that `register` would give, using a copy of the state.
 pub(crate) fn preview(
     state: &ClusterState,
     request: RegisterTaskDefinitionRequest,
@@ -208,7 +209,8 @@ pub(super) async fn list(
                 .is_none_or(|family| one.id.family == *family)
     };
     let found = state.task_definitions.values().filter(|one| matches(one));
-    // By family and then by number: `web:10` comes after `web:9`. A space sorts before what names hold.
+    // Sort by family, then numerically: `web:10` comes after `web:9`. A space sorts before every character allowed in a
+    // name.
     let all = found.map(|one| Item {
         key: format!("{} {:010}", one.id.family, one.id.revision),
         text: arns.task_definition(&one.id),
@@ -241,7 +243,7 @@ pub(super) async fn families(
         Some(other) => return Err(unknown("status", other, "ACTIVE, INACTIVE or ALL").into()),
     };
     let prefix = request.family_prefix.unwrap_or_default();
-    // A family whose revisions are all deleted keeps only its numbers.
+    // Skip families whose revisions are all deleted: only their revision counters remain.
     let all = state
         .task_definitions
         .values()

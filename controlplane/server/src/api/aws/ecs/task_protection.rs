@@ -1,4 +1,4 @@
-//! Protects tasks from their own service. Nobody calls these operations by gRPC: their messages are here.
+//! Task scale-in protection. These operations have no gRPC clients, so their messages are defined here.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ struct TaskProtections {
     failures: Vec<Failure>,
 }
 
-/// Returns the tasks of services that are named, and why others are none.
+/// Resolves references to live service tasks, with a failure for every other reference.
 fn named(
     state: &ClusterState,
     cluster: Option<&str>,

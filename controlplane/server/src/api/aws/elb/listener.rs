@@ -133,7 +133,7 @@ pub(super) async fn describe(
     })
 }
 
-/// Changes what is given, and keeps the rest.
+/// Updates only the fields set in the request.
 pub(super) async fn modify(
     api: &Api,
     request: ModifyListenerRequest,
@@ -144,7 +144,7 @@ pub(super) async fn modify(
     })
 }
 
-/// Leaves out what AWS has no member for: an operation of its own tells the attributes.
+/// Removes non-AWS fields for AWS clients, which read attributes with a separate operation.
 fn told(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
     if api.context.dialect.is_aws() {
         for listener in &mut listeners {
@@ -186,7 +186,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         .extend((port.is_some() && shares_ports(api)).then_some(ListenerAttribute::SharesPort));
     let decide = |state: &ClusterState| {
         let listener = state.listener(&id)?;
-        // Before the log: what is refused there has filled it.
+        // Validate before proposing: a rejected command would still take up space in the raft log.
         listener.attributes.clone().changed(attributes.clone())?;
         let known = &listener.protocol;
         let protocol = wanted.modify(known)?;

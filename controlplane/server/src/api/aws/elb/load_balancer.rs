@@ -181,7 +181,7 @@ pub(super) async fn delete(
     Ok(DeleteLoadBalancerResponse {})
 }
 
-/// Changes what a load balancer says of itself.
+/// Updates a load balancer's settings.
 async fn change(
     api: &Api,
     name: &LoadBalancerName,

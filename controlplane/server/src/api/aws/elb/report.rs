@@ -1,4 +1,4 @@
-//! What the load balancers say, which only the leader hears.
+//! Status reports from load balancer nodes, which only the leader receives.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -15,13 +15,13 @@ use crate::leader::Reigns;
 use crate::leader::forward;
 use crate::raft::Node;
 
-/// What the leader adds to an answer is left out after this.
+/// Timeout for fetching reports from the leader. After it, the response omits them.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Load balancers that are well open a port, or fail to, in a few milliseconds.
+/// How long to wait for a port to open. A healthy load balancer succeeds or fails within milliseconds.
 const OPENING: Duration = Duration::from_secs(1);
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Returns what the load balancers have reported last; nothing when the leader does not answer at once.
+/// Returns the latest load balancer reports, or none if the leader does not respond in time.
 pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeReport> {
     if let Ok(reign) = reigns.current() {
         let reports = reign.presence.reports();
@@ -37,7 +37,8 @@ pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeRepo
     answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
 }
 
-/// Describes the remote targets of a group, each by the worst that a load balancer says. The state has no verdict on them.
+/// Describes a group's remote targets, using the worst health that any load balancer reports. The cluster state does
+/// not track their health.
 pub(super) async fn remote_health(
     api: &Api,
     group: &str,
@@ -70,8 +71,8 @@ pub(super) async fn remote_health(
     described.collect()
 }
 
-/// Waits until the load balancers have the table `revision` in force; returns what the first one says that cannot open
-/// `port`. One that said so `before` speaks of an older listener.
+/// Waits until the load balancers have applied routing table `revision`, and returns the first error opening `port`.
+/// Ignores nodes that already reported such an error in `before`, because it concerns an older listener.
 pub(super) async fn refusal(
     (node, reigns): (&Node, &Reigns),
     port: u16,

@@ -73,7 +73,7 @@ pub(super) async fn describe(
     })
 }
 
-/// Changes what is given, and keeps the rest.
+/// Updates only the fields set in the request.
 pub(super) async fn modify(
     api: &Api,
     request: ModifyRuleRequest,
@@ -145,7 +145,7 @@ pub(super) async fn set_priorities(
     Ok(SetRulePrioritiesResponse { rules })
 }
 
-/// Returns these rules of a listener, in the order in which they are tried.
+/// Describes the given rules of a listener, in evaluation order.
 fn described(
     state: &ClusterState,
     listener: &ListenerRef,

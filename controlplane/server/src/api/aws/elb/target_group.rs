@@ -100,12 +100,12 @@ async fn changed(
     Ok(described(&state, &[name])?)
 }
 
-/// Leaves out what AWS has no member for: an operation of its own tells the attributes.
+/// Removes non-AWS fields for AWS clients, which read attributes with a separate operation.
 fn told(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
     if api.context.dialect.is_aws() {
         for group in &mut groups {
             group.attributes.clear();
-            // Terraform rejects these beside a TCP health check.
+            // Terraform rejects these fields on a TCP health check.
             if !group.protocol().starts_with("HTTP") && group.health_check_protocol() == "TCP" {
                 (group.matcher, group.health_check_path) = (None, None);
             }
@@ -232,7 +232,7 @@ fn target_health(
 ) -> elb::TargetHealthDescription {
     let task = state.tasks.get(&target.task);
     let verdict = task.and_then(|task| task.target_health.get(group));
-    // ELB names the instance; its host name is what an operator knows it by.
+    // ELB identifies the target by instance, which operators know by its host name.
     let instance = task.and_then(|task| state.container_instances.get(&task.container_instance));
     elb::TargetHealthDescription {
         target: Some(elb::TargetDescription {

@@ -1,4 +1,4 @@
-//! Operations on access keys. The secret of one is told when it is made, and never again.
+//! Operations on access keys. A key's secret is returned only at creation.
 
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::principal::Principal;
@@ -35,7 +35,7 @@ pub(super) async fn create(
         user: user.clone(),
         secret: api.services.sealing.seal(&name, secret.as_bytes()).await?,
         at,
-        // By AWS's protocols a name that nobody has is a mistake, and would get a key that may do everything.
+        // From an AWS client, an unknown user name is a mistake that would otherwise create a key with full access.
         needs_user: !matches!(api.context.caller, Principal::Operator(_))
             || (api.context.dialect.is_aws() && user != api.context.caller.name()),
     };
@@ -120,7 +120,7 @@ pub(super) async fn update(
     Ok(DeleteAccessKeyResponse {})
 }
 
-/// Returns the key that a request names, if it belongs to whom the request is about.
+/// Returns the requested key ID, if the key belongs to the request's target user.
 async fn own_key(
     api: &Api,
     id: Option<String>,
@@ -138,7 +138,8 @@ async fn own_key(
     Ok(id)
 }
 
-/// Returns whose keys a request is about. Who names nobody means its own, and operators by `ctl` those of all.
+/// Returns the user whose keys a request targets. Defaults to the caller, or to all users (`None`) for an operator
+/// using `ctl`.
 fn meant(api: &Api, named: Option<String>) -> Result<Option<String>, Rejection> {
     match (given(named), &api.context.caller) {
         (None, Principal::User(name)) => Ok(Some(name.clone())),

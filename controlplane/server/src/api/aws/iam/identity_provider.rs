@@ -1,5 +1,5 @@
-//! Issuers of identities that the control plane trusts, such as GitHub for its workflows. Nobody calls these operations by gRPC: their
-//! messages are here.
+//! Trusted OpenID Connect providers, such as GitHub Actions. These operations have no gRPC clients, so their messages
+//! are defined here.
 
 use roadstead_core::document::identity_provider::Provider;
 use roadstead_core::policy::Context;
@@ -34,7 +34,7 @@ operations! {
 
 const MOST_CLIENTS: usize = 100;
 
-/// Who a token says that somebody is.
+/// The identity that a token asserts.
 pub(in crate::api) struct Identity {
     /// The ARN of the issuer, which trust policies name.
     pub(in crate::api) provider: String,
@@ -42,7 +42,7 @@ pub(in crate::api) struct Identity {
     pub(in crate::api) context: Context,
 }
 
-/// Finds out who has a token, by the keys that its issuer publishes.
+/// Verifies a token against its issuer's published keys and returns its identity.
 pub(in crate::api) async fn identify(
     api: &Api,
     state: &ClusterState,

@@ -1,5 +1,5 @@
-//! Policies that roles and users share: those of AWS that Amazon ECS needs, and what people write. Nobody calls these operations by
-//! gRPC: their messages are here.
+//! Managed policies: the AWS-managed ones that Amazon ECS needs, and customer-managed ones. These operations have no
+//! gRPC clients, so their messages are defined here.
 
 mod version;
 
@@ -41,7 +41,7 @@ operations! {
 
 const LONGEST: usize = 6_144;
 
-/// Refuses a policy that is not there.
+/// Rejects an unknown policy ARN.
 pub(in crate::api) fn check_there(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
     let of_aws = arn.strip_prefix(of_aws::PREFIX);
     let meant = of_aws.and_then(of_aws::meant);
@@ -61,7 +61,7 @@ struct AttachedPolicy {
     policy_arn: String,
 }
 
-/// What a role or a user has.
+/// The policies attached to a role or user.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Attached {
@@ -136,7 +136,7 @@ async fn list_entities(
     }))
 }
 
-/// Counts the roles and users that have a policy.
+/// Counts the roles and users that a policy is attached to.
 fn attachments(state: &ClusterState, arn: &str) -> usize {
     let roles = state.roles.values();
     let roles = roles.filter(|role| role.attached_policies.contains(arn));
@@ -160,7 +160,7 @@ fn told(state: &ClusterState, policy: ManagedPolicy) -> Described {
     }
 }
 
-/// Describes one of AWS's.
+/// Describes an AWS-managed policy.
 fn told_of_aws(state: &ClusterState, arn: &str) -> Described {
     let name = arn.trim_start_matches(of_aws::PREFIX);
     let path = name
@@ -186,7 +186,7 @@ fn unknown(arn: &str) -> Refusal {
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
 
-/// Finds a policy by its whole ARN: by that it was decided who may have it.
+/// Finds a policy by its full ARN, because the request was authorized against that ARN.
 fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, Refusal> {
     let policy: Option<ManagedPolicy> = document::find(state, short(arn))?;
     let policy = policy.filter(|policy| arn_of(state, policy) == arn);
@@ -280,7 +280,7 @@ async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, Refusal>
     Ok(OnePolicy { policy })
 }
 
-/// Policies come whole, so that there is no next page.
+/// Results are not paginated.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ListPoliciesRequest {

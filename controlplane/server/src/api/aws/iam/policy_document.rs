@@ -1,4 +1,4 @@
-//! Documents of policies, as people write them: what is wrong is named where it stands.
+//! Validates policy documents. Errors point to the invalid element.
 
 use roadstead_core::policy::Policy;
 use roadstead_core::{Exception, Rejection};
@@ -31,7 +31,7 @@ pub(in crate::api) fn check_resource_policy(text: &str) -> Result<Policy, Reject
     parse(text, true).map_err(|error| Rejection::invalid(error.message))
 }
 
-/// Refuses a document that is no policy of this kind.
+/// Validates a trust policy or a permissions policy, depending on `is_trust`.
 pub(in crate::api) fn check(text: &str, is_trust: bool) -> Result<(), Rejection> {
     parse(text, is_trust).map(drop)
 }

@@ -1,5 +1,4 @@
-//! Operations on roles and their policies, in the words of Identity and Access Management. Nobody calls them by gRPC: their messages
-//! are here.
+//! IAM operations on roles and their policies. They have no gRPC clients, so their messages are defined here.
 
 mod policy;
 mod service_linked;
@@ -57,7 +56,7 @@ pub(super) struct Role {
     role_id: String,
     arn: String,
     create_date: String,
-    /// Encoded as in a URL.
+    /// URL-encoded.
     assume_role_policy_document: String,
     description: Option<String>,
     max_session_duration: u32,
@@ -73,7 +72,6 @@ pub(super) struct OneRole {
     role: Role,
 }
 
-/// What names a role and what is to happen to it. Each operation reads the members that it has.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct CreateRoleRequest {

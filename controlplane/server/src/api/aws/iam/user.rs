@@ -1,5 +1,5 @@
-//! Users of Identity and Access Management. One that was created may do what its policies say. Nobody calls these operations by
-//! gRPC: their messages are here.
+//! IAM users. A created user has the permissions that its policies grant. These operations have no gRPC clients, so
+//! their messages are defined here.
 
 pub(in crate::api) mod credential;
 mod policy;
@@ -46,7 +46,7 @@ operations! {
 const LONGEST_POLICIES: usize = 2_048;
 const MOST_ATTACHED: usize = 20;
 
-/// Returns who has a policy.
+/// Returns the users that a policy is attached to.
 pub(super) fn with_policy(state: &ClusterState, arn: &str) -> impl Iterator<Item = String> {
     let users = crate::store::document::readable::<User>(state).into_iter();
     let found = users.filter(move |user| user.attached_policies.contains(arn));
@@ -176,7 +176,7 @@ pub(super) struct GetUserRequest {
     pub(super) user_name: Option<String>,
 }
 
-/// Without a name it is who asks, whom nobody needs to have created.
+/// Defaults to the caller, which need not exist as an IAM user.
 async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
     let state = api.read().await?;
     let own = api.context.caller.name();
@@ -197,7 +197,7 @@ async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
     Ok(OneUser { user })
 }
 
-/// Users come whole, so that there is no next page.
+/// Results are not paginated.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ListUsersRequest {
@@ -232,7 +232,7 @@ async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, Refusa
     let name = given(request.user_name.as_deref(), "UserName")?;
     let deleted = document::change(api, name, |state, known: Option<User>| {
         let user = known.ok_or_else(|| unknown(name))?;
-        // A key whose user is gone would be one of an operator.
+        // A key left without its user would become an operator key.
         let has_key = state.access_keys.values().any(|key| key.user == name);
         let has_policy = !user.inline_policies.is_empty() || !user.attached_policies.is_empty();
         if has_key || has_policy {
@@ -278,7 +278,7 @@ async fn remove_tags(api: &Api, request: UntagUserRequest) -> Result<Nothing, Re
 
 type ListGroupsForUserRequest = policy::ListUserPoliciesRequest;
 
-/// There are no groups.
+/// Always empty: groups are not supported.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct ListGroupsForUserResponse {
@@ -307,7 +307,7 @@ pub(in crate::api) fn new_user(state: &ClusterState, name: &str) -> Result<User,
         ));
     }
     let mut keys = state.access_keys.iter();
-    // They may do everything, which the user's policies must not take away, nor seem to.
+    // Operator keys have full access. A user with the same name must not restrict them, or appear to.
     if let Some((id, _)) = keys.find(|(_, key)| key.user == name && !key.of_user) {
         let text = format!(
             "An operator has access key {id} with the name {name}. Delete it first, or choose another name."

@@ -80,7 +80,7 @@ struct Event {
     timestamp: i64,
     message: String,
     ingestion_time: i64,
-    /// The same each time, so that clients can tell what they have seen.
+    /// Stable across requests, so that clients can deduplicate events.
     #[serde(skip_serializing_if = "Option::is_none")]
     event_id: Option<String>,
 }
@@ -119,7 +119,7 @@ pub(super) struct FilterLogEventsRequest {
 #[serde(rename_all = "camelCase")]
 pub(super) struct FilterLogEventsResponse {
     events: Vec<Event>,
-    /// It is being phased out, and clients still look for it.
+    /// Deprecated, but clients still expect it.
     searched_log_streams: [(); 0],
     #[serde(skip_serializing_if = "Option::is_none")]
     next_token: Option<String>,

@@ -1,5 +1,5 @@
-//! The rules of a security group. Clients write several of them as one permission: a protocol with ports, and everybody who may use
-//! them.
+//! Conversion between security group rules and permissions. A permission combines several rules: one protocol and port
+//! range, with all the allowed peers.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{TagItem, items};
 use crate::id;
 
-/// One rule as its own operations describe it.
+/// A rule as returned by the per-rule operations.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::api::aws::ec2) struct TargetRule {
@@ -83,7 +83,7 @@ pub(super) struct Permission {
 }
 
 impl Permission {
-    /// Returns one for a single range of addresses.
+    /// Builds a permission for a single CIDR range.
     pub(super) fn plain(
         ip_protocol: Option<String>,
         from_port: Option<i32>,
@@ -103,7 +103,7 @@ impl Permission {
         }
     }
 
-    /// Returns one for the peers that are named: a range of IPv4 and of IPv6, a group, and a prefix list.
+    /// Builds a permission from optional peers: an IPv4 range, an IPv6 range, a group and a prefix list.
     pub(super) fn of_one(
         (ip_protocol, from_port, to_port): (Option<String>, Option<i32>, Option<i32>),
         [ipv4, ipv6, group, list]: [Option<String>; 4],
@@ -225,7 +225,7 @@ struct DescribedPrefixList {
     description: Option<String>,
 }
 
-/// A permission in an answer.
+/// A permission in a response.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Described {
@@ -238,7 +238,7 @@ pub(super) struct Described {
     prefix_list_ids: Vec<DescribedPrefixList>,
 }
 
-/// Describes the rules of one direction, those with the same ports as one permission.
+/// Groups the rules of one direction into permissions by protocol and port range.
 pub(super) fn permissions(rules: &[Rule], egress: bool, account: &str) -> Vec<Described> {
     let mut told: Vec<Described> = Vec::new();
     for rule in rules.iter().filter(|rule| rule.egress == egress) {
@@ -280,7 +280,6 @@ pub(super) fn permissions(rules: &[Rule], egress: bool, account: &str) -> Vec<De
     told
 }
 
-/// Describes one rule.
 pub(super) fn describe_rule(rule: &Rule, group: &str, state: &ClusterState) -> TargetRule {
     let peer = |wanted: fn(&Peer) -> Option<&String>| wanted(&rule.peer).cloned();
     let arn = format!("security-group-rule/{}", rule.id);

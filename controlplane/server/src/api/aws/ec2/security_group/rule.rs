@@ -1,4 +1,5 @@
-//! The rules of security groups: added, taken away and changed one by one, or as the permissions in which older clients write them.
+//! Adds, revokes and modifies security group rules, either individually or as permissions, the form that older clients
+//! use.
 
 use roadstead_core::ClusterState;
 use roadstead_core::document::security_group::Rule;
@@ -65,7 +66,8 @@ pub(in crate::api::aws::ec2) async fn describe_rules(
     })
 }
 
-/// What changes the rules of a group. The members beside `IpPermissions` are one more permission, as old clients write it.
+/// A request to change a group's rules. Old clients use the top-level protocol, port and CIDR fields, which form one
+/// permission in addition to `IpPermissions`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(in crate::api::aws::ec2) struct AuthorizeSecurityGroupIngressRequest {
@@ -88,7 +90,7 @@ pub(in crate::api::aws::ec2) type RevokeSecurityGroupEgressRequest =
     AuthorizeSecurityGroupIngressRequest;
 
 impl AuthorizeSecurityGroupIngressRequest {
-    /// Returns the group's id and the rules that are meant.
+    /// Returns the group ID and the rules in the request.
     fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), Refusal> {
         if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
             let (from, to) = (self.from_port, self.to_port);
@@ -198,7 +200,7 @@ async fn revoke(
     Ok(Done { done: true })
 }
 
-/// A rule as its own operations write it, with one peer.
+/// A rule with a single peer, as sent to the per-rule operations.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct SecurityGroupRule {
@@ -226,7 +228,7 @@ pub(in crate::api::aws::ec2) struct ModifySecurityGroupRulesRequest {
     security_group_rule: Vec<SecurityGroupRuleUpdate>,
 }
 
-/// Puts other rules in the place of those with these ids.
+/// Replaces rules by ID.
 pub(in crate::api::aws::ec2) async fn modify(
     api: &Api,
     request: ModifySecurityGroupRulesRequest,
@@ -324,7 +326,7 @@ async fn update_descriptions(
     Ok(Done { done: true })
 }
 
-/// Changes the tags of a rule, whose group is looked for.
+/// Finds the group that owns a rule and updates the rule's tags.
 pub(in crate::api::aws::ec2) async fn tag(
     api: &Api,
     id: &str,

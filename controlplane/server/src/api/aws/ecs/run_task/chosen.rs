@@ -1,4 +1,5 @@
-//! StartTask: one task on each container instance that a user has chosen. Nobody calls it by gRPC: its messages are here.
+//! `StartTask`: starts one task on each listed container instance. It has no gRPC clients, so its messages are defined
+//! here.
 
 use roadstead_core::Rejection;
 use roadstead_proto::ecs::{

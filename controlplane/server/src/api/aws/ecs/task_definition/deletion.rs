@@ -1,4 +1,4 @@
-//! DeleteTaskDefinitions. Nobody calls it by gRPC: its messages are here.
+//! `DeleteTaskDefinitions`. It has no gRPC clients, so its messages are defined here.
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::{Command, Rejection};

@@ -1,4 +1,4 @@
-//! The attributes of a load balancer as a whole: keys and values, as ELB has them. `ctl doctor` lists those that are only stored.
+//! Load balancer attributes, as ELB key-value pairs. `ctl doctor` lists those that are stored but have no effect.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
@@ -9,7 +9,7 @@ use crate::api::Api;
 use crate::convert::name;
 use crate::error::Refusal;
 
-/// Those of an application load balancer, with what they are until somebody changes them.
+/// Application load balancer attributes and their defaults.
 const KNOWN: [(&str, &str); 24] = [
     ("access_logs.s3.bucket", ""),
     ("access_logs.s3.enabled", "false"),

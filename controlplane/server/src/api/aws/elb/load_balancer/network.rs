@@ -15,7 +15,7 @@ use crate::api::aws::ec2;
 use crate::convert::name;
 use crate::error::Refusal;
 
-/// Refuses subnets and security groups that are not there.
+/// Rejects unknown subnets and security groups.
 pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), Refusal> {
     let unknown = |id: &&String| ec2::resource::find::<Subnet>(state, id).is_err();
     if let Some(subnet) = settings.subnets.iter().find(unknown) {
@@ -31,7 +31,7 @@ pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Re
     Ok(())
 }
 
-/// Reads the kinds of addresses. Listeners take both.
+/// Validates `IpAddressType`. Listeners accept both IPv4 and IPv6.
 pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, Rejection> {
     const KNOWN: [&str; 3] = ["ipv4", "dualstack", "dualstack-without-public-ipv4"];
     match given {

@@ -1,4 +1,4 @@
-//! Versions of policies: each has one, its newest.
+//! Policy versions. Only the newest version of a policy is stored.
 
 use roadstead_core::{Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -127,7 +127,7 @@ pub(super) async fn create(
 
 pub(super) type DeletePolicyVersionRequest = GetPolicyVersionRequest;
 
-/// Older versions are gone already.
+/// Deleting an older version is a no-op, because it is not stored.
 pub(super) async fn delete(
     api: &Api,
     request: DeletePolicyVersionRequest,

@@ -1,4 +1,4 @@
-//! What a role may do: policies of its own, and those that others may have too.
+//! A role's inline and attached policies.
 
 use roadstead_core::id::RoleName;
 use roadstead_core::state::role::RoleChange;
@@ -78,7 +78,7 @@ pub(super) async fn delete(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ListRolePoliciesRequest {
     role_name: Option<String>,
-    /// A role's policies stand on one page.
+    /// Ignored: results are not paginated.
     #[serde(rename = "Marker")]
     _marker: Option<String>,
     #[serde(rename = "MaxItems")]

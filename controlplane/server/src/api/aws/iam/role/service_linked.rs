@@ -1,4 +1,4 @@
-//! Roles that services of AWS have for themselves. Here services need none; Terraform and scripts make them all the same.
+//! Service-linked roles. Roadstead does not need them, but Terraform and scripts create them anyway.
 
 use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
@@ -52,7 +52,7 @@ pub(super) async fn create_linked(
         ..CreateRoleRequest::default()
     };
     create(api, role).await.map_err(|refusal| match refusal {
-        // As AWS says it.
+        // Match AWS's error.
         Refusal::Rejected(known) if known.exception == Exception::EntityAlreadyExists => {
             let text = format!("Service role name {name} has been taken in this account.");
             Fault::new("InvalidInput", text).into()
@@ -69,7 +69,7 @@ pub(super) struct DeleteServiceLinkedRoleResponse {
 
 pub(super) type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
 
-/// It is done when this is answered.
+/// Deletes the role synchronously.
 pub(super) async fn delete_linked(
     api: &Api,
     request: DeleteServiceLinkedRoleRequest,

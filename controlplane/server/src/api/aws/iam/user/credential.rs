@@ -1,5 +1,5 @@
-//! What people sign in with in AWS. Nobody has any of it here, where they have access keys and certificates; Terraform asks for it before
-//! it deletes a user.
+//! Stubs for AWS's other credential types, which Terraform lists before it deletes a user. Roadstead users have only
+//! access keys and certificates.
 
 use roadstead_core::{Exception, Rejection};
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ async fn check(api: &Api, request: &OfUser) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Writes an answer whose list has nothing in it.
+/// Defines handlers that return an empty list.
 macro_rules! nothing {
     ($($handler:ident: $name:ident, $list:literal;)+) => {
         $(

@@ -1,4 +1,4 @@
-//! What a user may do: policies of its own, and those that others may have too.
+//! A user's inline and attached policies.
 
 use roadstead_core::{Exception, Rejection};
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,7 @@ pub(super) async fn delete_policy(
     deleted.await
 }
 
-/// They stand on one page.
+/// Results are not paginated.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ListUserPoliciesRequest {
