@@ -1,4 +1,4 @@
-//! Log groups. One is there as soon as a container writes to it; the state has only what is said of it.
+//! Log groups. A group exists as soon as a container writes to it. The state stores only its metadata.
 
 use std::collections::BTreeMap;
 
@@ -11,26 +11,26 @@ use super::task_definition::{ContainerDefinition, tag};
 use crate::id::Family;
 use crate::{Event, Exception, Rejection, Timestamp};
 
-/// CloudWatch's numbers of days.
+/// The retention periods that CloudWatch accepts, in days.
 const RETENTIONS: [u32; 22] = [
     1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922,
     3288, 3653,
 ];
 const LONGEST_NAME: usize = 512;
-/// More than that are not set by people.
+/// Higher than any manually managed setup needs.
 const MOST_GROUPS: usize = 10_000;
-/// A server that was away for longer keeps the logs of a deleted group.
+/// How long a deleted group's tombstone is kept. A server that is offline for longer keeps the group's logs.
 const REMEMBERED_MS: i64 = 30 * 24 * 3600 * 1000;
 
-/// What is said of a log group.
+/// A log group's metadata.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogGroup {
-    /// For as long as there is room, when absent.
+    /// If `None`, logs are kept for as long as there is space.
     pub retention_in_days: Option<u32>,
-    /// When somebody has created it; others are there because something writes to them.
+    /// When the group was explicitly created. `None` if it exists only because something writes to it.
     #[serde(default)]
     pub created_at: Option<Timestamp>,
-    /// What was written until then is to go.
+    /// Logs written up to this time must be deleted.
     #[serde(default)]
     pub deleted_at: Option<Timestamp>,
     #[serde(default)]
@@ -38,7 +38,7 @@ pub struct LogGroup {
 }
 
 impl ClusterState {
-    /// Returns the groups that active definitions write to, and those of which something is said.
+    /// Returns the groups that active task definitions write to, and those explicitly created or configured.
     #[must_use]
     pub fn named_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
         let definitions = self.task_definitions.values().filter(|one| one.active());
@@ -57,7 +57,7 @@ impl ClusterState {
         groups
     }
 
-    /// Says how long the logs of a group are kept; `None` for as long as there is room.
+    /// Sets a group's retention period. With `None`, logs are kept for as long as there is space.
     pub(super) fn put_retention_policy(
         &mut self,
         group: String,
@@ -119,7 +119,7 @@ impl ClusterState {
         Ok(vec![Event::LogGroupChanged(group)])
     }
 
-    /// Forgets a group, and has what was written to it removed. Containers that write to it go on.
+    /// Deletes a group and marks its logs for removal. Containers can keep writing to it.
     pub(super) fn delete_log_group(
         &mut self,
         group: String,
@@ -131,7 +131,7 @@ impl ClusterState {
                 "The specified log group does not exist.",
             ));
         }
-        // Whoever has its logs has looked by then.
+        // Prune old tombstones, which every holder of the logs should have seen by now.
         let over = self.log_groups.iter().filter(|(_, one)| {
             one.says_nothing()
                 && one
@@ -160,7 +160,7 @@ impl ClusterState {
 }
 
 impl LogGroup {
-    /// Whether it is kept only to have its logs removed.
+    /// Whether the entry is only a tombstone, kept so that the logs get removed.
     fn says_nothing(&self) -> bool {
         self.retention_in_days.is_none() && self.created_at.is_none()
     }
@@ -177,13 +177,13 @@ fn check_name(group: &str) -> Result<(), Rejection> {
 }
 
 impl ContainerDefinition {
-    /// Returns the log group that it writes to: without one of its own, that of its family.
+    /// Returns the container's log group, which defaults to the family name.
     #[must_use]
     pub fn log_group<'a>(&'a self, family: &'a Family) -> &'a str {
         self.log_option("awslogs-group").unwrap_or(family.as_str())
     }
 
-    /// Returns the name of its log in that group, as CloudWatch has it.
+    /// Returns the container's log stream name in CloudWatch's format.
     #[must_use]
     pub fn log_stream(&self, task: &Task) -> String {
         let prefix = self.log_option("awslogs-stream-prefix");

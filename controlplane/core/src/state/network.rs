@@ -1,6 +1,6 @@
-//! The task network: a subnet for each host, an address for each task in network mode `awsvpc`, and a link between each two hosts.
+//! The task network: a subnet per host, an address per `awsvpc` task, and a link per pair of hosts.
 //!
-//! A host keeps its subnet until it is forgotten, so no setting renumbers a task.
+//! A host keeps its subnet until it is removed from the state, so changing a setting never renumbers a task.
 
 mod address;
 mod subnet;
@@ -27,18 +27,19 @@ pub const MOST_HOSTS: usize = 256;
 pub struct Network {
     pub settings: NetworkSettings,
     pub hosts: OrdMap<ContainerInstanceId, Arc<Host>>,
-    /// By the two hosts, the smaller id first. A pair that is not here is still being probed.
+    /// Keyed by host pair, smaller ID first. A missing pair is still being probed.
     links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
-    /// Load balancer nodes that have fallen silent. One may still serve by its last table, so security groups let it in for a while.
+    /// Unresponsive load balancer nodes. They may still be serving from their last routing table, so security groups
+    /// admit them for a while.
     pub former_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
 }
 
-/// What the operator chooses.
+/// Operator-configurable network settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NetworkSettings {
     pub mode: Mode,
-    /// Where the subnets of new hosts come from; without one, a range that no host has a route to.
+    /// The range from which new hosts get subnets. Defaults to a range that no host has a route to.
     pub range: Option<Ipv4Net>,
     pub vxlan_port: u16,
     pub wireguard_port: u16,
@@ -96,40 +97,40 @@ impl fmt::Display for Transport {
     }
 }
 
-/// What the probes between two hosts have shown.
+/// The result of probing between two hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Link {
     Up {
         transport: Transport,
         mtu: u32,
     },
-    /// The host that receives nothing through the tunnel; `None` when neither does.
+    /// `dropped_at` is the host that receives no tunnel traffic, or `None` if both directions fail.
     Down {
         dropped_at: Option<ContainerInstanceId>,
     },
 }
 
-/// What an agent says of its host's network.
+/// A host's network configuration, as reported by its agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostFacts {
-    /// The destinations of its routes, without those that the agent has made.
+    /// Route destinations, excluding routes added by the agent.
     pub networks: Vec<Ipv4Net>,
-    /// Of the interface towards other hosts.
+    /// MTU of the interface that faces other hosts.
     pub mtu: u32,
-    /// Its public key, once WireGuard is asked for.
+    /// The host's public key, once WireGuard is enabled.
     pub wireguard_key: Option<String>,
-    /// What the agent could not set up.
+    /// The agent's network setup error, if any.
     pub trouble: Option<String>,
 }
 
 /// A container instance in the task network.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Host {
-    /// `None` while its agent is of a version without the task network.
+    /// `None` if the agent's version predates the task network.
     pub facts: Option<HostFacts>,
-    /// `None` while none is free.
+    /// `None` until a subnet is available.
     pub subnet: Option<Subnet>,
-    /// Addresses that no new task gets, and until when; `None` while their task lives.
+    /// Reserved addresses and when each reservation expires (`None` while the task is alive).
     taken: OrdMap<Ipv4Addr, Option<Timestamp>>,
     last_assigned: Option<Ipv4Addr>,
 }
@@ -137,7 +138,7 @@ pub struct Host {
 /// One change of the task network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NetworkChange {
-    /// `before` is what the writer has read.
+    /// `before` holds the settings that the proposer last read.
     Configure {
         before: NetworkSettings,
         after: NetworkSettings,
@@ -151,7 +152,7 @@ pub enum NetworkChange {
         location: Location,
     },
     ForgetFormerNode(NodeId),
-    /// `settings` are those under which it was probed.
+    /// `settings` were in effect when the link was probed.
     SetLink {
         hosts: (ContainerInstanceId, ContainerInstanceId),
         link: Link,

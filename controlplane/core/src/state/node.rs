@@ -1,4 +1,4 @@
-//! Load balancer nodes: the processes that balance load. A drain waits for each of them.
+//! Load balancer nodes. Draining a target waits for every node.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -9,19 +9,19 @@ use super::ClusterState;
 use crate::id::NodeId;
 use crate::{Event, Rejection, Timestamp};
 
-/// One process that balances load.
+/// A load balancer process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadBalancerNode {
     pub id: NodeId,
     pub registered_at: Timestamp,
-    /// Who has the same one shares the listeners' ports; empty when the node does not tell.
+    /// Nodes in the same namespace share listener ports. Empty if not reported.
     #[serde(default)]
     pub network_namespace: String,
     #[serde(default)]
     pub location: Location,
 }
 
-/// Where a load balancer node is, as it says itself.
+/// A load balancer node's self-reported location.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Location {
     /// The addresses of its host. Its requests to host ports come from one of them.

@@ -1,4 +1,4 @@
-//! Parameters in the words of Systems Manager's Parameter Store.
+//! Parameters, modelled on Systems Manager Parameter Store.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ const LONGEST_NAME: usize = 1011;
 const LONGEST_DESCRIPTION: usize = 1024;
 /// With the current one, this makes AWS's 100 versions.
 const MAX_EARLIER_VERSIONS: usize = 99;
-/// Of all parameters together. Beyond it, a parameter that changes loses its oldest versions.
+/// Limit on the total history of all parameters. Above it, updating a parameter drops its oldest versions.
 const MAX_HISTORY_BYTES: usize = 8 << 20;
 
-/// What a parameter says of its value. All of them are sealed.
+/// A parameter's declared type. Values of every type are encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParameterKind {
     String,
@@ -33,14 +33,14 @@ pub struct Declared {
     pub key_id: Option<String>,
 }
 
-/// What a request to put carries.
+/// The contents of a PutParameter request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewParameter {
     /// The name as the user wrote it, which may begin with a slash.
     pub written: String,
-    /// When absent, what it was, and SecureString for a new one.
+    /// Defaults to the existing type, or to SecureString for a new parameter.
     pub kind: Option<ParameterKind>,
-    /// An empty one takes away what was there.
+    /// An empty string clears the description.
     pub description: Option<String>,
     pub value: Sealed,
     #[serde(default)]
@@ -50,7 +50,6 @@ pub struct NewParameter {
     pub keeps_history: bool,
 }
 
-/// A parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameter {
     /// The name as the user wrote it, which may begin with a slash.
@@ -58,7 +57,7 @@ pub struct Parameter {
     pub kind: ParameterKind,
     pub description: Option<String>,
     pub value: Sealed,
-    /// Grows by one with each value.
+    /// Incremented for each new value.
     pub version: u32,
     pub changed_at: Timestamp,
     #[serde(default)]
@@ -86,7 +85,7 @@ impl Parameter {
             .find(|earlier| selector.parse() == Ok(earlier.version))
     }
 
-    /// Returns the value of a version number, or without one the newest value.
+    /// Returns the value of the selected version, or the latest value if there is no selector.
     #[must_use]
     pub fn value_at(&self, selector: Option<&str>) -> Option<&Sealed> {
         match selector.filter(|selector| selector.parse() != Ok(self.version)) {

@@ -1,9 +1,11 @@
-//! What raft knows of the registry: names, references, and where the bytes are.
+//! Replicated registry metadata: names, references and blob locations.
 //!
-//!     tag ──► image ──► link ──► blob ──► copies on servers, or in a bucket
+//! ```text
+//! tag ──► image ──► link ──► blob ──► copies on servers, or in a bucket
+//! ```
 //!
-//! A link says that a repository has a blob. Links and blobs count their references, so `apply` decides a collection without a search.
-//! The settings of a repository are a document.
+//! A link records that a repository contains a blob. Links and blobs are reference-counted, so `apply` can identify
+//! garbage without a scan. Repository settings are stored as a document.
 
 mod blob;
 mod image;
@@ -28,16 +30,16 @@ pub use settings::{Bucket, CacheRule, RegistrySettings};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Registry {
     pub settings: Arc<RegistrySettings>,
-    /// By name; only those that have had a push.
+    /// Keyed by name. Contains only repositories that have been pushed to.
     pub repositories: OrdMap<String, Contents>,
     pub blobs: OrdMap<Digest, Blob>,
-    /// That of the newest blob.
+    /// The generation of the newest blob.
     pub generation: u64,
-    /// By the release of a distribution, such as `Debian:12`.
+    /// Keyed by distribution release, such as `Debian:12`.
     pub advisories: OrdMap<String, Advisories>,
 }
 
-/// What one repository has.
+/// The contents of a repository.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Contents {
     pub images: OrdMap<Digest, Arc<Image>>,
@@ -52,7 +54,7 @@ pub enum RegistryChange {
         before: Arc<RegistrySettings>,
         after: Arc<RegistrySettings>,
     },
-    /// Gives a blob its generation, before any copy is written.
+    /// Assigns a blob's generation before any copy is written.
     ReserveBlob {
         digest: Digest,
         size: u64,
@@ -65,7 +67,7 @@ pub enum RegistryChange {
         blob: BlobId,
         location: Location,
     },
-    /// Forgets those of these blobs that are still garbage.
+    /// Removes the listed blobs that are still garbage.
     CollectBlobs(Vec<Digest>),
     PutAdvisories {
         release: String,
@@ -78,23 +80,23 @@ pub enum RegistryChange {
 /// One write to a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RepositoryChange {
-    /// Also begins the grace period of a link anew.
+    /// Also restarts the grace period of an existing link.
     Link(Digest),
     Unlink(Digest),
-    /// Forgets those of these links that are still garbage.
+    /// Removes the listed links that are still garbage.
     CollectLinks(Vec<Digest>),
-    /// `may_move` lets the tag leave another image.
+    /// `may_move` allows moving the tag from another image.
     PutImage {
         digest: Digest,
         image: Arc<Image>,
         tag: Option<String>,
         may_move: bool,
     },
-    /// Removes a tag, and leaves its image.
+    /// Removes a tag but keeps its image.
     Untag(String),
-    /// As in ECR, an image that is named by a tag goes only with its last one.
+    /// As in ECR, deleting by tag removes the image only if that was its last tag.
     DeleteImage(Reference),
-    /// Deletes those of these images that nothing needs, and that were not pushed again since the time beside each.
+    /// Deletes each listed image that is unused and has not been pushed again since the paired timestamp.
     ExpireImages(Vec<(Digest, Timestamp)>),
     SetScan {
         image: Digest,
@@ -107,7 +109,7 @@ pub enum RepositoryChange {
 }
 
 impl RepositoryChange {
-    /// Returns this change of one repository.
+    /// Wraps this change in a [`RegistryChange`] for `repository`.
     #[must_use]
     pub fn of(self, repository: &str) -> RegistryChange {
         RegistryChange::Repository(repository.to_owned(), self)
@@ -115,10 +117,10 @@ impl RepositoryChange {
 }
 
 impl ClusterState {
-    /// Returns what a repository has.
+    /// Returns a repository's contents.
     ///
     /// # Errors
-    /// Fails when there is none of this name.
+    /// Fails if the repository does not exist.
     pub fn repository(&self, name: &str) -> Result<Contents, Rejection> {
         if !self.documents.contains_key(&document(name)) {
             return Err(unknown_repository(name));
@@ -198,9 +200,9 @@ impl ClusterState {
     }
 }
 
-/// A change of one repository, under way.
+/// An in-progress change to a repository.
 struct Edit<'a> {
-    /// As it was before.
+    /// The state before the change.
     state: &'a ClusterState,
     registry: &'a mut Registry,
     name: &'a str,
@@ -209,7 +211,7 @@ struct Edit<'a> {
 }
 
 impl Edit<'_> {
-    /// Returns what the repository has afterwards, unless it is deleted.
+    /// Returns the repository's new contents, or `None` if it was deleted.
     fn apply(mut self, change: RepositoryChange) -> Result<Option<Contents>, Rejection> {
         match change {
             RepositoryChange::Link(digest) => self.link(digest)?,
@@ -236,7 +238,7 @@ impl Edit<'_> {
     }
 }
 
-/// Returns ECR's refusal of a repository that nobody has created.
+/// Returns ECR's error for a repository that does not exist.
 #[must_use]
 pub fn unknown_repository(name: &str) -> Rejection {
     let message = format!(

@@ -1,7 +1,7 @@
-//! A state that goes on from an earlier time: out of a backup, or out of the log of a server that has lost its majority.
+//! Restoring an earlier state, from a backup or from the log of a server that has lost quorum.
 //!
-//! Hosts have seen later revisions, and may run tasks that this state does not know. They hear nothing until the restore is finished,
-//! so that an operator can read first what is going to stop.
+//! Hosts have seen later revisions and may be running tasks that the restored state lacks. They receive no updates
+//! until the restore finishes, so an operator can first review the tasks that will be stopped.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::{Event, Timestamp};
 ///
 /// Earlier restores of this or another backup count too, so the version is the time in microseconds. No cluster applies commands that fast.
 fn version_after_restore(backup_version: u64, at: Timestamp) -> u64 {
-    /// No control plane has applied so many commands since its backup.
+    /// More commands than any control plane could have applied since its backup.
     const LEAP_WITHOUT_CLOCK: u64 = 1 << 32;
     const ONE_SECOND: u64 = 1_000_000;
     let microseconds = u64::try_from(at.0).unwrap_or(0).saturating_mul(1000);
@@ -33,16 +33,17 @@ fn version_after_restore(backup_version: u64, at: Timestamp) -> u64 {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     pub at: Timestamp,
-    /// So long unknown tasks are listed before they stop.
+    /// How long unknown tasks are listed before they are stopped.
     pub grace: Duration,
-    /// Where load balancers were. The state forgets them soon, and they are still to be told where the servers are.
+    /// Load balancer addresses at restore time. The nodes soon expire from the state, but still need to be sent the
+    /// server addresses.
     pub load_balancers: Vec<Ipv4Addr>,
     pub finished: bool,
 }
 
 impl Restore {
-    /// Returns whether hosts may hear of the restored state, after the leader has waited so long for them. It waits for `silent` hosts
-    /// until `patience` is over.
+    /// Returns whether the restored state can be sent to hosts, given how long the leader has waited. `patience` is the
+    /// timeout for `silent` hosts.
     #[must_use]
     pub fn may_finish(
         &self,
@@ -56,7 +57,7 @@ impl Restore {
 }
 
 impl ClusterState {
-    /// Returns whether hosts are to hear nothing yet.
+    /// Returns whether a restore is in progress, during which hosts receive no updates.
     #[must_use]
     pub fn is_being_restored(&self) -> bool {
         self.restore.as_ref().is_some_and(|one| !one.finished)
@@ -87,7 +88,7 @@ impl ClusterState {
         let backup_version = self.version;
         self.version = version_after_restore(backup_version, at);
         if checks_copies {
-            // This command has already counted itself.
+            // The version has already been incremented for this command.
             self.begin_copy_check(backup_version.saturating_sub(1));
         }
         self.routing_version = self.version;

@@ -1,4 +1,4 @@
-//! Roles of Identity and Access Management, with their policies. Documents are kept as they came.
+//! IAM roles and their policies. Policy documents are stored verbatim.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,21 +26,20 @@ pub struct Role {
     /// Begins and ends with a slash.
     pub path: String,
     pub description: Option<String>,
-    /// Who may take the role.
+    /// Defines which principals may assume the role.
     pub trust_policy: String,
     pub max_session_seconds: u32,
     pub tags: Vec<(String, String)>,
     pub created_at: Timestamp,
-    /// By name, what the role itself says that it may do.
+    /// Policy documents, keyed by policy name.
     pub inline_policies: BTreeMap<String, String>,
-    /// ARNs of policies that others may have too.
+    /// ARNs of managed policies.
     pub attached_policies: BTreeSet<String>,
     /// The ARN of the managed policy that limits all its permissions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions_boundary: Option<String>,
 }
 
-/// One change of a role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoleChange {
     Describe {
@@ -55,7 +54,7 @@ pub enum RoleChange {
     DeletePolicy(String),
     AttachPolicy(String),
     DetachPolicy(String),
-    /// Values of tags that are there are replaced.
+    /// Overwrites the values of existing tags.
     Tag(Vec<(String, String)>),
     Untag(Vec<String>),
     SetPermissionsBoundary(Option<String>),

@@ -1,7 +1,7 @@
-//! Tasks that run at certain times.
+//! Scheduled tasks.
 //!
-//! One command starts the tasks and moves the schedule on, and it names the version of the schedule that it has seen. So a
-//! time starts its tasks once, however many leaders try.
+//! A single command starts the tasks and advances the schedule, conditional on the schedule's version. Each occurrence
+//! therefore starts its tasks only once, even if several leaders try.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -21,25 +21,24 @@ const MOST_SCHEDULES: usize = 1000;
 const MOST_RUNS: usize = 20;
 const LONGEST_NAME: usize = 64;
 const LARGEST_REQUEST: usize = 32 * 1024;
-/// Ends the reason of a run that `skip_if_running` left out.
+/// Suffix of the reason recorded when `skip_if_running` skips a run.
 const SKIPPED: &str = "of an earlier run has not stopped";
 
-/// The `startedBy` of a scheduled task is this and the name of its schedule.
+/// Prefix of a scheduled task's `startedBy`. The schedule name follows it.
 pub const STARTED_BY: &str = "schedule/";
 
-/// A schedule in its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ScheduleId {
     pub cluster: ClusterName,
     pub name: String,
 }
 
-/// What runs when.
+/// A RunTask request and the times at which it runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
     pub expression: String,
     pub timezone: Option<String>,
-    /// A rate counts from here.
+    /// The start time for rate expressions.
     pub origin: Timestamp,
     /// No run starts after this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -48,7 +47,7 @@ pub struct Schedule {
     pub request: String,
     pub skip_if_running: bool,
     pub paused: bool,
-    /// `None` while it is paused, and after its last time.
+    /// The next occurrence. `None` while paused and after the final occurrence.
     pub next: Option<Timestamp>,
     /// Newest first.
     pub runs: VecDeque<Run>,
@@ -64,20 +63,20 @@ pub struct Schedule {
     pub version: u64,
 }
 
-/// What came of one time of a schedule.
+/// The outcome of one occurrence of a schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     pub due: Timestamp,
     /// The tasks that started, or why none did.
     pub tasks: Result<Vec<TaskId>, String>,
-    /// How those of them ended that are forgotten by now.
+    /// Stop reasons of the tasks that have since been removed from the state.
     pub ends: BTreeMap<TaskId, String>,
-    /// One of the forgotten tasks that failed.
+    /// One of the removed tasks that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<TaskId>,
 }
 
-/// What remains of a failed run after it has left the schedule's history.
+/// Summary of a failed run that has dropped out of the schedule's history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedRun {
     pub due: Timestamp,
@@ -105,7 +104,7 @@ impl Run {
             .is_err_and(|reason| reason.ends_with(SKIPPED))
     }
 
-    /// Returns how one of its tasks has ended, if it has.
+    /// Returns why one of the run's tasks stopped, if it has.
     #[must_use]
     pub fn end_of(&self, state: &ClusterState, id: &TaskId) -> Option<String> {
         match state.tasks.get(id) {
@@ -115,7 +114,7 @@ impl Run {
     }
 }
 
-/// What the leader has decided for a schedule that is due.
+/// The leader's decision for a schedule that is due.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ScheduledRun {
     /// The version of the schedule that the leader has seen.
@@ -127,18 +126,18 @@ pub struct ScheduledRun {
 }
 
 impl Schedule {
-    /// Returns its times.
+    /// Parses the schedule expression.
     ///
     /// # Errors
-    /// Says what is wrong with the expression or the time zone.
+    /// Fails if the expression or time zone is invalid.
     pub fn calendar(&self) -> Result<Calendar, String> {
         Calendar::parse(&self.expression, self.timezone.as_deref(), self.origin)
     }
 
-    /// Returns its first time after `now` that lies between its origin and its end.
+    /// Returns the first occurrence after `now` that lies between `origin` and `ends_at`.
     ///
     /// # Errors
-    /// Says what is wrong with the expression or the time zone.
+    /// Fails if the expression or time zone is invalid.
     pub fn next_after(&self, now: Timestamp) -> Result<Option<Timestamp>, String> {
         let next = self
             .calendar()?
@@ -146,8 +145,8 @@ impl Schedule {
         Ok(next.filter(|next| self.ends_at.is_none_or(|end| *next <= end)))
     }
 
-    /// Decides what to do now. Of several times that have passed only the last one runs. Tasks that `place` finds no room
-    /// for are tried again by each pass, until it is too late.
+    /// Decides whether to run now. If several occurrences are overdue, only the latest runs. If `place` finds no
+    /// capacity, each pass retries until the run's deadline.
     pub fn decide(
         &self,
         state: &ClusterState,
@@ -189,7 +188,8 @@ impl Schedule {
         }
     }
 
-    /// Returns the time that is due although a run lies far in the future. As in cron, a smaller step back repeats no run.
+    /// Returns the occurrence that is due after a large backward clock jump, detected by a run far in the future. As in
+    /// cron, a smaller jump does not repeat runs.
     fn due_after_clock_correction(&self, now: Timestamp) -> Option<Timestamp> {
         self.runs
             .iter()
@@ -324,7 +324,7 @@ impl ClusterState {
         Ok(events)
     }
 
-    /// Keeps the end of a task that is being forgotten, so that the morning still knows how the night's run went.
+    /// Records the outcome of a task that is being removed from the state, so it stays in the run history.
     pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
         let Some(id) = task.schedule_id() else { return };
         let has_failed = crate::health::has_failed_job(self, task);

@@ -1,4 +1,4 @@
-//! What only the servers can open: the state has it, and no copy of the state tells it.
+//! Encrypted values that only servers can decrypt. A copy of the state does not reveal them.
 
 pub mod rotation;
 mod search;
@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use crate::{Exception, Rejection};
 
-/// The most bytes of one value, as Secrets Manager has it.
+/// Matches Secrets Manager's limit.
 pub const MOST_VALUE_BYTES: usize = 64 * 1024;
-/// What sealing adds: a nonce and a tag.
+/// Encryption overhead: a nonce and an authentication tag.
 const SEAL_BYTES: usize = 28;
-/// The most bytes of all secrets, parameters and environment files. Every server has them in memory and in each snapshot.
+/// Maximum total size of secrets, parameters and environment files. Every server holds them in memory and in each
+/// snapshot.
 const MOST_BYTES: usize = 32 * 1024 * 1024;
 
 /// An encrypted value. Store it as this type, so that a key rotation finds it.
@@ -38,7 +39,7 @@ impl fmt::Debug for Sealed {
 }
 
 impl ClusterState {
-    /// Refuses a value that is too large, or for which all others leave no room; `before` is the one that it replaces.
+    /// Rejects a value that exceeds the per-value or total size limit. `before` is the value it replaces.
     pub(super) fn check_room_for(
         &self,
         value: &Sealed,

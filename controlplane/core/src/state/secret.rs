@@ -1,4 +1,4 @@
-//! Secrets in the words of Secrets Manager: each has versions, and stages that point to them.
+//! Secrets, modelled on Secrets Manager. Each secret has versions, and stages that point to them.
 
 mod reference;
 
@@ -14,15 +14,15 @@ use crate::{Event, Exception, Rejection, Timestamp};
 
 pub use reference::{Missing, Source};
 
-/// The version that is used unless another one is asked for.
+/// The stage used by default.
 pub const CURRENT: &str = "AWSCURRENT";
 /// The version that was current before.
 const PREVIOUS: &str = "AWSPREVIOUS";
 
 const MOST_SECRETS: usize = 5_000;
-/// Of those that no stage points to, the oldest goes when there are more.
+/// Above this limit, the oldest version without a stage is dropped.
 const MOST_VERSIONS: usize = 20;
-/// Fewer than versions, so that the newest always has room.
+/// Lower than the version limit, so there is always room for a new version.
 const MOST_STAGES: usize = 10;
 const LONGEST_NAME: usize = 512;
 const LONGEST_STAGE: usize = 256;
@@ -31,15 +31,13 @@ const LONGEST_DESCRIPTION: usize = 2048;
 /// One value of a secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretVersion {
-    /// Chosen by the client, so that a request that is sent twice makes one version.
+    /// Chosen by the client, which makes retries idempotent.
     pub id: String,
     pub value: Sealed,
-    /// Bytes, and no text.
     pub binary: bool,
     pub created_at: Timestamp,
 }
 
-/// A secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
     pub name: SecretName,
@@ -52,7 +50,7 @@ pub struct Secret {
     pub stages: BTreeMap<String, String>,
     #[serde(default)]
     pub tags: Vec<(String, String)>,
-    /// When it goes for good, once somebody has deleted it. Nobody may read it until it is restored.
+    /// The scheduled time of permanent deletion. While this is set, the secret cannot be read.
     #[serde(default)]
     pub delete_at: Option<Timestamp>,
     /// The key for new versions, as the user named it.
@@ -98,20 +96,20 @@ impl Secret {
         of.map(|(stage, _)| stage.clone()).collect()
     }
 
-    /// Refuses to use a secret that waits for its deletion.
+    /// Rejects use of a secret that is scheduled for deletion.
     ///
     /// # Errors
-    /// `InvalidRequestException`, in the words that AWS's clients look for.
+    /// `InvalidRequestException`, with the message that AWS clients match on.
     pub fn check_is_there(&self) -> Result<(), Rejection> {
         self.check_stays(
             "You can't perform this operation on the secret because it was marked for deletion",
         )
     }
 
-    /// Refuses a new secret in the place of one that waits for its deletion.
+    /// Rejects reusing the name of a secret that is scheduled for deletion.
     ///
     /// # Errors
-    /// `InvalidRequestException`, in the words that AWS's clients look for.
+    /// `InvalidRequestException`, with the message that AWS clients match on.
     pub fn check_name_is_free(&self) -> Result<(), Rejection> {
         self.check_stays(
             "You can't create this secret because a secret with this name is already scheduled for deletion",
@@ -152,7 +150,7 @@ impl Secret {
         Ok(())
     }
 
-    /// Points a stage to a version. What was current becomes the previous one.
+    /// Points a stage to a version. Moving `AWSCURRENT` labels the old version `AWSPREVIOUS`.
     fn point(&mut self, stage: String, version: &str) -> Result<(), Rejection> {
         check(
             "VersionStage",
@@ -303,7 +301,7 @@ impl ClusterState {
         Ok(vec![Event::SecretChanged(name)])
     }
 
-    /// Says when a secret goes for good; `None` restores it.
+    /// Schedules permanent deletion of a secret. `None` restores it.
     pub(super) fn schedule_secret_deletion(
         &mut self,
         name: &SecretName,
@@ -361,7 +359,7 @@ impl ClusterState {
         name: &SecretName,
         change: impl FnOnce(&mut Secret) -> Result<(), Rejection>,
     ) -> Result<Vec<Event>, Rejection> {
-        // A change that is refused in the middle leaves the copy alone.
+        // Work on a copy, so a change that fails partway leaves the state untouched.
         let mut secret = Secret::clone(self.secret(name)?);
         secret.check_is_there()?;
         change(&mut secret)?;
@@ -370,7 +368,7 @@ impl ClusterState {
     }
 }
 
-/// Refuses a text that is too long, or has other letters than it may.
+/// Validates a field's length and characters.
 pub(super) fn check(
     field: &str,
     text: &str,

@@ -1,4 +1,4 @@
-//! What a listener speaks with its clients.
+//! Listener protocols and TLS settings.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,36 +9,36 @@ use crate::state::ClusterState;
 use crate::state::target_group::TargetProtocol;
 use crate::{Event, Exception, Rejection};
 
-/// ALB: 25 certificates for each load balancer besides the default one; here for each listener.
+/// ALB allows 25 certificates per load balancer, plus the default. Here the limit is per listener.
 const MOST_CERTIFICATES: usize = 26;
-/// A bundle of authorities.
+/// Maximum size of a CA bundle.
 const MOST_AUTHORITY_BYTES: usize = 64 * 1024;
 
-/// How a listener is secured.
+/// A listener's TLS settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tls {
-    /// Chosen by the name that the client asks for; the first is for all other names.
+    /// Selected by SNI. The first certificate is the default.
     pub certificates: Vec<CertificateId>,
-    /// PEM: clients must have a certificate that one of these has signed.
+    /// PEM CA bundle. If set, clients must present a certificate signed by one of these CAs.
     pub client_authority: Option<String>,
 }
 
-/// What a listener speaks.
+/// The protocol between a listener and its clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListenerProtocol {
     #[default]
     Http,
     Https(Tls),
-    /// Passes connections on as they are.
+    /// Forwards connections unchanged.
     Tcp,
-    /// Decrypts connections, and passes their bytes on.
+    /// Terminates TLS and forwards the plaintext.
     Tls(Tls),
     Udp,
     TcpUdp,
 }
 
 impl ListenerProtocol {
-    /// Returns the name, as ELB has it.
+    /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -89,7 +89,7 @@ impl ListenerProtocol {
 }
 
 impl ClusterState {
-    /// Checks that what a listener speaks goes with its rules and its target groups.
+    /// Checks that a listener's protocol is compatible with its rules and target groups.
     pub(super) fn check_fits(&self, listener: &Listener) -> Result<(), Rejection> {
         let is_tcp = !listener.protocol.is_http();
         if !is_tcp
@@ -230,7 +230,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Adds certificates; those that are there stay.
+    /// Adds certificates, skipping any that are already attached.
     pub(in crate::state) fn add_listener_certificates(
         &mut self,
         id: &ListenerRef,

@@ -1,4 +1,4 @@
-//! Rules: which requests of a listener are treated in another way than the rest.
+//! Listener rules, which override the default action for matching requests.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,10 +10,10 @@ use crate::state::ClusterState;
 use crate::state::task_definition::tag;
 use crate::{Event, Exception, Rejection};
 
-/// ALB: 100 rules for each load balancer besides the default ones; here for each listener.
+/// ALB allows 100 rules per load balancer, excluding default rules. Here the limit is per listener.
 const MOST_RULES: usize = 100;
 
-/// Which requests, and what happens to them: every condition must hold.
+/// An action for requests that match all of the conditions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredRule")]
 pub struct Rule {
@@ -34,7 +34,7 @@ pub(in crate::state) struct RuleChange {
     pub(in crate::state) transforms: Option<Vec<Transform>>,
 }
 
-/// A rule as it may be on disk: at first there were hosts and paths, and forwarding.
+/// The on-disk form of a rule. Also accepts the legacy `hosts`, `paths` and `forward` fields.
 #[derive(Deserialize)]
 struct StoredRule {
     priority: u32,
@@ -97,7 +97,7 @@ impl ClusterState {
         self.replace_listener(changed, false)
     }
 
-    /// Changes what is given, and keeps the rest.
+    /// Updates only the given fields.
     pub(in crate::state) fn modify_rule(
         &mut self,
         listener: &ListenerRef,
@@ -126,7 +126,7 @@ impl ClusterState {
         self.replace_listener(changed, force)
     }
 
-    /// Gives rules other priorities, all at once, so that two may change places.
+    /// Sets rule priorities atomically, so that two rules can swap places.
     pub(in crate::state) fn set_rule_priorities(
         &mut self,
         priorities: &[(ListenerRef, RuleId, u32)],
@@ -162,7 +162,7 @@ impl ClusterState {
 }
 
 impl ListenerRef {
-    /// Returns the id by which the listener's default action is described as a rule.
+    /// Returns the ID of the rule that represents the listener's default action.
     #[must_use]
     pub fn default_rule(&self) -> RuleId {
         RuleId::new(crate::arn::name_id(self.listener.as_str()))
@@ -177,7 +177,7 @@ impl Listener {
             .ok_or_else(|| rule_not_found(id))
     }
 
-    /// Brings the rules into the order in which they are tried, which two of one priority have not.
+    /// Sorts the rules into evaluation order. Fails if two have the same priority.
     pub(super) fn sort_rules(&mut self) -> Result<(), Rejection> {
         self.rules.sort_by_key(|(_, rule)| rule.priority);
         let priorities = self.rules.iter().map(|(_, rule)| rule.priority);

@@ -1,5 +1,5 @@
-//! What AWS's clients say of a load balancer as a whole. Every host that balances load serves every listener, so most of it is kept
-//! for them alone.
+//! Load balancer settings. Every load balancer host serves every listener, so most settings are stored only for AWS
+//! clients to read back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,12 +27,13 @@ pub struct LoadBalancerSettings {
     #[serde(default)]
     pub is_network: bool,
     pub ip_address_type: Option<String>,
-    /// Those that somebody has set, by their names in ELB.
+    /// Explicitly set attributes, keyed by ELB name.
     pub attributes: BTreeMap<String, String>,
     /// The domain of its DNS name while the control plane has none: `localhost` under `ctl dev`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// The only host addresses at which its listeners are reached. Empty: all that no other load balancer has.
+    /// The host addresses its listeners are restricted to. If empty, all addresses not claimed by another load
+    /// balancer.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub addresses: BTreeSet<IpAddr>,
     /// The ID of the web ACL that filters its requests.
@@ -90,7 +91,7 @@ impl LoadBalancerSettings {
         })
     }
 
-    /// Whether somebody has asked that it is not deleted.
+    /// Whether deletion protection is enabled.
     pub(super) fn is_protected(&self) -> bool {
         let protected = self.attributes.get("deletion_protection.enabled");
         protected.is_some_and(|value| value == "true")

@@ -1,4 +1,5 @@
-//! The addresses of tasks. A task gets its address with its placement, so security groups know it before it sends anything.
+//! Task address allocation. Addresses are assigned at placement, so security groups know them before tasks send
+//! traffic.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -9,12 +10,12 @@ use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
 use crate::{ClusterState, Rejection, Timestamp};
 
-/// No task gets an address for so long after its last task has stopped: longer than clients that ignore a TTL keep an answer, and
-/// as long as the kernel tracks a closed connection.
+/// Delay before a stopped task's address is reused. It outlasts the DNS caches of clients that ignore TTLs, and matches
+/// how long the kernel tracks a closed connection.
 const HELD_BACK: Duration = Duration::from_mins(2);
 
 impl Host {
-    /// Addresses go round, so the one that was given back last is given out last.
+    /// Allocates addresses round-robin to delay reuse.
     fn assign(&mut self, subnet: Subnet, at: Timestamp) -> Option<Ipv4Addr> {
         let over = self
             .taken
@@ -36,7 +37,7 @@ impl Host {
 }
 
 impl ClusterState {
-    /// Takes an address for each of these tasks that needs one, or none at all.
+    /// Allocates an address for each task that needs one. On failure, allocates none.
     pub(in crate::state) fn assign_addresses(
         &mut self,
         tasks: &[NewTask],

@@ -1,4 +1,4 @@
-//! The subnet of a host: which one it gets, and what its first addresses are for.
+//! Host subnet allocation and the reserved addresses in each subnet.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -11,7 +11,7 @@ use super::{MOST_HOSTS, Network};
 use crate::{ClusterState, Rejection};
 
 const PREFIX: u8 = 22;
-/// None of them has the default of Docker, of a default VPC, or of an agent's bridge.
+/// Candidate ranges. They avoid the default ranges of Docker, a default VPC and the agent's bridge.
 const RANGES: [Ipv4Net; 5] = [
     range(10, 208),
     range(10, 204),
@@ -29,37 +29,36 @@ const fn range(first: u8, second: u8) -> Ipv4Net {
 pub struct Subnet(pub Ipv4Net);
 
 impl Subnet {
-    /// Returns the host's own address, which its tasks send through.
+    /// Returns the host's address, which is the gateway for its tasks.
     #[must_use]
     pub fn gateway(self) -> Ipv4Addr {
         self.nth(1)
     }
 
-    /// Returns the address from which the host's containers in network mode `bridge` come.
+    /// Returns the source address of the host's `bridge` mode containers.
     #[must_use]
     pub fn bridge(self) -> Ipv4Addr {
         self.nth(2)
     }
 
-    /// Returns where the host's containers ask for names.
+    /// Returns the DNS resolver address for the host's containers.
     #[must_use]
     pub fn resolver(self) -> Ipv4Addr {
         self.nth(3)
     }
 
-    /// Returns where the host's containers reach the listeners.
+    /// Returns the address at which the host's containers reach listeners.
     #[must_use]
     pub fn listeners(self) -> Ipv4Addr {
         self.nth(4)
     }
 
-    /// Returns where probes arrive: by routes, and through the tunnel.
+    /// Returns the probe addresses for direct routing and for the tunnel.
     #[must_use]
     pub fn probes(self) -> [Ipv4Addr; 2] {
         [self.nth(5), self.nth(6)]
     }
 
-    /// Tells whether an address is in both.
     #[must_use]
     pub fn overlaps(self, other: Ipv4Net) -> bool {
         self.0.contains(&other) || other.contains(&self.0)
@@ -94,7 +93,7 @@ pub(super) fn check_range(range: Ipv4Net) -> Result<(), Rejection> {
 }
 
 impl ClusterState {
-    /// Gives a subnet to each host that lacks one, as far as any is free.
+    /// Assigns a subnet to each host that lacks one, until subnets run out.
     pub(in crate::state) fn assign_subnets(&mut self) {
         let waiting = self
             .network
@@ -150,7 +149,7 @@ impl Network {
         );
         let range = match self.settings.range {
             Some(range) => {
-                // The operator may mean a part of what a VPN claims as a whole.
+                // The operator may have deliberately chosen part of a wider range routed to a VPN.
                 foreign.retain(|one| one.prefix_len() >= range.prefix_len());
                 range
             }

@@ -1,4 +1,4 @@
-//! Blobs, their copies, and the links by which repositories have them.
+//! Blobs, their copies, and the links from repositories to blobs.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::{Contents, Edit, Registry};
 use crate::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
-/// The first copies of a blob have at least so long to be written.
+/// Minimum time allowed for writing a blob's first copies.
 const TO_BE_WRITTEN: Duration = Duration::from_hours(1);
 
 /// Where a copy of a blob is.
@@ -19,31 +19,32 @@ pub enum Location {
     Bucket,
 }
 
-/// A layer, a configuration, a manifest, the report of a scan, or advisories.
+/// A layer, image configuration, manifest, scan report or set of advisories.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Blob {
     pub size: u64,
     pub generation: u64,
     pub copies: Vec<Location>,
-    /// Invariant: the number of links, images, scans and advisories that name it.
+    /// Invariant: equals the number of links, images, scans and advisories that reference the blob.
     pub references: u32,
-    /// Its grace period runs from here.
+    /// Start of the garbage collection grace period.
     pub needed_at: Timestamp,
 }
 
-/// Names the files of a blob. One that is collected and pushed again has a new generation, so a late removal cannot hit its files.
+/// Identifies a blob's files. A blob that is collected and pushed again gets a new generation, so a delayed deletion
+/// cannot remove the new files.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct BlobId {
     pub digest: Digest,
     pub generation: u64,
 }
 
-/// A repository has a layer or a configuration.
+/// Records that a repository contains a layer or an image configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Link {
-    /// Invariant: how often the images of the repository name it.
+    /// Invariant: equals the number of references from the repository's images.
     pub references: u32,
-    /// Its grace period runs from here.
+    /// Start of the garbage collection grace period.
     pub needed_at: Timestamp,
 }
 
@@ -57,7 +58,7 @@ impl fmt::Display for Location {
 }
 
 impl BlobId {
-    /// Reads the name of a file.
+    /// Parses a blob file name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         let (hex, generation) = name.split_once('.')?;
@@ -75,7 +76,7 @@ impl fmt::Display for BlobId {
 }
 
 impl Blob {
-    /// Returns whether it outlives all servers.
+    /// Returns whether the blob is in the bucket, and so survives the loss of all servers.
     #[must_use]
     pub fn is_in_bucket(&self) -> bool {
         self.copies.contains(&Location::Bucket)
@@ -101,7 +102,7 @@ impl Blob {
 }
 
 impl Link {
-    /// Returns whether no image has named it for so long.
+    /// Returns whether the link has been unreferenced for at least `grace`.
     #[must_use]
     pub fn is_garbage(&self, grace: Duration, now: Timestamp) -> bool {
         self.references == 0 && now.since(self.needed_at) >= grace
@@ -109,10 +110,10 @@ impl Link {
 }
 
 impl Registry {
-    /// Returns a blob. One without a copy counts as absent, so that the next push brings it back.
+    /// Returns a blob. A blob with no copies is treated as missing, so that the next push restores it.
     ///
     /// # Errors
-    /// Fails when it is absent.
+    /// Fails if the blob is missing.
     pub fn blob(&self, digest: &Digest) -> Result<&Blob, Rejection> {
         self.blobs
             .get(digest)

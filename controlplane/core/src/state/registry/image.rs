@@ -1,4 +1,4 @@
-//! Images and their tags. No write here removes what is in use.
+//! Images and their tags. No operation here removes anything that is in use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,12 +9,12 @@ use super::{Contents, Edit, Scan};
 use crate::registry::{Digest, Reference, Users};
 use crate::{Exception, Rejection, Timestamp};
 
-/// Of images, and of tags, in one repository.
+/// Per-repository limit on images and, separately, on tags.
 const MOST: usize = 20_000;
-/// Of all its images together. Every server has them in memory.
+/// Limit on references across all of a repository's images. Every server holds them in memory.
 const MOST_REFERENCES: usize = 400_000;
 
-/// What a manifest refers to. As in ECR, an index and an artifact are images too.
+/// A manifest's metadata and references. As in ECR, indexes and artifacts also count as images.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image {
     pub media_type: String,
@@ -26,7 +26,7 @@ pub struct Image {
     pub subject: Option<Digest>,
     /// Whether its layers make a file system.
     pub is_runnable: bool,
-    /// Whether it came from an upstream registry. Such an index may lack the children that nobody has pulled.
+    /// Whether it came from an upstream registry. A cached index may lack children that were never pulled.
     pub is_cached: bool,
     pub pushed_at: Timestamp,
     pub scan: Option<Scan>,
@@ -41,10 +41,10 @@ pub struct Child {
 }
 
 impl Contents {
-    /// Returns the image that a tag or a digest leads to.
+    /// Resolves a tag or digest to an image.
     ///
     /// # Errors
-    /// Fails when there is none.
+    /// Fails if the image does not exist.
     pub fn image(&self, reference: &Reference) -> Result<(&Digest, &Arc<Image>), Rejection> {
         let digest = match reference {
             Reference::Tag(tag) => self.tags.get(tag),
@@ -66,7 +66,7 @@ impl Contents {
         tags
     }
 
-    /// Returns the images of containers that a digest stands for: itself, or those of an index.
+    /// Returns the runnable images for a digest: the image itself, or the children of an index.
     #[must_use]
     pub fn runnable(&self, digest: &Digest) -> Vec<Child> {
         let children = self
@@ -102,7 +102,8 @@ impl Contents {
             .filter(move |(_, image)| image.subject.as_ref() == Some(subject))
     }
 
-    /// Returns the images that belong to another one here: the children of an index, referrers, and what cosign attaches by a tag.
+    /// Returns the images that belong to another image in this repository: index children, referrers and cosign's
+    /// tag-based attachments.
     #[must_use]
     pub fn parts(&self) -> BTreeSet<&Digest> {
         let mut parts = BTreeSet::new();
@@ -271,7 +272,7 @@ impl Edit<'_> {
             for own in image.scan.iter().filter_map(Scan::report).chain([digest]) {
                 self.registry.remove_reference(own, self.at);
             }
-            // The links stay for a grace period, so a pull that has the manifest still ends well.
+            // Keep the links for a grace period, so a pull that has already fetched the manifest can finish.
             for blob in &image.blobs {
                 let link = &mut self.contents.links[blob];
                 link.references -= 1;

@@ -1,4 +1,4 @@
-//! What scans have found in images, and the advisories that they were held against.
+//! Image scan results and the vulnerability advisories they are based on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::{Exception, Rejection, Timestamp};
 
 const MOST_RELEASES: usize = 1_000;
 
-/// How bad a finding is, in ECR's words.
+/// ECR's severity levels for findings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Severity {
     Undefined,
@@ -30,7 +30,7 @@ pub struct Advisories {
     pub imported_at: Timestamp,
 }
 
-/// How far the scan of an image is.
+/// The status of an image scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Scan {
     Pending,
@@ -44,7 +44,7 @@ pub enum Scan {
     },
     /// The image has no package database.
     NoPackages,
-    /// Nobody has imported advisories for this release.
+    /// No advisories have been imported for this release.
     NoAdvisories(String),
     Failed(String),
 }
@@ -103,7 +103,7 @@ impl Scan {
         }
     }
 
-    /// Says what has come of it.
+    /// Summarizes the result for display.
     #[must_use]
     pub fn describe(&self) -> String {
         match self {
@@ -124,7 +124,7 @@ impl Scan {
         }
     }
 
-    /// Returns whether it shows that the image has no finding of this severity or a higher one.
+    /// Returns whether the scan shows that the image has no findings at or above this severity.
     #[must_use]
     pub fn stays_below(&self, refused: Severity) -> bool {
         match self {

@@ -1,4 +1,4 @@
-//! The settings of the registry as a whole.
+//! Registry-wide settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,24 +11,23 @@ use crate::registry::{check_address, check_repository_name, is_at_ecr};
 use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
-/// Of addresses, and of cache rules.
+/// Limit on addresses and, separately, on cache rules.
 const MOST: usize = 50;
 
-/// The settings of the registry as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegistrySettings {
-    /// The address that clients are told; without one it is that by which they have come.
+    /// The address advertised to clients. Defaults to the address that the client connected to.
     pub address: Option<String>,
-    /// The name of an image that begins with one of these means this registry.
+    /// Image names that start with one of these addresses refer to this registry.
     pub addresses: BTreeSet<String>,
-    /// A blob that nothing refers to stays for so long.
+    /// How long an unreferenced blob is kept.
     pub grace_period: Duration,
-    /// The blobs of a server that is away for so long are copied again.
+    /// How long a server can be offline before its blobs are re-replicated.
     pub repair_after: Duration,
     /// An image with a finding of this severity or a higher one does not start.
     pub refused_severity: Option<Severity>,
     pub bucket: Option<Bucket>,
-    /// By the prefix of their repositories.
+    /// Keyed by repository prefix.
     pub cache_rules: BTreeMap<String, CacheRule>,
 }
 
@@ -38,16 +37,16 @@ pub struct Bucket {
     /// `https://HOST/BUCKET`
     pub url: String,
     pub region: String,
-    /// Names the secret with its access key.
+    /// The secret that holds the access key.
     pub secret: String,
 }
 
-/// Repositories below a prefix are copies of those of an upstream registry.
+/// A pull-through cache rule: repositories under a prefix mirror an upstream registry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CacheRule {
     /// `HOST[:PORT]`, or a URL without a path.
     pub upstream: String,
-    /// Names the secret with which it is asked.
+    /// The secret that holds the upstream credentials.
     pub secret: Option<String>,
     pub created_at: Timestamp,
 }
@@ -78,7 +77,7 @@ impl Bucket {
 }
 
 impl CacheRule {
-    /// Returns the upstream registry as names of images have it.
+    /// Returns the upstream registry's address as it appears in image names.
     #[must_use]
     pub fn address(&self) -> &str {
         let url = self.upstream.trim_end_matches('/');
@@ -88,10 +87,10 @@ impl CacheRule {
 }
 
 impl RegistrySettings {
-    /// Returns the rule that fills a repository, with the name that the repository has upstream.
+    /// Returns a repository's cache rule and its upstream name.
     #[must_use]
     pub fn cache_rule<'a>(&self, repository: &'a str) -> Option<(&CacheRule, &'a str)> {
-        // The longest prefix is the last.
+        // The longest matching prefix sorts last.
         let mut rules = self.cache_rules.iter().rev();
         rules.find_map(|(prefix, rule)| {
             Some((
@@ -132,7 +131,8 @@ impl RegistrySettings {
 }
 
 impl ClusterState {
-    /// Without its address an image could not be pulled, and would count as unused. A name of ECR goes back to ECR.
+    /// Rejects removing an address that is in use: its images could not be pulled and would count as unused. ECR
+    /// addresses are exempt, because pulls then go to ECR again.
     pub(super) fn check_addresses_stay(&self, after: &RegistrySettings) -> Result<(), Rejection> {
         let before = &self.registry.settings;
         if before.addresses.is_subset(&after.addresses) {
