@@ -1,4 +1,4 @@
-//! Clients of HTTP/2 that wait to be told to send the bodies of their requests (RFC 9110 10.1.1).
+//! HTTP/2 clients that send `Expect: 100-continue` (RFC 9110 10.1.1).
 
 use crate::harness::frames::{
     CONTINUE, DATA, END_STREAM, Frame, Frames, HEADERS, OK, RST_STREAM, SERVICE_UNAVAILABLE, frame,
@@ -6,7 +6,7 @@ use crate::harness::frames::{
 };
 use crate::harness::{Backend, Lb, body_of, target, text};
 
-/// The head of a request whose client waits.
+/// Builds a request head with these `expect` headers.
 fn waiting(expectations: &[&str]) -> Frame {
     let expectations = expectations.iter().map(|expected| ("expect", *expected));
     let fields: Vec<_> = expectations.chain([("content-length", "2")]).collect();
@@ -17,7 +17,7 @@ fn body() -> Frame {
     frame(DATA, END_STREAM, 1, *b"ok")
 }
 
-/// Sends a body when it is asked for, and gets it back.
+/// Sends the body after 100 Continue, and checks that it is echoed.
 async fn exchange(lb: &Lb, expectations: &[&str]) {
     let mut connection = Frames::open(lb.address).await;
     connection.send(waiting(expectations).bytes()).await;

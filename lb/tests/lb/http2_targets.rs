@@ -1,4 +1,4 @@
-//! Targets that speak HTTP/2; `limits` is about what they refuse, and what others may hold up.
+//! HTTP/2 targets. See `limits` for refused streams and head-of-line blocking.
 
 mod limits;
 
@@ -54,7 +54,7 @@ async fn start(targets: &[lb::Target], change: impl FnOnce(&mut Config)) -> Lb {
 
 #[tokio::test]
 async fn what_a_guess_could_find_out_is_never_indexed() {
-    // RFC 7541 6.2.3, with the indexes of the names (A).
+    // RFC 7541 6.2.3, with the static table indexes of the names (Appendix A).
     const AUTHORIZATION: &[u8] = &[0x1f, 23 - 15];
     const COOKIE: &[u8] = &[0x1f, 32 - 15];
     let (read, mut bytes) = watch::channel(Vec::new());
@@ -160,7 +160,7 @@ async fn trailers_pass_in_both_directions() {
         let mut trailers = HeaderMap::new();
         let sum = body.trailers().unwrap()["x-sum"].clone();
         trailers.insert("x-sum-again", sum);
-        // RFC 9110 6.5.1: too late for any of these.
+        // RFC 9110 6.5.1: the other fields are not allowed in trailers.
         assert_eq!(body.trailers().unwrap().len(), 1);
         let frames = [
             Ok::<_, Infallible>(Frame::data(body.to_bytes())),
@@ -234,7 +234,7 @@ async fn a_target_that_is_gone_is_passed_over_and_a_target_without_another_is_a_
     assert_eq!(get(lb.address, "/").await.status, 502);
 }
 
-/// A target that ends the connection when it has read a call. Counts what it has read.
+/// A target that counts each request and then closes the connection without responding.
 async fn deadly(requests: &Arc<AtomicUsize>) -> Backend {
     let counter = Arc::clone(requests);
     Backend::raw(move |stream, _| {

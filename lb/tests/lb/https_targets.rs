@@ -1,4 +1,4 @@
-//! Targets that speak TLS; how connections to them begin and end is in `connections`.
+//! TLS targets. See `connections` for connection setup and shutdown.
 
 mod connections;
 
@@ -30,7 +30,7 @@ const SWITCH: &str =
 const OK: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 const LARGE: usize = 4 * 1024 * 1024;
 
-/// Starts a load balancer with one worker, whose targets speak TLS and that version of HTTP.
+/// Starts a load balancer with one worker, whose targets use TLS and the given HTTP version.
 async fn start(backend: &Backend, version: &str, check: Option<lb::HealthCheck>) -> Lb {
     start_with(backend, version, check, |_config| {}).await
 }
@@ -57,14 +57,14 @@ async fn start_with(
     lb
 }
 
-/// Returns what a target needs to agree upon one of these protocols.
+/// Returns a TLS acceptor that offers these ALPN protocols.
 fn offering(protocols: &[&[u8]]) -> TlsAcceptor {
     let mut config = ServerConfig::clone(acceptor("target.example").config());
     config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// Answers with the URI and the body of a request, and calls of gRPC with 12; in HTTP/2 where that is agreed upon.
+/// Echoes the request's URI and body, with gRPC status 12. Uses HTTP/2 if ALPN selected it.
 async fn answer(stream: TlsStream<TcpStream>) {
     async fn answered(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
         let uri = request.uri().clone();
@@ -78,7 +78,7 @@ async fn answer(stream: TlsStream<TcpStream>) {
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     let stream = TokioIo::new(stream);
     let service = service_fn(answered);
-    // The load balancer closes connections as it likes.
+    // The load balancer may close the connection at any time.
     if is_http2 {
         let builder = http2::Builder::new(TokioExecutor::new());
         drop(builder.serve_connection(stream, service).await);
@@ -92,7 +92,7 @@ async fn https(acceptor: TlsAcceptor) -> Backend {
     secured(acceptor, |stream, _number| answer(stream)).await
 }
 
-/// Gives each connection to `serve` when it has shaken hands.
+/// Passes each connection to `serve` after the TLS handshake.
 async fn secured<F>(
     acceptor: TlsAcceptor,
     serve: impl Fn(TlsStream<TcpStream>, usize) -> F + Clone + Send + Sync + 'static,
@@ -103,7 +103,7 @@ where
     Backend::raw(move |stream, number| {
         let (acceptor, serve) = (acceptor.clone(), serve.clone());
         async move {
-            // What is written has come when that returns, and is not held back until something before it is acknowledged.
+            // Disable Nagle's algorithm so that data has arrived by the time a write returns.
             stream.set_nodelay(true).unwrap();
             if let Ok(stream) = acceptor.accept(stream).await {
                 serve(stream, number).await;
@@ -267,7 +267,7 @@ async fn targets_are_asked_how_they_fare_as_requests_are_sent() {
         let report = lb.until_state("b", "healthy").await;
         assert!(report.last_probe.starts_with(code), "{report:?}");
     }
-    // What is wrong is said.
+    // The report explains the failure.
     for (version, backend) in [
         ("HTTP1", Backend::text("plain").await),
         ("HTTP2", https(acceptor("target.example")).await),
@@ -283,7 +283,7 @@ async fn targets_are_asked_how_they_fare_as_requests_are_sent() {
             "{report:?}"
         );
     }
-    // Who wants it otherwise can have that.
+    // The health check can override the protocol.
     let backend = https(acceptor("target.example")).await;
     let check = lb::HealthCheck {
         protocol: "HTTP".to_owned(),

@@ -1,4 +1,4 @@
-//! Interim answers of targets: they are passed on at once (RFC 9110 15.2).
+//! Interim (1xx) responses from targets are forwarded immediately (RFC 9110 15.2).
 
 use tokio::io::AsyncWriteExt;
 use tokio::sync::watch;
@@ -9,7 +9,7 @@ use crate::harness::{Backend, Lb, request, target};
 const HINTS: &str = "HTTP/1.1 103 Early Hints\r\nLink: a\r\nContent-Length: 9\r\nConnection: x-own\r\nX-Own: 1\r\n\r\n";
 const ANSWER: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
-/// A target that answers with these interim answers, and for good when it is let go.
+/// A target that sends these interim responses, then the final response once released.
 async fn hinting(interim: String) -> (Backend, watch::Sender<bool>) {
     let (release, gate) = watch::channel(false);
     let backend = Backend::raw(move |mut stream, _number| {

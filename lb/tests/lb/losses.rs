@@ -11,11 +11,11 @@ use crate::harness::{Backend, Lb, Load, target, text};
 
 const CLIENTS: usize = 16;
 
-/// Each second one closes its connections after an answer, so that requests meet a death on new connections and on used ones.
+/// Every other server closes the connection after each response, so that crashes hit both new and reused connections.
 async fn server(number: usize) -> Backend {
     let closes = number.is_multiple_of(2);
     Backend::http(move |_request| async move {
-        // That takes a moment, so that requests are under way when it dies.
+        // Yield so that requests are in flight when the server dies.
         tokio::task::yield_now().await;
         let mut answer = text("");
         if closes {
@@ -27,7 +27,8 @@ async fn server(number: usize) -> Backend {
     .await
 }
 
-/// Nobody probes these targets, and the table knows of a death only later: the requests find out, and none is lost for it.
+/// These targets have no health check and the table is updated late, so requests discover the failure. None may be
+/// lost.
 #[tokio::test]
 async fn targets_that_die_without_notice_cost_no_get() {
     let mut servers = Vec::new();
@@ -60,7 +61,7 @@ async fn targets_that_die_without_notice_cost_no_get() {
     lb.until(retried).await;
 }
 
-/// What was sent to it, and may have been acted on, is told to its clients as 504; with its probes that ends.
+/// Requests that the hung target may have processed get a 504, until its health checks fail.
 #[tokio::test]
 async fn a_target_that_hangs_costs_no_request_once_its_probes_have_failed() {
     let (hang, hangs) = watch::channel(false);

@@ -117,7 +117,7 @@ async fn a_client_that_does_not_read_holds_back_the_target() {
     let mut connection = lb.connect().await;
     connection.send("GET / HTTP/1.0\r\nHost: lb\r\n\r\n").await;
     assert_eq!(connection.head().await.unwrap().status, 200);
-    // Another client is served meanwhile, and what the kernel's buffers hold is all that was sent.
+    // Another client is served meanwhile, and the target sends only enough to fill the kernel's buffers.
     for _ in 0..20 {
         assert_eq!(get(lb.address, "/small").await.text(), "small");
     }

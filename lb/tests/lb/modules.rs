@@ -1,10 +1,10 @@
-//! The modules of the load balancer are what the map in `lib.rs` shows, so that each can be read with only those below it.
+//! Checks that each module depends only on the modules below it in the map in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// Returns what a file imports of its crate, but for its tests.
+/// Returns a file's `crate::` imports, excluding those in its tests.
 fn imports(text: &str) -> impl Iterator<Item = &str> {
     let code = text.split("#[cfg(test)]\nmod tests").next();
     let paths = code.unwrap_or_default().split("crate::").skip(1);
@@ -14,7 +14,7 @@ fn imports(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Adds what a module imports, with all that is in its folder.
+/// Collects each module's imports, including those of its submodules.
 fn read(folder: &Path, module: Option<&str>, modules: &mut BTreeMap<String, BTreeSet<String>>) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -54,7 +54,7 @@ fn modules_import_only_from_the_rows_below_their_own() {
     assert_eq!(known, shown, "the map shows each module");
     for (module, imports) in &modules {
         let below = |import: &&String| rows.get(import.as_str()) > Some(&rows[module.as_str()]);
-        // What is no module is a name that `lib.rs` exports.
+        // Imports that are not modules are re-exports from `lib.rs`.
         let wrong = imports
             .iter()
             .filter(|import| modules.contains_key(*import) && !below(import));

@@ -79,7 +79,7 @@ async fn stopping_lets_requests_under_way_end_and_tells_their_clients() {
         }
     })
     .await;
-    // One worker, so that the closing of one connection says that the other one knows as well.
+    // With one worker, one connection closing proves that the other has also seen the shutdown.
     let change = |config: &mut roadstead_lb::Config| config.workers = 1;
     let lb = Lb::start_with(&[target("b", backend.address)], change).await;
     let mut connection = lb.connect().await;

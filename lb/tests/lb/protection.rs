@@ -1,4 +1,4 @@
-//! Clients that take more than their share, and requests that wait for a target.
+//! Limits on slow or greedy clients, and queueing of requests that wait for a target.
 
 use std::time::Duration;
 
@@ -65,10 +65,10 @@ async fn a_body_that_trickles_in_below_the_least_rate_is_a_408() {
     assert_eq!(connection.answer().await.status, 408);
 }
 
-/// Takes an answer over HTTP/2 in parts of so many bytes, one in each five milliseconds; returns how many bytes have come, and how it ended.
+/// Reads an HTTP/2 response at `part` bytes every 5 ms. Returns the number of bytes received and the last frame.
 async fn take(lb: &Lb, part: u32) -> (usize, Frame) {
     let mut connection = Frames::open(lb.address).await;
-    // 6.9.2: a window of so much, and as much again for each part that has come.
+    // RFC 9113 6.9.2: start with a window of `part` bytes, and replenish it after each DATA frame.
     let window = [&[0, 4][..], &part.to_be_bytes()].concat();
     connection.send(frame(SETTINGS, 0, 0, window).bytes()).await;
     connection.send(get_frame(1).bytes()).await;
@@ -95,10 +95,10 @@ async fn an_answer_over_http_2_may_be_taken_as_slowly_as_the_least_rate_and_no_s
         config.min_client_rate = 400;
     };
     let lb = Lb::start_with(&[target("b", backend.address)], slow).await;
-    // 4,000 bytes a second: four times as long as nothing may move.
+    // At 4,000 bytes per second, the response takes four times the inactivity timeout.
     let (taken, end) = take(&lb, 20).await;
     assert_eq!((taken, end.kind), (LENGTH, DATA));
-    // And 200.
+    // 200 bytes per second is too slow.
     let (taken, end) = take(&lb, 1).await;
     assert!(taken < LENGTH && end.kind == RST_STREAM, "{taken}");
 }
@@ -122,7 +122,7 @@ async fn a_client_may_trickle_once_its_target_answers() {
     let head = "POST / HTTP/1.1\r\nHost: lb\r\nTransfer-Encoding: chunked\r\n\r\n";
     connection.send(format!("{head}5\r\nfirst\r\n")).await;
     assert_eq!(connection.head().await.unwrap().status, 200);
-    // For three times as long as nothing may move.
+    // Trickle for three times the inactivity timeout.
     let mut pace = tokio::time::interval(Duration::from_millis(50));
     for _ in 0..18 {
         pace.tick().await;
@@ -148,7 +148,8 @@ async fn an_answer_over_http_1_reaches_a_client_that_takes_it_slowly() {
     connection.send(GET).await;
     let head = connection.head().await.unwrap();
     assert_eq!(head.header("content-length"), Some(&*LENGTH.to_string()));
-    // 800,000 bytes a second, for three times as long as nothing may move: much less than the kernel would keep of an answer.
+    // Read 800,000 bytes per second for three times the inactivity timeout. The total is far less than the kernel could
+    // buffer.
     let mut taken = 0;
     let mut pace = tokio::time::interval(Duration::from_millis(10));
     for _ in 0..100 {
@@ -255,7 +256,7 @@ async fn a_client_that_asks_too_often_gets_a_429_and_is_told_when_to_come_again(
         listener.burst = 2;
     })
     .await;
-    // Another connection is no other client.
+    // A new connection still counts as the same client.
     assert_eq!(get(lb.address, "/").await.status, 200);
     assert_eq!(get(lb.address, "/").await.status, 200);
     let answer = get(lb.address, "/").await;
@@ -307,7 +308,7 @@ async fn a_full_target_makes_requests_wait_and_no_more_of_them_than_may() {
     within(arrivals.wait_for(|number| *number == 1))
         .await
         .unwrap();
-    // One of the two waits now, or will in a moment; from then on there is no place.
+    // One of the two requests is queued now, or will be shortly. The queue is then full.
     let shed = async {
         loop {
             let mut third = Connection::open(address).await;
@@ -371,7 +372,7 @@ async fn nobody_waits_longer_than_the_group_says() {
     lb.until_counts([0, 0, 1, 0]).await;
 }
 
-/// Returns when a pause ends that begins now, as tables have it: in milliseconds since the epoch.
+/// Returns the `paused_until` value for a pause that starts now, in milliseconds since the epoch.
 fn pause(duration: Duration) -> i64 {
     let end = std::time::SystemTime::now() + duration;
     let end = end.duration_since(std::time::UNIX_EPOCH).unwrap();
@@ -398,7 +399,7 @@ async fn a_paused_group_holds_its_requests_until_it_goes_on() {
     assert_eq!(second.answer().await.status, 200);
 }
 
-/// Clients repeat what was not answered: the first request must not be carried out beside the second.
+/// Clients retry unanswered requests, so the abandoned request must not run in addition to the retry.
 #[tokio::test]
 async fn a_held_request_whose_client_has_gone_reaches_no_target() {
     let backend = Backend::http(|request| async move { text(body_of(request).await) }).await;
@@ -445,7 +446,7 @@ async fn a_pause_ends_by_itself() {
     let backend = Backend::text("hello").await;
     let change = |group: &mut lb::TargetGroup| group.waiting = 10;
     let mut lb = with_group(change, &[target("b", backend.address)]).await;
-    // A machine that is busy for so long may miss a pause; a longer one will do.
+    // A busy machine may miss the short pause, so fall back to a longer one.
     for length in [300, 3000] {
         let until = pause(Duration::from_millis(length));
         let revision = lb.change(|table| table.target_groups[0].paused_until = until);

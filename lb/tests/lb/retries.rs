@@ -14,8 +14,8 @@ async fn reply(stream: &mut TcpStream) {
     stream.write_all(answer).await.unwrap();
 }
 
-/// A target that answers the first request on each connection, and hangs up on the second one after
-/// it has read it. Counts what it has read.
+/// A target that answers the first request on each connection, and closes the connection after reading the second.
+/// Counts the requests it reads.
 async fn fickle() -> (Backend, Arc<AtomicUsize>) {
     let requests = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&requests);
@@ -85,7 +85,7 @@ async fn a_delete_that_was_sent_is_not_sent_again_though_it_has_no_body() {
     lb.until_counts([1, 0, 1, 0]).await;
 }
 
-/// A target that hangs up on each request after it has read it. Counts what it has read.
+/// A target that closes the connection after reading a request. Counts the requests it reads.
 async fn deadly(requests: &Arc<AtomicUsize>) -> Backend {
     let counter = Arc::clone(requests);
     Backend::raw(move |mut stream, _| {
@@ -99,7 +99,7 @@ async fn deadly(requests: &Arc<AtomicUsize>) -> Backend {
     .await
 }
 
-/// Whichever target is drawn for the second time.
+/// This must hold regardless of which target is randomly picked for the retry.
 #[tokio::test]
 async fn a_get_goes_to_another_target_when_a_new_connection_ends_without_an_answer() {
     for _round in 0..4 {
@@ -112,7 +112,7 @@ async fn a_get_goes_to_another_target_when_a_new_connection_ends_without_an_answ
         });
         lb.until(|report| report.table_revision == revision).await;
         let mut connection = lb.connect().await;
-        // Until it is ejected for that.
+        // Continue until the failing target is ejected.
         let mut made = 0;
         while requests.load(SeqCst) < 5 {
             assert_eq!(connection.get("/").await.text(), "other");
@@ -140,7 +140,7 @@ async fn a_get_that_ends_whoever_reads_it_is_read_twice_and_no_more() {
     }
 }
 
-/// As one that needs more memory than there is: the target works on it, and is gone.
+/// Models a request that exhausts memory: the target works on it for a while and then dies.
 #[tokio::test]
 async fn a_get_that_ends_whoever_works_on_it_spares_the_last_target() {
     for (number, read) in [(1, 1), (2, 1), (3, 2)] {

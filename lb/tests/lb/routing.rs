@@ -224,7 +224,7 @@ async fn a_client_stays_with_the_target_group_that_it_got_first() {
             .await;
         assert_eq!(connection.answer().await.text(), first.text());
     }
-    // A group that shall get nothing more is left.
+    // A sticky client leaves a group whose weight drops to zero.
     let other = if first.text() == "blue" {
         "green"
     } else {
@@ -385,7 +385,7 @@ async fn a_target_that_fails_one_request_after_the_other_gets_none_for_a_while()
     let lb = Lb::start(&[target("bad", bad.address), target("good", good.address)]).await;
     let mut failures = 0;
     for _ in 0..40 {
-        // Of a POST nobody knows whether it was acted on: it is not sent twice.
+        // A POST may already have been processed, so it is not retried.
         let answer = lb.connect().await.post("/", "body").await;
         failures += usize::from(answer.status == 502);
     }

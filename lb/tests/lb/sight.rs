@@ -1,4 +1,4 @@
-//! What an operator sees: metrics, the access log, and the traces that pass through.
+//! Observability: metrics, the access log and trace propagation.
 
 use roadstead_lb::{AccessLogFormat, Config};
 use roadstead_proto::lb;
@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::harness::{Backend, Connection, Lb, free_address, get, target, text, within};
 
-/// Waits for a page of metrics on which a line begins like this; returns the rest of the line.
+/// Polls `/metrics` until a line starts with `series`, and returns the rest of that line.
 pub(crate) async fn metric(address: std::net::SocketAddr, series: &str) -> String {
     let scrape = async {
         loop {
@@ -205,7 +205,7 @@ async fn a_refused_request_has_the_rule_in_its_line_by_which_it_came_there() {
     }
 }
 
-/// Waits until the log has so many lines, and returns the last.
+/// Waits for line `number` (zero-based) of the log, and returns it.
 async fn line(directory: &TempDir, number: usize) -> serde_json::Value {
     let log = directory.path().join(LOG);
     let look = async {
@@ -329,7 +329,7 @@ async fn a_line_can_be_as_alb_writes_it() {
 
 #[tokio::test]
 async fn an_access_log_that_nobody_takes_holds_no_request_up() {
-    // Beyond what its queue and a pipe hold.
+    // More lines than the log queue and the pipe can buffer.
     const REQUESTS: usize = 12_000;
     const AT_ONCE: usize = 500;
     let directory = tempfile::tempdir().unwrap();
@@ -359,7 +359,7 @@ async fn an_access_log_that_nobody_takes_holds_no_request_up() {
     }
     let lost = metric(metrics, "roadstead_lb_access_log_lost_lines_total").await;
     assert!(lost.parse::<usize>().unwrap() > 0, "{lost}");
-    // Or its writer waits for ever.
+    // Otherwise the log writer would block forever.
     drop(reader);
 }
 

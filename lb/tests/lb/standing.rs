@@ -1,4 +1,4 @@
-//! What requests themselves tell of a target, and what that means for those after them.
+//! Passive health checks: how the outcome of a request affects later requests to the same target.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn requests_that_wait_together_do_not_use_up_their_attempts_on_a_target_th
     for connection in &mut waiting {
         assert!(!connection.has_answer(Duration::from_millis(700)).await);
     }
-    // It is back.
+    // The target comes back.
     let listener = TcpListener::bind(away).await.unwrap();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {

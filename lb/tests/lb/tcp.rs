@@ -1,4 +1,4 @@
-//! Connections that are passed on as they are, and the header that says whose they are.
+//! TCP passthrough and the PROXY protocol header.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::harness::{
     text, within,
 };
 
-/// Starts a load balancer whose listener passes connections on.
+/// Starts a load balancer with a TCP listener.
 async fn start(targets: &[lb::Target], change: impl FnOnce(&mut lb::Table)) -> Lb {
     let mut lb = Lb::start(targets).await;
     let revision = lb.change(|table| {
@@ -22,7 +22,7 @@ async fn start(targets: &[lb::Target], change: impl FnOnce(&mut lb::Table)) -> L
     lb
 }
 
-/// A target that sends back what it is sent, and `bye` at the end.
+/// A target that echoes its input, and sends `bye` at EOF.
 async fn echo() -> Backend {
     Backend::raw(|mut stream, _| async move {
         let mut bytes = vec![0; 64 * 1024];
@@ -135,7 +135,7 @@ async fn without_a_target_a_connection_ends() {
     lb.until_counts([0, 0, 1, 0]).await;
 }
 
-/// A target that shakes hands with a certificate for this name, and says it.
+/// A TLS target that presents a certificate for `name` and then sends that name.
 async fn secure(name: &'static str) -> Backend {
     let acceptor = acceptor(name);
     Backend::raw(move |stream, _| {

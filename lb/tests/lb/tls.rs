@@ -1,4 +1,4 @@
-//! HTTPS towards clients.
+//! HTTPS listeners.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -25,7 +25,7 @@ async fn start(backend: &Backend, certificates: &[lb::Certificate]) -> Lb {
     lb
 }
 
-/// Returns whether the other side has shown this certificate.
+/// Returns whether the peer presented this certificate.
 fn has_shown(stream: &TlsStream<TcpStream>, certificate: &lb::Certificate) -> bool {
     let shown = stream.get_ref().1.peer_certificates().unwrap();
     let chain = CertificateDer::pem_slice_iter(certificate.chain.as_bytes());
@@ -165,11 +165,11 @@ async fn where_clients_are_checked_only_those_with_a_certificate_are_served() {
         let mut connection = known.connect(lb.address).await;
         assert_eq!(connection.get("/").await.status, 200);
     }
-    // The first of them has a ticket from when nobody was asked.
+    // The first client has a session ticket from before client certificates were required.
     for refused in [unknown, TlsClient::known_to(&other), TlsClient::new()] {
         if let Ok(stream) = refused.shake(lb.address, "shop.example").await {
             let mut connection = crate::harness::Connection::over(stream);
-            // With TLS 1.3 the client learns it after its handshake.
+            // With TLS 1.3 the client sees the rejection only after its handshake completes.
             use tokio::io::AsyncWriteExt as _;
             let request = b"GET / HTTP/1.1\r\nHost: lb\r\n\r\n";
             drop(connection.stream.write_all(request).await);
@@ -252,7 +252,7 @@ async fn an_unused_connection_ends_with_a_farewell() {
         for _ in 0..requests {
             assert_eq!(connection.get("/").await.status, 200);
         }
-        // Without a farewell, rustls calls the end unexpected.
+        // Without close_notify, rustls would report an unexpected EOF.
         let ended = within(connection.stream.read(&mut [0; 8])).await;
         assert_eq!(ended.unwrap(), 0);
     }

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 
 use crate::harness::{Backend, Lb, body_of, get, target, text, within};
 
-/// Returns a load balancer before a target that answers with its trace headers.
+/// Starts a load balancer in front of a target that echoes the trace headers.
 async fn traced(sample_percent: f64, collector: Option<&Backend>) -> (Lb, Backend) {
     let backend = Backend::http(|request| async move {
         let header = |name: &str| request.headers()[name].to_str().unwrap();

@@ -1,4 +1,4 @@
-//! Websockets, and whatever else a connection is upgraded to.
+//! WebSockets and other protocol upgrades.
 
 use std::time::{Duration, Instant};
 
@@ -26,7 +26,7 @@ async fn head(stream: &mut TcpStream) -> String {
     String::from_utf8(head).unwrap()
 }
 
-/// A target that switches, greets with the same bytes, and echoes until the client has ended; then it says goodbye.
+/// A target that sends the 101 response and a greeting in one write, echoes until EOF, and then sends `goodbye`.
 async fn websocket() -> Backend {
     Backend::raw(|mut stream, _| async move {
         let head = head(&mut stream).await;
@@ -37,7 +37,7 @@ async fn websocket() -> Backend {
         let greeting = format!("{SWITCH}early");
         stream.write_all(greeting.as_bytes()).await.unwrap();
         let (mut source, mut sink) = stream.split();
-        // Cut tunnels are among the tests.
+        // Some tests abort the tunnel.
         if tokio::io::copy(&mut source, &mut sink).await.is_ok() {
             drop(sink.write_all(b"goodbye").await);
         }

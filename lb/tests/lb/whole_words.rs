@@ -1,4 +1,4 @@
-//! Clients and targets that end early, or say more than most: what has been said reaches the other side.
+//! Everything sent reaches the other side, even if a client or target closes early or sends an unusually large message.
 
 use std::time::Duration;
 
@@ -66,7 +66,7 @@ async fn an_answer_before_the_end_of_an_upload_does_not_reset_its_stream() {
     assert!(answer.payload.starts_with(SERVICE_UNAVAILABLE));
     let end = connection.next_of(&[DATA, RST_STREAM], "its end").await;
     assert_eq!((end.kind, end.flags), (DATA, END_STREAM));
-    // More than its window holds: the client is let to send all of it.
+    // The client can still send the whole body, although it exceeds the flow-control window.
     for part in 0..PARTS {
         let flags = if part + 1 == PARTS { END_STREAM } else { 0 };
         connection
@@ -90,7 +90,7 @@ async fn a_client_that_ends_its_side_behind_its_request_gets_the_answer() {
     within(arrivals.wait_for(|arrived| *arrived == 1))
         .await
         .unwrap();
-    // By then its end has been seen.
+    // Give the load balancer time to see the half-close.
     assert!(!connection.has_answer(Duration::from_millis(100)).await);
     release.send_replace(true);
     assert_eq!(connection.answer().await.text(), "slow");
@@ -122,7 +122,7 @@ async fn who_must_upgrade_is_told_to_what() {
     assert_eq!(answer.status, 426);
     assert_eq!(answer.header("upgrade"), Some("websocket"));
     assert_eq!(answer.header("connection"), Some("upgrade"));
-    // HTTP/2 has no such header, and a client would refuse it.
+    // HTTP/2 forbids these headers, and a client would reject them.
     let mut connection = Frames::open(lb.address).await;
     connection.send(get(1).bytes()).await;
     let answer = connection

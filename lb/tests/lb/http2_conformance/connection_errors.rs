@@ -1,4 +1,4 @@
-//! Frames that end the connection on which they come.
+//! Frames that cause a connection error.
 
 use super::{
     COMPRESSION_ERROR, FLOW_CONTROL_ERROR, FRAME_SIZE_ERROR, PROTOCOL_ERROR, STREAM_CLOSED,
@@ -9,12 +9,12 @@ use crate::harness::frames::{
     PRIORITY, PUSH_PROMISE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, get, headers, literals,
 };
 
-/// Each of these sends frames after a sound beginning, and tells which error ends the connection for it; h2 says PROTOCOL_ERROR in
-/// the place of most.
+/// Each case lists frames to send after a valid handshake, and the expected connection error. h2 reports most of these
+/// as PROTOCOL_ERROR.
 pub(super) fn connection_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
     let block = |bytes: &[u8]| frame(HEADERS, END_STREAM | END_HEADERS, 1, bytes);
     vec![
-        // RFC 9113 4.2 and 6: sizes, and streams that a frame can be of.
+        // RFC 9113 4.2 and 6: frame sizes, and the streams on which each frame type is allowed.
         (
             "a frame beyond the largest size",
             vec![frame(DATA, 0, 1, vec![0; 16_385])],
@@ -145,7 +145,7 @@ pub(super) fn connection_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
             vec![window(0, (1 << 31) - 1)],
             FLOW_CONTROL_ERROR,
         ),
-        // 4.3 and 6.10: a block of fields is one piece.
+        // 4.3 and 6.10: a field block must be contiguous.
         (
             "CONTINUATION of nothing",
             vec![frame(CONTINUATION, END_HEADERS, 1, [])],

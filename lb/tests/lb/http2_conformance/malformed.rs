@@ -1,10 +1,10 @@
-//! Requests that only their stream has to suffer for.
+//! Malformed requests that fail only their own stream.
 
 use crate::harness::frames::{
     DATA, END_HEADERS, END_STREAM, Frame, HEADERS, frame, headers, literals,
 };
 
-/// Requests that are malformed (RFC 9113 8.1.1): an error of their stream, or an answer with 400; the connection goes on.
+/// Malformed requests (RFC 9113 8.1.1). Each causes a stream error or a 400 response, and the connection stays open.
 pub(super) fn malformed() -> Vec<(&'static str, Vec<Frame>)> {
     let head = |fields: &[(&str, &str)]| {
         vec![frame(

@@ -1,4 +1,4 @@
-//! What a client must not do on a stream that is open, or has been: its end is told by a code.
+//! Protocol violations on open or closed streams, and their error codes.
 
 use super::answers::scripted;
 use super::{FLOW_CONTROL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM, STREAM_CLOSED, window};
@@ -6,17 +6,18 @@ use crate::harness::frames::{
     ACK, DATA, END_STREAM, Frame, Frames, GOAWAY, PING, RST_STREAM, SETTINGS, frame, get, headers,
 };
 
-/// As large as frames may be.
+/// The maximum frame size.
 const LARGE: usize = 16 * 1024;
 
-/// A request whose body is this many large frames, without an end.
+/// Builds a request with `frames` maximum-size DATA frames and no END_STREAM.
 fn large(stream: u32, frames: usize) -> Vec<Frame> {
     let mut request = vec![headers(stream, 0, &[])];
     request.resize(1 + frames, frame(DATA, 0, stream, vec![b'x'; LARGE]));
     request
 }
 
-/// Each of these breaks a rule with its last frame, and tells the code for that; h2 says PROTOCOL_ERROR for STREAM_CLOSED.
+/// Each case violates the protocol with its last frame and lists the expected error code. h2 reports STREAM_CLOSED as
+/// PROTOCOL_ERROR.
 fn stream_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
     let streams = |count: u32| (0..count).map(|number| 2 * number + 1);
     vec![
@@ -31,7 +32,7 @@ fn stream_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
             vec![get(1), headers(1, END_STREAM, &[])],
             STREAM_CLOSED,
         ),
-        // 5.1.2: we have said that 128 may be open.
+        // 5.1.2: the load balancer advertises a limit of 128 concurrent streams.
         (
             "one stream too many",
             streams(129).map(get).collect(),
@@ -48,7 +49,7 @@ fn stream_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
             vec![headers(1, 0, &[]), window(1, (1 << 31) - 1)],
             FLOW_CONTROL_ERROR,
         ),
-        // The target takes no more than 64 KiB of all of them.
+        // The target accepts at most 64 KiB across all streams.
         (
             "DATA beyond its stream's window",
             large(1, 20),
@@ -64,12 +65,12 @@ fn stream_errors() -> Vec<(&'static str, Vec<Frame>, u32)> {
 
 #[tokio::test]
 async fn what_breaks_a_stream_ends_it_or_its_connection_with_its_code() {
-    // The target never answers, and takes no more of a body than fits into its window.
+    // The target never responds, and accepts only as much of a body as fits in its window.
     let (lb, _backend, _script) = scripted().await;
     let mut failures = Vec::new();
     for (name, frames, exact) in stream_errors() {
         let mut connection = Frames::open(lb.address).await;
-        // Our windows are what we say from then on.
+        // The load balancer's window sizes apply once its SETTINGS are acknowledged.
         connection.next_of(&[SETTINGS], name).await;
         connection.send(frame(SETTINGS, ACK, 0, []).bytes()).await;
         let bytes = frames.iter().map(Frame::bytes).collect::<Vec<_>>();

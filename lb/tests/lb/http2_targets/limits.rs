@@ -1,4 +1,4 @@
-//! What a target refuses is sent to another one, and neither clients that do not take their answers nor long heads are in the way of others.
+//! Refused streams are retried on another target. Slow readers and large headers do not block other requests.
 
 use bytes::Bytes;
 use http::Response;
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use super::{Reply, echo, start, text};
 use crate::harness::{Backend, get, target, within};
 
-/// A target that refuses each stream: it has not acted on any.
+/// A target that resets every stream with REFUSED_STREAM, meaning it did not process the request.
 async fn refusing() -> Backend {
     Backend::raw(|stream, _| async move {
         let mut connection = h2::server::handshake(stream).await.unwrap();
@@ -40,7 +40,7 @@ async fn a_call_that_is_refused_goes_to_another_target_unless_its_body_is_too_lo
     let mut statuses = Vec::new();
     for _ in 0..4 {
         let answer = lb.connect().await.post("/", &long).await;
-        // Never one without its body.
+        // A request is never retried without its body.
         assert!(
             answer.status == 502 || answer.text() == long,
             "{}",
@@ -59,7 +59,7 @@ async fn answers_that_nobody_takes_hold_up_no_others() {
     const LAGGING: usize = 8;
     let backend = Backend::http2(usize::MAX, |request: Request<Incoming>| async move {
         match request.uri().path() {
-            // More than all buffers on the way together.
+            // Larger than all intermediate buffers combined.
             "/large" => text(Bytes::from(vec![b'x'; 32 * 1024 * 1024])),
             _ => text(Bytes::from(vec![b'y'; 512 * 1024])),
         }
@@ -75,7 +75,7 @@ async fn answers_that_nobody_takes_hold_up_no_others() {
         assert_eq!(connection.head().await.unwrap().status, 200);
         lagging.push(connection);
     }
-    // Each of them comes to where it waits for its client.
+    // Meanwhile, each large response stalls on its client.
     for _ in 0..20 {
         assert_eq!(get(lb.address, "/").await.body.len(), 512 * 1024);
     }
@@ -115,7 +115,7 @@ async fn an_answer_without_a_body_may_end_in_a_frame_of_its_own() {
                     );
                     continue;
                 }
-                // Whatever was said about the first stream came before this one.
+                // Any reset of the first stream arrived before this stream.
                 let mut first = first.take().unwrap();
                 let reset = std::future::poll_fn(|cx| std::task::Poll::Ready(first.poll_reset(cx)));
                 let is_reset = reset.await.is_ready();

@@ -1,4 +1,4 @@
-//! How connections to targets that speak TLS begin and end.
+//! Setup and shutdown of connections to TLS targets.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ async fn a_connection_that_its_target_has_closed_gets_no_request() {
     let lb = start(&backend, "HTTP1", None).await;
     let mut client = lb.connect().await;
     for number in 1..=5 {
-        // One that must not be repeated.
+        // POST, because it must not be retried.
         assert_eq!(client.post("/", "body").await.text(), "ok");
         within(closings.wait_for(|closed| *closed == number))
             .await
@@ -55,7 +55,7 @@ async fn a_target_that_says_that_it_closes_gets_no_request_either() {
             stream.get_mut().1.send_close_notify();
             stream.flush().await.unwrap();
             closed.send_modify(|number| *number += 1);
-            // The connection below stays open.
+            // The underlying TCP connection stays open.
             std::future::pending::<()>().await;
         }
     })
@@ -80,7 +80,7 @@ async fn a_connection_that_is_not_needed_any_more_is_closed_in_order() {
             head(&mut stream).await;
             stream.write_all(OK).await.unwrap();
             stream.flush().await.unwrap();
-            // Without a word the end is an error.
+            // EOF without close_notify would be an error.
             tell.send(stream.read(&mut [0]).await).unwrap();
         }
     })
@@ -210,7 +210,7 @@ async fn a_tunnel_whose_client_breaks_off_is_not_whole_for_its_target() {
         .send("GET / HTTP/1.1\r\nHost: lb\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
         .await;
     assert_eq!(client.head().await.unwrap().status, 101);
-    // A reset, as of a client that was killed.
+    // Send a TCP reset, as a killed client would.
     let socket = socket2::SockRef::from(client.stream.get_ref());
     socket.set_linger(Some(Duration::ZERO)).unwrap();
     drop(client);
