@@ -4,8 +4,7 @@
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
-/// Lists that ECS sends even when they are empty, by their name or by that of their message too; every other
-/// empty list is left out.
+/// Lists that ECS sends even when empty, as `field` or `Message.field`. Other empty lists are omitted.
 const ALWAYS_SENT: &[&str] = &[
     "BackupGaps.host_paths",
     "BackupGaps.images",
@@ -41,22 +40,22 @@ const ALWAYS_SENT: &[&str] = &[
     "Cluster.default_capacity_provider_strategy",
 ];
 
-/// Names whose capitals neither camelCase nor PascalCase would give.
+/// Names whose capitalization follows neither camelCase nor PascalCase.
 const RENAMED: [(&str, &str); 2] = [
     ("bind_ip", "bindIP"),
     ("enable_ecs_managed_tags", "enableECSManagedTags"),
 ];
 
-/// Names that ECS does not write so.
+/// Irregular names that apply only to the PascalCase services, not to ECS.
 const RENAMED_IN_PASCAL_CASE: [(&str, &str); 2] = [("arn", "ARN"), ("dns_name", "DNSName")];
 
-/// A text that is any value in JSON.
+/// A string field that holds an arbitrary JSON value.
 const DOCUMENT: &str = "hook_details";
 
-/// A message that is nothing but its list in JSON.
+/// A wrapper message that is serialized as a bare list.
 const LIST: &str = "roadstead.secretsmanager.v1.VersionStages";
 
-/// A message of the console that holds others which have no JSON form; `ctl` shows what it makes of it.
+/// A console message that contains messages without a JSON form. `ctl` formats it itself.
 const INTERNAL: &str = "roadstead.console.v1.DescribeTrafficResponse";
 
 /// Field names that prost writes as raw identifiers.
@@ -214,7 +213,7 @@ fn write_method(
 ) -> &'static str {
     let qualified = format!("{}.{}", message.name(), field.name());
     let is_listed = |name: &&str| [field.name(), &qualified].contains(name);
-    // Clients look into the list that they have asked for. Tags come only when they were asked for.
+    // Clients expect a response's lists to be present even when empty. Tags are included only on request.
     let is_asked_for = message.name().ends_with("Response") && field.name() != "tags";
     match field.label() {
         Label::Repeated if is_asked_for && !is_map(message, field) => "always",
@@ -225,7 +224,7 @@ fn write_method(
     }
 }
 
-/// A map is a list of entries of a nested type.
+/// Protobuf represents a map as a repeated field of a nested entry type.
 fn is_map(message: &DescriptorProto, field: &FieldDescriptorProto) -> bool {
     let entry = field.type_name().rsplit('.').next();
     message.nested_type.iter().any(|nested| {

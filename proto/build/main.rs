@@ -50,7 +50,7 @@ const FILES: &[&str] = &[
     "v1/volume_jobs.proto",
 ];
 
-/// Messages with a secret: `src/secret.rs` says what their `Debug` shows.
+/// Messages that contain a secret. `src/secret.rs` implements a redacting `Debug` for them.
 const SECRET: [&str; 30] = [
     "roadstead.agent.v1.VolumeJobSpec",
     "roadstead.agent.v1.RepositoryAccess",

@@ -1,4 +1,4 @@
-//! Bytes in JSON, as AWS has them: base64 (RFC 4648 4).
+//! Encodes bytes in JSON as base64 (RFC 4648 4), as AWS does.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

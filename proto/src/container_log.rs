@@ -1,8 +1,9 @@
-//! A line of a container's log, as agents keep it and send it to the servers: `MILLISECONDS STREAM TEXT`.
+//! The format in which agents store container log lines and send them to the servers: `MILLISECONDS STREAM TEXT`.
 //!
-//! STREAM is `stdout`, `stderr`, or `dropped` for a notice of lost lines. A line that starts with `#` is a file's header.
+//! STREAM is `stdout`, `stderr`, or `dropped` for a notice of lost lines. A line that starts with `#` is a file's
+//! header.
 
-/// Where a container wrote to.
+/// A container's output stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stream {
     Stdout,
@@ -19,14 +20,18 @@ impl Stream {
     }
 }
 
-/// So many bytes of one log may be on their way from its agent to a server. All logs that an agent sends at once fit into the
-/// window of its connection, so that none of them, and no heartbeat, waits for a reader of another one.
+/// The maximum number of unacknowledged bytes per log between an agent and a server.
+///
+/// All logs that an agent sends concurrently fit in its connection's window, so a slow reader of one log cannot block
+/// other logs or heartbeats.
 pub const WINDOW: u32 = 32 << 10;
-/// When a server has taken so much, it says so.
+/// A server sends an acknowledgement after consuming this many bytes.
 pub const TAKEN_AT_ONCE: u32 = WINDOW / 2;
 
-/// Returns how many bytes of the window a line takes while it is on its way. Agents and servers count alike; never more than
-/// what is free at least while the server has not said what it has taken.
+/// Returns how many bytes of the window an in-flight line uses. Agents and servers use the same calculation.
+///
+/// The size is capped so that a line always fits in the space that remains before the server's next acknowledgement is
+/// due.
 #[must_use]
 pub fn size_on_the_way(text: &str) -> u32 {
     const BESIDE_THE_TEXT: usize = 64;
@@ -44,7 +49,7 @@ pub struct Line {
 }
 
 impl Line {
-    /// Reads a line as it was written; `None` for what is damaged.
+    /// Parses a stored line. Returns `None` if it is malformed.
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let text = String::from_utf8_lossy(bytes);

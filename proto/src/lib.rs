@@ -1,9 +1,11 @@
-//! The contract, and nothing but the contract.
+//! Roadstead's API and wire protocol definitions.
 //!
-//! `ecs`, `elb`, `acm`, `secretsmanager`, `ssm` and `iam` are the public API in the words of Amazon ECS, Elastic Load Balancing v2,
-//! Certificate Manager, Secrets Manager, Systems Manager and Identity and Access Management; serde gives their messages the JSON shapes of the AWS CLI.
-//! `console` is what `ctl` needs beside them. `agent`, `lb`, `raft`, `join`, `maintenance` and `stream` are internal.
-//! `rpc` carries the calls of all of them.
+//! `ecs`, `elb`, `acm`, `secretsmanager`, `ssm` and `iam` are the public API. They mirror Amazon ECS, Elastic Load
+//! Balancing v2, Certificate Manager, Secrets Manager, Systems Manager and Identity and Access Management, and serde
+//! gives their messages the JSON shapes of the AWS CLI.
+//!
+//! `console` has the additional operations that `ctl` needs. `agent`, `lb`, `raft`, `join`, `maintenance` and `stream`
+//! are internal. `rpc` is the transport for all of them.
 
 #![allow(
     missing_debug_implementations,
@@ -24,7 +26,7 @@ mod secret;
 /// The `.proto` files as an encoded `FileDescriptorSet`, for tests that visit every method.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
-/// Returns the request of a public method in the JSON that AWS has for it, by the path of its call and its encoded message.
+/// Converts a public method's encoded request to AWS's JSON form. `path` is the method's gRPC path.
 pub fn request_as_json(path: &str, message: &[u8]) -> Option<String> {
     fn as_json<T: prost::Message + Default + serde::Serialize>(message: &[u8]) -> Option<String> {
         serde_json::to_string(&T::decode(message).ok()?).ok()
@@ -32,7 +34,7 @@ pub fn request_as_json(path: &str, message: &[u8]) -> Option<String> {
     include!(concat!(env!("OUT_DIR"), "/requests.rs"))
 }
 
-/// Amazon ECS, operation by operation.
+/// The Amazon ECS API.
 pub mod ecs {
     pub use v1::*;
     pub mod v1 {
@@ -40,7 +42,7 @@ pub mod ecs {
     }
 }
 
-/// Elastic Load Balancing v2, operation by operation.
+/// The Elastic Load Balancing v2 API.
 pub mod elb {
     pub use v1::*;
     pub mod v1 {
@@ -48,7 +50,7 @@ pub mod elb {
     }
 }
 
-/// AWS Certificate Manager, operation by operation.
+/// The AWS Certificate Manager API.
 pub mod acm {
     pub use v1::*;
     pub mod v1 {
@@ -56,7 +58,7 @@ pub mod acm {
     }
 }
 
-/// AWS Secrets Manager, operation by operation.
+/// The AWS Secrets Manager API.
 pub mod secretsmanager {
     pub use v1::*;
     pub mod v1 {
@@ -64,7 +66,7 @@ pub mod secretsmanager {
     }
 }
 
-/// The parameters of AWS Systems Manager, operation by operation.
+/// The AWS Systems Manager Parameter Store API.
 pub mod ssm {
     pub use v1::*;
     pub mod v1 {
@@ -72,7 +74,7 @@ pub mod ssm {
     }
 }
 
-/// Access keys of AWS Identity and Access Management, operation by operation.
+/// The access key operations of AWS Identity and Access Management.
 pub mod iam {
     pub use v1::*;
     pub mod v1 {
@@ -80,7 +82,7 @@ pub mod iam {
     }
 }
 
-/// Live views and logs: what a console needs and AWS has no operation for.
+/// Console operations that have no AWS equivalent, such as live views and logs.
 pub mod console {
     pub use v1::*;
     pub mod v1 {
@@ -88,7 +90,7 @@ pub mod console {
     }
 }
 
-/// The session of an agent.
+/// The session protocol between an agent and the control plane.
 pub mod agent {
     pub use v1::*;
     pub mod v1 {
@@ -96,7 +98,7 @@ pub mod agent {
     }
 }
 
-/// The session of a load balancer.
+/// The session protocol between a load balancer and the control plane.
 pub mod lb {
     pub use v1::*;
     pub mod v1 {
@@ -104,7 +106,7 @@ pub mod lb {
     }
 }
 
-/// Between a client and the agent of a container's host.
+/// Streams between a client and the agent on a container's host.
 pub mod stream {
     pub use v1::*;
     pub mod v1 {
@@ -112,7 +114,7 @@ pub mod stream {
     }
 }
 
-/// Orders to the process of a role.
+/// Maintenance commands sent to a role's process.
 pub mod maintenance {
     pub use v1::*;
     pub mod v1 {
@@ -120,7 +122,7 @@ pub mod maintenance {
     }
 }
 
-/// A token for a certificate.
+/// Exchanges a join token for a certificate.
 pub mod join {
     pub use v1::*;
     pub mod v1 {
@@ -128,7 +130,7 @@ pub mod join {
     }
 }
 
-/// What the servers of the control plane say to each other.
+/// The protocol between control plane servers.
 pub mod raft {
     pub use v1::*;
     pub mod v1 {

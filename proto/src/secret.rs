@@ -1,4 +1,5 @@
-//! Messages with private keys and secrets, which must never come into a log: they show only what names them.
+//! `Debug` for messages that contain private keys or secrets. Only identifying fields are printed, to keep secrets out
+//! of logs.
 
 use std::fmt;
 

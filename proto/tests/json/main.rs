@@ -1,8 +1,8 @@
-//! The messages are the JSON shapes of the AWS CLI: one of each kind, to the letter.
+//! Checks that one message of each kind exactly matches the AWS CLI's JSON.
 //!
-//! Shapes: ECS model 2014-11-13 and ELBv2 model 2015-12-01. Absent values are absent keys, the lists
-//! that ECS always sends are there when empty, timestamps are seconds with a fraction, and `cpu` and
-//! `memory` are strings in a task and numbers in a container definition.
+//! The shapes come from ECS model 2014-11-13 and ELBv2 model 2015-12-01. Absent values are omitted, and lists that ECS
+//! always sends are present even when empty. Timestamps are fractional seconds. `cpu` and `memory` are strings in a
+//! task and numbers in a container definition.
 
 mod acm;
 mod ecs;

@@ -1,4 +1,4 @@
-//! Secrets Manager and the parameters of Systems Manager.
+//! Secrets Manager and Systems Manager Parameter Store.
 
 use roadstead_proto::{secretsmanager, ssm};
 use serde_json::json;
