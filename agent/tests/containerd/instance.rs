@@ -1,4 +1,4 @@
-//! One container instance: an agent process with a containerd of its own and a control plane.
+//! A test container instance: an agent process, its own containerd and a fake control plane.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt as _;
@@ -19,19 +19,19 @@ pub(crate) struct Instance {
     pub control_plane: Arc<ControlPlane>,
     pub config: Config,
     pub first_port: u16,
-    /// Registries that may do without TLS, for the next start.
+    /// Registries that may be used without TLS. Takes effect when the agent next starts.
     pub insecure_registry: String,
     agent: Option<Child>,
     directory: tempfile::TempDir,
 }
 
 impl Instance {
-    /// Starts everything, with the image at hand.
+    /// Starts an instance with the test image imported.
     pub(crate) async fn start() -> Self {
         Self::start_with(None).await
     }
 
-    /// Starts everything, with credentials for registries.
+    /// Starts an instance with optional registry credentials.
     pub(crate) async fn start_with(credentials: Option<&str>) -> Self {
         let mut instance = Self::prepare();
         if let Some(credentials) = credentials {
@@ -45,7 +45,7 @@ impl Instance {
         instance
     }
 
-    /// Gives the next agent credentials for registries.
+    /// Writes registry credentials for the agent's next start.
     pub(crate) fn log_in(&self, credentials: &str) {
         let path = self.directory.path().join("config.json");
         std::fs::write(path, credentials).unwrap();
@@ -111,7 +111,7 @@ impl Instance {
         agent
     }
 
-    /// Starts the agent of another `ctl` in the place of this one.
+    /// Starts this instance's agent from another `ctl` binary.
     pub(crate) fn start_released_agent(&mut self, ctl: &Path) {
         let ports = format!("{}-{}", self.first_port, self.first_port + 99);
         let agent = Command::new(ctl)
@@ -127,7 +127,7 @@ impl Instance {
         self.agent = Some(agent.expect("the released agent can be started"));
     }
 
-    /// Kills the agent as nobody can prepare for.
+    /// Kills the agent with SIGKILL.
     pub(crate) fn kill_agent(&mut self) {
         if let Some(mut agent) = self.agent.take() {
             agent.kill().unwrap();
@@ -205,7 +205,8 @@ impl Instance {
 
 impl Drop for Instance {
     fn drop(&mut self) {
-        // After a failed test: the next one must not find anything. The data goes with the directory.
+        // Clean up after a failed test so that it cannot affect the next. The data is deleted with the temporary
+        // directory.
         if let Some(mut agent) = self.agent.take() {
             agent.kill().ok();
             agent.wait().ok();
@@ -224,7 +225,7 @@ impl Drop for Instance {
     }
 }
 
-/// The agent's process, which `cargo test` builds as an example.
+/// Returns the path of the agent binary, which `cargo test` builds as an example.
 fn program() -> PathBuf {
     let test = std::env::current_exe().unwrap();
     let target = test.parent().and_then(Path::parent).unwrap();
@@ -237,7 +238,7 @@ fn program() -> PathBuf {
     program
 }
 
-/// Waits until something has come true.
+/// Polls `condition` until it is true.
 pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
     let began = Instant::now();
     let mut look = tokio::time::interval(Duration::from_millis(20));
@@ -247,7 +248,7 @@ pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// Fetches a page; `None` unless it is answered with 200.
+/// Fetches a page. Returns `None` unless the status is 200.
 pub(crate) fn get(address: &str, port: u32) -> Option<String> {
     use std::io::{Read, Write};
     let port = u16::try_from(port).unwrap();

@@ -1,4 +1,4 @@
-//! What a task lives through, in ECS's words.
+//! The task lifecycle, with its ECS statuses and stop reasons.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -262,7 +262,7 @@ async fn the_log_of_a_crashed_task_can_be_read_after_the_task_has_left() {
     let directory = instance.config.data_dir.join("tasks").join(id(1));
     let record = std::fs::metadata(directory.join("record.json")).unwrap();
     assert_eq!(record.permissions().mode() & 0o777, 0o600);
-    // An agent that starts later finds it too.
+    // The log is still available after an agent restart.
     instance.kill_agent();
     instance.control_plane.forget();
     instance.control_plane.desire(vec![task(2, vec![web()])]);
@@ -300,7 +300,7 @@ async fn more_tasks_than_fit_into_four_mebibytes_are_taken_in() {
     instance.remove().await;
 }
 
-/// An address of this machine that is not loopback: a client from outside comes by one.
+/// Returns a non-loopback address of this machine, as an external client would use.
 fn own_address() -> String {
     let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
     // Nothing is sent: connecting only chooses the source address.
@@ -313,7 +313,7 @@ fn own_address() -> String {
     }
 }
 
-/// Where the bridge asks the firewall (`br_netfilter`), a container's packets come back to the port that they came from.
+/// With `br_netfilter`, a container's packets return through the bridge port that they came from (hairpinning).
 #[tokio::test]
 async fn a_container_reaches_itself_by_its_host_port_with_packets_that_fit_the_way_out() {
     let instance = Instance::start().await;

@@ -1,4 +1,4 @@
-//! What listens on the machine's 127.0.0.1 is out of reach for containers.
+//! Containers cannot reach services on the host's 127.0.0.1.
 
 use std::net::TcpListener;
 use std::process::Command;
@@ -14,7 +14,7 @@ async fn a_container_does_not_reach_what_listens_on_the_machines_loopback() {
     instance.control_plane.desire(tasks);
     instance.control_plane.status(&id(1), "RUNNING").await;
     let web = instance.control_plane.status(&id(2), "RUNNING").await;
-    // What the guard is for works: a container's port is reached by 127.0.0.1.
+    // The feature that requires the guard works: a container's port is reachable through 127.0.0.1.
     let port = web.containers[0].port_bindings[0].host_port;
     until("reached", || get("127.0.0.1", port).is_some()).await;
 
@@ -29,7 +29,7 @@ async fn a_container_does_not_reach_what_listens_on_the_machines_loopback() {
     instance.remove().await;
 }
 
-/// Tries from the namespace of a container, with all that a container with CAP_NET_RAW could forge.
+/// Connects from a container's network namespace, with packets that a container with CAP_NET_RAW could forge.
 fn reaches(instance: &Instance, port: u16, listener: &TcpListener) -> bool {
     let namespace = format!(
         "--net=/run/{}-agent/netns/{}-0",

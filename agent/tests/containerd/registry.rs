@@ -1,4 +1,4 @@
-//! A registry of a few lines that wants a token, as large public ones do, and counts what it is asked.
+//! A minimal fake registry that counts requests and requires a token, as large public registries do.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -22,7 +22,7 @@ pub(crate) struct Registry {
     pub(crate) address: String,
     tls: Option<TlsAcceptor>,
     pub(crate) manifests_served: AtomicUsize,
-    /// So many of the next requests for the manifest fail: by turns with a 503 and a broken connection.
+    /// The number of manifest requests that will fail, alternating between a 503 and a dropped connection.
     pub(crate) faults: AtomicUsize,
     /// The number of token requests that will fail with a 503.
     pub(crate) token_faults: AtomicUsize,
@@ -62,7 +62,7 @@ impl Registry {
         Self::on("127.0.0.1:0", archive, None).await
     }
 
-    /// Does the same in TLS, with a certificate that nobody trusts.
+    /// Like `start`, but over TLS with a self-signed certificate.
     pub(crate) async fn start_with_tls(archive: &Path) -> Arc<Self> {
         let own = rcgen::generate_simple_self_signed(["registry".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
@@ -105,7 +105,7 @@ impl Registry {
         this
     }
 
-    /// Puts another image in the place of the first.
+    /// Replaces the served image.
     pub(crate) fn push(&self, archive: &Path) {
         *self.content.lock() = Content::read(archive);
     }
@@ -117,12 +117,12 @@ impl Registry {
         content.manifest = format!(r#"{{"schemaVersion":2,"manifests":[{entry}]}}"#).into_bytes();
     }
 
-    /// Answers one request, and hangs up.
+    /// Serves one request and closes the connection.
     async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin) {
         let mut stream = BufReader::new(stream);
         let (mut path, mut authorization) = (String::new(), String::new());
         let (mut line, mut is_head) = (String::new(), false);
-        // What a client of TLS sends is no text.
+        // A TLS handshake is not valid UTF-8.
         while let Ok(length) = stream.read_line(&mut line).await
             && length > 2
         {
@@ -140,7 +140,7 @@ impl Registry {
         if !path.starts_with('/') {
             let answer = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTPS request to an HTTP server.\n";
             stream.write_all(answer).await.ok();
-            // What is unread at the end would take the answer back.
+            // Closing with unread input would reset the connection and discard the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink())
                 .await
                 .ok();
@@ -157,7 +157,7 @@ impl Registry {
             body.len()
         );
         stream.write_all(head.as_bytes()).await.unwrap();
-        // Who has what it wanted may hang up.
+        // The client may disconnect early.
         if !is_head {
             stream.write_all(&body).await.ok();
         }

@@ -1,4 +1,4 @@
-//! An agent from before records had a version takes over from this one, and this one from it.
+//! Upgrade from, and rollback to, an agent that predates versioned records.
 
 use std::path::PathBuf;
 
@@ -28,7 +28,7 @@ async fn containers_outlive_an_upgrade_and_the_way_back() {
     instance.control_plane.forget();
     instance.start_agent();
     assert_eq!(reached(&instance, 1).await, first);
-    // With what the other agent does not know.
+    // Use features that the old agent does not support.
     let labelled = ContainerDefinition {
         docker_labels: [("team".to_owned(), "one".to_owned())].into(),
         ..web()
@@ -41,7 +41,7 @@ async fn containers_outlive_an_upgrade_and_the_way_back() {
     let second = reached(&instance, 2).await;
     let processes = |instance: &Instance| {
         let names = [(1, 0), (2, 0), (2, 1)].map(|(task, index)| format!("{}-{index}", id(task)));
-        // The first of each: a web server has others that come and go.
+        // Compare only the main processes, because the web server has short-lived children.
         names.map(|name| instance.pids(&name)[0].clone())
     };
     let running = processes(&instance);

@@ -1,4 +1,4 @@
-//! Small tasks.
+//! Task fixtures.
 
 use roadstead_client::proto::agent::DesiredTask;
 use roadstead_client::proto::ecs::{ContainerDefinition, HealthCheck, PortMapping};
@@ -21,8 +21,8 @@ pub(crate) fn container(name: &str, command: &str) -> ContainerDefinition {
     }
 }
 
-/// Returns a container that serves its host's name on port 80, and obeys SIGTERM as the first process
-/// of a container must: the kernel does not do it for it.
+/// Returns a container that serves its hostname on port 80. It traps SIGTERM, because the kernel applies no default
+/// action for PID 1.
 pub(crate) fn web() -> ContainerDefinition {
     ContainerDefinition {
         port_mappings: vec![port(80, 0)],

@@ -1,4 +1,4 @@
-//! Volumes, and what else a definition gives a container: seen from within.
+//! Volumes and other task definition settings, checked from inside the container.
 
 use std::path::PathBuf;
 
@@ -31,7 +31,7 @@ pub(crate) fn mount(volume: &str, path: &str) -> MountPoint {
     }
 }
 
-/// Runs a task to its end; returns the exit codes of its containers.
+/// Runs a task to completion and returns its containers' exit codes.
 pub(crate) async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option<i32>> {
     let id = desired.task_id.clone();
     instance.control_plane.desire(vec![desired]);
@@ -69,7 +69,7 @@ async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
         desired.volume_generations = [("data".to_owned(), 5)].into();
         desired
     };
-    // The volume begins with what the image has there.
+    // The volume is initialized from the image.
     let first = with(
         1,
         "grep -q web /etc/passwd && echo kept > /etc/new && touch /scratch/a /host/b",
@@ -122,7 +122,7 @@ async fn containers_wait_for_each_other_and_share_volumes() {
     instance.remove().await;
 }
 
-/// What `command` prints in a container.
+/// Runs `command` in a container and returns its output lines.
 async fn printed(
     instance: &Instance,
     number: u32,
@@ -265,7 +265,7 @@ async fn a_task_finds_a_service_by_its_name() {
     served.group = "service:shop".into();
     let find = "until test $(wget -q -O - http://shop/) = 000000000000-0; do sleep 0.1; done";
     let asking = task(2, vec![container("one", find)]);
-    // Before there is such a service, too.
+    // Start the client before the service exists.
     instance.control_plane.desire(vec![asking.clone()]);
     instance.control_plane.status(&id(2), "RUNNING").await;
     instance.control_plane.desire(vec![asking, served]);
@@ -283,7 +283,7 @@ async fn a_container_starts_again_in_place_with_its_files() {
     );
     one.restart_policy = Some(ContainerRestartPolicy {
         enabled: Some(true),
-        // Less than the API takes, so that the test is quick.
+        // Below the API's minimum, to keep the test fast.
         restart_attempt_period: Some(0),
         ..ContainerRestartPolicy::default()
     });
