@@ -1,7 +1,7 @@
-//! What can be typed: the tree of commands, the flags that every command takes, and the exit codes.
+//! The command line: subcommands, global flags and exit codes.
 //!
-//! Flags are parsed here and nowhere judged: what a value means, and where it comes from when it is
-//! not given, is decided by `context` for the client commands and by `daemon` for the roles.
+//! This module only parses flags. Values are interpreted and defaulted by `context` for client commands and by `daemon`
+//! for the roles.
 
 mod groups;
 #[cfg(test)]
@@ -216,7 +216,7 @@ pub(crate) enum Image {
     Scan(command::scan::Scan),
 }
 
-/// Reads the command line; ends the process when it is wrong, or asks for help.
+/// Parses the command line. Exits on a usage error or a request for help.
 pub(crate) fn parse(line: &[OsString]) -> Cli {
     let matches = tree().try_get_matches_from(line);
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
@@ -244,7 +244,7 @@ pub(crate) fn visible_tree() -> clap::Command {
         .subcommands(commands.cloned())
 }
 
-/// `--desired-count -1` is a value that is refused, not an unknown flag.
+/// Makes `--desired-count -1` an invalid value rather than an unknown flag.
 fn with_negative_numbers(command: clap::Command) -> clap::Command {
     command
         .mut_args(|argument| {

@@ -1,7 +1,6 @@
-//! The client commands, one file per resource: flags → request → answer → view.
+//! The client commands, one file per resource: flags → request → response → view.
 //!
-//! A command holds no rule: what may be done is decided by the control plane, and its refusal is
-//! shown as it comes.
+//! Commands contain no business rules. The control plane validates each request, and its errors are shown unchanged.
 
 mod access_key;
 mod action;
@@ -86,7 +85,7 @@ use crate::context::Environment;
 use crate::error::Error;
 use crate::{logging, runtime};
 
-/// The commands that ask the control plane.
+/// The commands that call the control plane.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Make the cluster match a project file or Compose file.
@@ -330,10 +329,10 @@ Examples:
     Status,
 }
 
-/// Finds the control plane and carries out one command.
+/// Connects to the control plane and runs one command.
 ///
 /// # Errors
-/// Fails as the command does.
+/// Returns the command's error.
 pub(crate) fn run(
     command: Command,
     globals: &Globals,
@@ -363,7 +362,7 @@ pub(crate) fn run(
     if let Command::Operator(_) | Command::Token(_) = &command {
         connection.cluster.clone_from(&globals.cluster);
     }
-    // Who retires an authority must have left it.
+    // This client must stop using the old certificate authority before retiring it.
     let retires = matches!(
         command,
         Command::Authority(authority::Command::Retire { .. })
@@ -450,12 +449,12 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
     }
 }
 
-/// Prints the completions of a shell.
+/// Prints a shell's completion script.
 ///
 /// # Errors
-/// Fails when standard output is closed.
+/// Fails if standard output is closed.
 pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
-    // Into memory first: the generator panics when its output fails, such as into a closed pipe.
+    // Buffer the script, because the generator panics on write errors such as a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut args::visible_tree(), "ctl", &mut script);
     crate::output::write_exact(&String::from_utf8_lossy(&script))
@@ -472,9 +471,9 @@ pub(crate) fn man_pages(directory: &Path) -> Result<(), Error> {
     })
 }
 
-/// Shows an answer that lists failures beside what was found, and fails when there are any.
+/// Prints a response that may contain partial failures, and returns an error if it does.
 ///
-/// An answer of nothing but failures is not shown: an error is no output.
+/// Nothing is printed if the response contains only failures.
 fn show_found<T: Serialize>(
     connection: &Connection,
     response: &T,

@@ -12,7 +12,7 @@ const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference"
 const GENERATED: &str =
     "<!-- Generated from the help texts by cli/src/args/reference.rs. Do not edit. -->";
 
-/// Escapes what Markdown would interpret outside code spans.
+/// Escapes Markdown syntax outside code spans.
 fn escaped(text: &str) -> String {
     let parts = text
         .split('`')

@@ -85,7 +85,7 @@ pub(super) async fn all(connection: &Connection) -> Result<Vec<AccessKeyMetadata
     .await
 }
 
-/// Returns id and secret of a key that was just made.
+/// Returns the ID and secret of a newly created key.
 pub(super) fn parts(key: AccessKey) -> Option<(String, String)> {
     Some((key.access_key_id?, key.secret_access_key?))
 }

@@ -1,4 +1,4 @@
-//! What a listener or a rule does with a request, as it is written on the command line.
+//! Command-line flags for the action of a listener or rule.
 
 use roadstead_client::proto::elb::{
     Action, FixedResponseActionConfig, ForwardActionConfig, RedirectActionConfig,
@@ -48,7 +48,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Builds the action; none when nothing was given.
+    /// Builds the action, or returns `None` if no action flag was given.
     pub(super) async fn build(self, connection: &Connection) -> Result<Option<Action>, Error> {
         if let Some(url) = &self.redirect {
             let status = if self.permanent {
@@ -89,7 +89,7 @@ impl Args {
         Ok(Some(forward(tuples, stickiness)))
     }
 
-    /// Builds the action; something must be given.
+    /// Builds the action, and fails if no action flag was given.
     pub(super) async fn build_one(self, connection: &Connection) -> Result<Action, Error> {
         self.build(connection).await?.ok_or_else(|| {
             Error::Unfit("specify one of --target-group, --redirect or --fixed-response".to_owned())
@@ -103,7 +103,7 @@ fn seconds(text: &str) -> Result<i32, Error> {
         .map_err(|_| Error::Unfit(format!("stickiness `{text}` is longer than a week")))
 }
 
-/// One target group without a weight takes the short form, as the AWS CLI does it.
+/// A single unweighted target group uses the short form, as in the AWS CLI.
 fn forward(mut tuples: Vec<TargetGroupTuple>, stickiness: Option<i32>) -> Action {
     let r#type = Some("forward".to_owned());
     if let ([only], None) = (tuples.as_mut_slice(), stickiness)
@@ -142,7 +142,8 @@ fn weighted(text: &str) -> Result<(&str, Option<i32>), Error> {
     }
 }
 
-/// Takes a URL apart. What it lacks stays as it is in the request, but a protocol brings its port.
+/// Parses a redirect URL. Omitted parts are copied from the request, except that an explicit protocol implies its
+/// default port.
 fn redirect(url: &str, status: &str) -> Result<RedirectActionConfig, Error> {
     let unfit = || {
         Error::Unfit(format!(

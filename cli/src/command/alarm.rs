@@ -177,7 +177,7 @@ async fn change(
     name: &str,
     done: &str,
 ) -> Result<(), Error> {
-    // CloudWatch passes over a name that is mistyped.
+    // CloudWatch ignores unknown names, so check that the alarm exists.
     find(connection, name).await?;
     let response = connection
         .alarms(operation, json!({"AlarmNames": [name]}))

@@ -100,7 +100,7 @@ impl Apply {
     }
 }
 
-/// What `-o json` prints.
+/// The output of `-o json`.
 #[derive(Debug, Serialize)]
 struct Report<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -234,7 +234,7 @@ async fn follow(
     up::conclude(follower.connection, project, follower.watch.is_some()).await
 }
 
-/// Refuses a project whose secrets are not there: its tasks could not start.
+/// Rejects a project that refers to missing secrets, because its tasks could not start.
 async fn expect_secrets(connection: &Connection, project: &Project) -> Result<(), Error> {
     let mut missing = Vec::new();
     for Secret { name } in &project.secrets {
@@ -250,7 +250,7 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
     Err(Error::Unfit(missing.join("\n  ")))
 }
 
-/// Certificates are imported before; their names become ARNs here.
+/// Resolves the names of previously imported certificates to ARNs.
 async fn resolve_certificates(connection: &Connection, project: &mut Project) -> Result<(), Error> {
     let requested = project
         .new_certificate

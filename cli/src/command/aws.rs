@@ -1,4 +1,4 @@
-//! `ctl aws`: has AWS's own tools talk to this control plane.
+//! `ctl aws`: configures AWS tools to use this control plane.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::connection::Connection;
 use crate::context::{self, Environment};
 use crate::error::Error;
 
-/// Terraform refuses other names of regions than AWS's. Every region leads to the same control plane.
+/// Terraform rejects non-AWS region names. Any region reaches the same control plane.
 const REGION: &str = "us-east-1";
 
 #[derive(Debug, Subcommand)]
@@ -28,30 +28,30 @@ Examples:
     Env,
 }
 
-/// The access key of this user, as it is kept.
+/// The user's access key, as stored on disk.
 #[derive(Debug, Serialize, Deserialize)]
 struct Kept {
     access_key_id: String,
     secret_access_key: String,
 }
 
-/// What the variables say.
+/// The environment variables that `ctl aws env` prints.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 struct Variables {
     aws_endpoint_url: String,
     aws_region: String,
-    /// Which the AWS CLI and boto3 read.
+    /// Read by the AWS CLI and boto3.
     aws_default_region: String,
     aws_access_key_id: String,
     aws_secret_access_key: String,
-    /// Whom to trust, where other hosts are asked.
+    /// The CA bundle for a remote control plane.
     #[serde(skip_serializing_if = "Option::is_none")]
     aws_ca_bundle: Option<String>,
-    /// The same for the SDK for JavaScript.
+    /// The CA bundle, for the JavaScript SDK.
     #[serde(skip_serializing_if = "Option::is_none")]
     node_extra_ca_certs: Option<String>,
-    /// The same for AWS's session plugin.
+    /// The CA bundle, for AWS's Session Manager plugin.
     #[serde(skip_serializing_if = "Option::is_none")]
     ssl_cert_file: Option<String>,
 }
@@ -63,14 +63,14 @@ fn unserved(address: &str) -> Error {
     ))
 }
 
-/// Where systems keep the authorities that they trust. A bundle takes their place.
+/// Common paths of the system trust store. A custom bundle replaces the store, so ours includes it.
 const SYSTEM_AUTHORITIES: [&str; 3] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/cert.pem",
 ];
 
-/// Writes whom to trust beside the context, and returns where.
+/// Writes the CA bundle next to the context file and returns its path.
 fn keep_authority(control_plane: &str, authority: &str) -> Result<String, Error> {
     let path = path(control_plane)?.with_extension("pem");
     let mut system = SYSTEM_AUTHORITIES.iter();
@@ -81,7 +81,7 @@ fn keep_authority(control_plane: &str, authority: &str) -> Result<String, Error>
     Ok(path.display().to_string())
 }
 
-/// Returns where this host finds the server's port for AWS's tools and browsers, with what the server says of it.
+/// Returns the URL at which this host reaches the AWS API and console, and the server's description of that endpoint.
 pub(super) async fn endpoint(connection: &Connection) -> Result<(String, AwsEndpoint), Error> {
     let described = connection
         .call(
@@ -128,7 +128,7 @@ pub(super) async fn run(command: &Command, connection: &Connection) -> Result<()
     connection.show_exact(&variables, exports)
 }
 
-/// Returns what a shell reads. What else would choose an account is taken back.
+/// Returns shell commands that export the variables and unset others that could select a different account.
 fn exports(variables: &Variables) -> String {
     let Variables {
         aws_endpoint_url: url,
@@ -152,7 +152,7 @@ fn exports(variables: &Variables) -> String {
     )
 }
 
-/// Whether a region is called as AWS calls its own: `eu-west-1`.
+/// Returns whether `region` looks like an AWS region name, such as `eu-west-1`.
 fn is_of_aws(region: &str) -> bool {
     let parts: Vec<&str> = region.split('-').collect();
     let letters =
@@ -170,7 +170,7 @@ fn is_of_aws(region: &str) -> bool {
     }
 }
 
-/// Returns the access key that this user has for a control plane, and makes one when it has none or it was deleted.
+/// Returns the user's saved access key for a control plane. Creates one if none is saved or it was deleted.
 async fn key(connection: &Connection, control_plane: &str) -> Result<Kept, Error> {
     let path = path(control_plane)?;
     let kept = fs::read_to_string(&path).ok();
@@ -209,7 +209,7 @@ async fn key(connection: &Connection, control_plane: &str) -> Result<Kept, Error
     Ok(key)
 }
 
-/// Returns where the key for a control plane is kept, beside the context.
+/// Returns the path of a control plane's saved key, next to the context file.
 fn path(control_plane: &str) -> Result<PathBuf, Error> {
     let (file, _) = context::file_path(&Environment::read())?;
     let directory = file.parent().unwrap_or(Path::new("."));

@@ -151,14 +151,14 @@ impl KeyArgs {
     }
 }
 
-/// A line end is never a part of it, wherever it has come from.
+/// Strips trailing newlines, regardless of the passphrase's source.
 fn passphrase(text: Option<&str>) -> Option<Key> {
     text.map(|text| text.trim_end_matches(['\r', '\n']))
         .filter(|text| !text.is_empty())
         .map(Key::passphrase)
 }
 
-/// The file of a backup with its key.
+/// An open backup file and its key.
 #[derive(Debug)]
 pub(crate) struct Opened {
     path: PathBuf,
@@ -176,10 +176,10 @@ impl Opened {
         })
     }
 
-    /// Reads it from its beginning.
+    /// Rewinds the file and passes it to `read`.
     ///
     /// # Errors
-    /// Fails as `read` does.
+    /// Fails if `read` fails.
     pub(crate) fn read<T>(
         &self,
         read: impl FnOnce(Box<dyn Read>, &Key) -> io::Result<T>,
@@ -194,7 +194,7 @@ impl Opened {
     }
 }
 
-/// Carries out what needs no control plane; `None` for the rest.
+/// Runs a subcommand that needs no control plane. Returns `None` for the others.
 pub(super) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Error>> {
     match backup.command.as_ref()? {
         Command::Verify { file, key } => Some(verify(file, key, format)),
@@ -234,7 +234,7 @@ pub(super) async fn run(connection: &Connection, backup: Backup) -> Result<(), E
     if let Some(Command::Schedule(args)) = &backup.command {
         return schedule::run(connection, args).await;
     }
-    // The draft is removed with its owner, which the other branch drops.
+    // Cancellation drops the future, which deletes the temporary file.
     let stop = crate::daemon::stop::on_signal()?;
     let written = stop
         .run_until_cancelled(Box::pin(write(connection, &backup)))

@@ -1,4 +1,4 @@
-//! `cpu>70 for 2m`: a threshold as it is typed, and the alarm that it stands for.
+//! Parses thresholds such as `cpu>70 for 2m` and converts them to alarms.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -72,7 +72,7 @@ impl FromStr for Threshold {
     }
 }
 
-/// Reads `70` or `70%`.
+/// Parses `70` or `70%`.
 pub(crate) fn number(text: &str) -> Option<f64> {
     let number: f64 = text.trim_matches([' ', '%']).parse().ok()?;
     number.is_finite().then_some(number)
@@ -165,7 +165,7 @@ impl Reading {
     }
 }
 
-/// Returns what follows the account in an ARN.
+/// Returns the resource part of an ARN.
 pub(crate) fn resource(arn: &str) -> &str {
     arn.rsplit_once(':').map_or(arn, |(_, resource)| resource)
 }
@@ -181,7 +181,7 @@ pub(crate) fn target_group(service: &Service) -> Result<&str, Error> {
     }
 }
 
-/// Returns the service that short names of metrics are about.
+/// Fetches the service that short metric names refer to.
 pub(crate) async fn service(connection: &Connection, name: &str) -> Result<Service, Error> {
     let request = DescribeServicesRequest {
         cluster: connection.cluster.clone(),

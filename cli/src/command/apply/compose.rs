@@ -35,10 +35,10 @@ use crate::input::Problem;
 
 const MAX_SERVICES: usize = 200;
 
-/// What the conversion needs besides the file.
+/// Inputs to the conversion other than the Compose file.
 #[derive(Debug, Default)]
 pub(super) struct Context {
-    /// Starts the name of every resource.
+    /// The prefix of every resource name.
     pub(super) prefix: String,
     /// The same, except in a preview, where it names the project that the preview copies.
     pub(super) project: String,

@@ -1,4 +1,4 @@
-//! Reads a project file: lists of resources, each in the words of the AWS CLI's input.
+//! Parses a project file: lists of resources in the AWS CLI's input format.
 
 use roadstead_client::proto::ecs::{CreateServiceRequest, RunTaskRequest};
 use roadstead_client::proto::elb::{CreateListenerRequest, CreateRuleRequest};
@@ -28,10 +28,10 @@ struct Release {
     depends_on: Vec<String>,
 }
 
-/// Reads a project.
+/// Parses a project.
 ///
 /// # Errors
-/// Returns everything that does not fit.
+/// Returns every problem found.
 pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
     let Value::Members(members) = value else {
         let what = format!("expected fields at the top level: {MEMBERS}");
@@ -67,7 +67,7 @@ pub(super) fn read(value: &Value) -> Result<Project, Vec<Problem>> {
                     Some(Secret { name })
                 });
             }
-            // Anchors stand there, as in Compose files.
+            // Extension fields hold YAML anchors, as in Compose files.
             extension if extension.starts_with("x-") => {}
             _ => reader.note(name, &format!("unknown field; expected one of: {MEMBERS}")),
         }
@@ -242,7 +242,7 @@ impl Reader {
                 "no default action: set `targetGroup: NAME` or defaultActions",
             );
         }
-        // Without either, a new listener speaks HTTP, and one that is there stays as it is.
+        // With no protocol or certificate, a new listener uses HTTP and an existing one is unchanged.
         if request.protocol.is_none() && !request.certificates.is_empty() {
             request.protocol = Some("HTTPS".to_owned());
         }
@@ -274,7 +274,7 @@ impl Reader {
         })
     }
 
-    /// A service may have its task definition within it, which is then of a family of the same name.
+    /// Parses a service. An inline task definition uses the service's name as its family.
     fn service(
         &mut self,
         path: &str,
@@ -314,7 +314,7 @@ impl Reader {
     }
 }
 
-/// Returns a member, and the value without it.
+/// Splits an object into the field `name` and the remaining fields.
 fn without(value: &Value, name: &str) -> (Value, Value) {
     let Value::Members(members) = value else {
         return (Value::Null, value.clone());

@@ -1,4 +1,4 @@
-//! `ctl down`: deletes what `ctl up` created.
+//! `ctl down`: deletes the resources that `ctl up` created.
 
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};

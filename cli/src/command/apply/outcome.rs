@@ -1,4 +1,4 @@
-//! Tells the user how a release has ended and what runs now, and chooses the exit code.
+//! Reports a release's outcome and the running workloads, and chooses the exit code.
 
 use std::time::Duration;
 

@@ -18,7 +18,7 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::input::InputError;
 
-/// What `ctl up` adds to `ctl apply`.
+/// The settings that `ctl up` adds to `ctl apply`.
 #[derive(Debug, Default)]
 pub(super) struct Settings {
     pub(super) is_up: bool,

@@ -1,7 +1,7 @@
-//! What a file wants to be there.
+//! The desired state that a project file declares.
 //!
-//! Each resource is the request that creates it. Target groups and load balancers stand in them by their names, since
-//! most have no ARN yet.
+//! Each resource is represented by the request that creates it. Requests refer to target groups and load balancers by
+//! name, because most have no ARN yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ use crate::command::secret;
 
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct Project {
-    /// The services that it creates are marked with it.
+    /// The project's services are tagged with this name.
     pub(super) name: Option<String>,
     pub(super) cluster: Option<String>,
     pub(super) task_definitions: Vec<RegisterTaskDefinitionRequest>,
@@ -27,7 +27,7 @@ pub(super) struct Project {
     pub(super) load_balancers: Vec<LoadBalancer>,
     /// In the order in which they are created and updated.
     pub(super) services: Vec<CreateServiceRequest>,
-    /// By the name of a service those whose deployments have to succeed before anything is done about it.
+    /// For each service, the services whose deployments must succeed before it is changed.
     pub(super) waits_for: BTreeMap<String, BTreeSet<String>>,
     pub(super) secrets: Vec<Secret>,
     /// Each entry is a serialised `scaling::Scaling`.
@@ -35,7 +35,7 @@ pub(super) struct Project {
     pub(super) is_compose: bool,
     /// Whether `ctl up` deploys it, and not `ctl apply`.
     pub(super) is_up: bool,
-    /// By service or job: those that are deployed before it.
+    /// For each service or job, the workloads to deploy before it.
     pub(super) depends_on: BTreeMap<String, BTreeSet<String>>,
     /// The workloads to deploy. Empty means all.
     pub(super) only: BTreeSet<String>,
@@ -156,7 +156,7 @@ impl std::fmt::Debug for SecretValue {
     }
 }
 
-/// A secret that has to be there; no file says its value.
+/// A secret that must already exist. Project files never contain its value.
 #[derive(Debug, Default, Clone, PartialEq)]
 pub(super) struct Secret {
     pub(super) name: String,

@@ -1,4 +1,4 @@
-//! The control plane's record of a project, from which `ctl down` learns what to delete.
+//! The control plane's record of a project, which lists the resources for `ctl down` to delete.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! `ctl apply --regions`: one file for several control planes, one after the other, until one gets worse.
+//! `ctl apply --regions`: applies a file to several control planes in turn, and stops if one degrades.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -80,7 +80,7 @@ async fn apply_and_watch(
     if apply.flags.dry_run {
         return Ok(());
     }
-    // With the exit code of a rollout that has failed.
+    // The same exit code as a failed rollout.
     let worse = |why: String| Error::Ended {
         code: 4,
         failure: Some(format!("region {region} degraded after the change: {why}")),
@@ -109,7 +109,7 @@ async fn apply_and_watch(
     }
 }
 
-/// Returns the alarms that have gone off. One that scales a service is no sign of trouble.
+/// Returns the firing alarms, except auto scaling alarms, which do not indicate a problem.
 async fn alarms(connection: &Connection) -> Result<BTreeSet<String>, Error> {
     let found = connection
         .alarms("DescribeAlarms", json!({"StateValue": "ALARM"}))

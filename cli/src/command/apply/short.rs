@@ -1,8 +1,8 @@
-//! What a project file may say shorter than the AWS CLI does: `targetGroup`, `path` and `host`.
+//! Expands the project file shorthands `targetGroup`, `path` and `host` to the AWS CLI's format.
 
 use crate::input::Value;
 
-/// `targetGroup: web` is the forward action of a listener.
+/// Expands a listener's `targetGroup: web` to a forward action.
 pub(super) fn listener(value: Value) -> Value {
     each(value, |name, value| match name.as_str() {
         "targetGroup" => ("defaultActions".to_owned(), forward(value)),
@@ -10,7 +10,7 @@ pub(super) fn listener(value: Value) -> Value {
     })
 }
 
-/// `targetGroup: web` is the forward action of a rule, `path` and `host` are conditions.
+/// Expands a rule's `targetGroup: web` to a forward action, and `path` and `host` to conditions.
 pub(super) fn rule(value: Value) -> Value {
     let mut conditions = Vec::new();
     let rest = match value {
@@ -33,7 +33,7 @@ pub(super) fn rule(value: Value) -> Value {
     Value::Members(members)
 }
 
-/// The load balancers of a service name their target group as `targetGroup` too.
+/// Renames `targetGroup` to `targetGroupArn` in a service's load balancers.
 pub(super) fn service(value: Value) -> Value {
     each(value, |name, value| match (name.as_str(), value) {
         ("loadBalancers", Value::List(values)) => {

@@ -1,4 +1,4 @@
-//! `ctl up SERVICE`: deploys some services of a project, with what they depend on.
+//! `ctl up SERVICE`: deploys selected services and their dependencies.
 
 use std::collections::BTreeSet;
 

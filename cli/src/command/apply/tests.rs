@@ -1,4 +1,4 @@
-//! What a file comes to, without a control plane: the plan is a pure function.
+//! Tests of the plan for a project file. Planning is a pure function, so no control plane is needed.
 
 mod remarks;
 mod revisions;
@@ -108,7 +108,7 @@ fn group(name: &str) -> Option<String> {
     ))
 }
 
-/// A listener that leads to one target group.
+/// Returns a listener that forwards to one target group.
 fn listener(port: i32, to: &str) -> Listener {
     let forward = Target {
         r#type: text("forward"),
@@ -124,7 +124,7 @@ fn listener(port: i32, to: &str) -> Listener {
     }
 }
 
-/// Everything of `SHOP`, with another image, path and count, and more than it names.
+/// Returns the resources of `SHOP` with a different image, path and count, plus some undeclared resources.
 fn found() -> Current {
     let service = |name: &str, project: &str| Service {
         service_name: text(name),
@@ -235,7 +235,7 @@ fn pruning_does_not_delete_a_rule_with_a_login() {
     );
 }
 
-/// Returns what goes with `--prune` when these listeners are there too.
+/// Returns the deletions and changes that `--prune` plans when the listeners in `more` also exist.
 fn pruned(file: &str, more: impl IntoIterator<Item = (&'static str, Listener)>) -> Vec<String> {
     let mut found = found();
     for (balancer, listener) in more {
@@ -290,7 +290,7 @@ fn a_service_with_another_name_takes_over_the_port() {
     );
 }
 
-/// Returns what becomes of the listener of a Compose file's port whose listener has this restriction.
+/// Returns the planned change for a Compose port whose existing listener allows only the source IPs in `allowed`.
 fn change_of_port(port: &str, allowed: &str) -> String {
     let file = format!("services: {{web: {{image: 'web:1', ports: ['{port}']}}}}");
     let (project, _) = compose::tests::convert(&file).unwrap();
@@ -329,7 +329,7 @@ fn a_port_of_a_compose_file_opens_when_it_is_no_longer_for_its_host_alone() {
         format!("attributes.roadstead.source_ips.allowed: \"\" → {host}")
     );
     assert_eq!(change_of_port("127.0.0.1:8080:80", host), "");
-    // What somebody has set by hand stays.
+    // A manually set restriction is preserved.
     assert_eq!(change_of_port("8080:80", office), "");
 }
 

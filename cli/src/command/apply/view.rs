@@ -1,4 +1,4 @@
-//! A plan, for people and for scripts.
+//! Renders a plan as text or JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,7 +92,7 @@ pub(super) fn summary(release: &Release) -> String {
     Vec::from_iter(rollback.into_iter().chain(actions)).join("; ")
 }
 
-/// Returns one line for each resource that changes, with its fields below, and a sum.
+/// Returns one line per changed resource, with its changed fields below it, followed by a summary.
 pub(super) fn text(changes: &[ReleaseStep]) -> String {
     let mut lines = Vec::new();
     for change in changes.iter().filter(|change| change.action() != "keep") {

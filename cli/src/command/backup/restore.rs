@@ -75,7 +75,7 @@ impl Restore {
     }
 }
 
-/// Carries out what needs no control plane; `None` for the rest.
+/// Runs a restore that needs no control plane. Returns `None` otherwise.
 pub(in crate::command) fn run_alone(args: &Restore) -> Option<Result<(), Error>> {
     (!args.finish && !args.volumes && !args.images)
         .then(|| restore::run(&args.open()?, &args.target))

@@ -104,7 +104,7 @@ fn read_ignore_file(
     }
 }
 
-/// Reads only metadata, and stops at the limit. The builder reports what cannot be read.
+/// Reads only metadata, and stops at the limit. Unreadable files are left for the builder to report.
 fn check_size(context: &Path, ignore: &Ignore, limit: Size) -> Result<(), String> {
     let mut size = Size::default();
     let mut pending = vec![(context.to_owned(), Vec::<String>::new())];

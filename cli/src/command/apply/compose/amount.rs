@@ -1,4 +1,4 @@
-//! Sizes, durations and shares of processors, as Compose writes them.
+//! Parses Compose sizes, durations and CPU counts.
 
 /// Returns MiB, rounded up: `64m`, `1.5gb`, or a number of bytes.
 pub(super) fn mebibytes(text: &str) -> Option<i32> {
@@ -15,7 +15,7 @@ pub(super) fn mebibytes(text: &str) -> Option<i32> {
     whole((bytes / (1024.0 * 1024.0)).ceil())
 }
 
-/// Returns ECS's units: 1024 are one processor.
+/// Returns ECS CPU units (1024 per CPU).
 pub(super) fn cpu_units(text: &str) -> Option<i32> {
     whole((text.trim().parse::<f64>().ok()? * 1024.0).round())
 }

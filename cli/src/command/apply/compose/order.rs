@@ -42,7 +42,8 @@ pub(super) fn is_awaited_job(scope: &Scope<'_>, name: &str) -> bool {
     })
 }
 
-/// Returns what a service's release step needs. Services with the same image are left out, because they need the step first.
+/// Returns the dependencies of a service's release step. Services with the same image are excluded, because they depend
+/// on the step.
 pub(super) fn release_dependencies<'a>(
     scope: &Scope<'a>,
     name: &str,

@@ -9,7 +9,7 @@ use crate::command::apply::{colocation, site, tests as planning, view};
 
 type Converted = Result<(Project, Vec<Problem>), Vec<Problem>>;
 
-/// Converts a file for remote hosts, and returns what was left out.
+/// Converts a file for remote hosts. Also returns warnings about ignored settings.
 pub(in crate::command::apply) fn convert(text: &str) -> Converted {
     convert_with(text, |_| {})
 }
