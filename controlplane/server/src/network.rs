@@ -1,7 +1,9 @@
-//! The task network as agents and load balancers are told of it. `roadstead_core::network` has its rules.
+//! Distributes the task network's configuration to agents and load balancers. The rules are in
+//! `roadstead_core::network`.
 //!
-//! `view` makes each agent's part from a snapshot, with `names`, `security_groups` and `translations`. `table` does the same for a
-//! load balancer. `report` reads what agents say, and `sessions` is the leader's memory of both directions.
+//! `view` builds each agent's configuration from a snapshot, using `names`, `security_groups` and `translations`.
+//! `table` does the same for a load balancer. `report` parses agent reports, and `sessions` holds the leader's latest
+//! view and report for each agent.
 
 pub(crate) mod named;
 pub(crate) mod names;
@@ -25,10 +27,10 @@ use security_groups::SecurityGroups;
 pub(crate) use sessions::{Sessions, ViewReceiver};
 pub(crate) use view::{Views, cidr};
 
-/// A host that is cut off has a problem with every other one.
+/// Limits the list, because a partitioned host produces one problem per peer.
 const MOST_PROBLEMS: usize = 20;
 
-/// Says what is wrong with the task network.
+/// Lists the task network's problems.
 pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
     told(
         state,
@@ -42,7 +44,7 @@ pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
     )
 }
 
-/// Says what is wrong with the task network as far as it concerns a task, a service or a host.
+/// Lists the task network problems that affect a task, service or host.
 pub(crate) fn problems_of(
     state: &ClusterState,
     cluster: &ClusterName,

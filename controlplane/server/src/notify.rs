@@ -1,7 +1,7 @@
-//! Tells people and other systems what happens. docs/design/0033-notifications.md explains the design.
+//! Sends notifications to people and other systems. See docs/design/0033-notifications.md.
 //!
-//! The leader stores `incidents` and `sns` messages in raft, and then delivers them, so its successor knows what is still owed.
-//! `events` feeds EventBridge rules. `quorum` reports the one problem that raft cannot store.
+//! The leader stores `incidents` and `sns` messages in raft before delivering them, so its successor knows which are
+//! pending. `events` feeds EventBridge rules. `quorum` reports loss of quorum, which raft cannot store.
 
 pub(crate) mod channel;
 pub(crate) mod events;
@@ -51,7 +51,7 @@ pub(crate) struct Notifier {
     pub(crate) outbox: Arc<Outbox>,
 }
 
-/// What a server remembers about its deliveries.
+/// A server's in-memory delivery state.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     pub(crate) usage: Mutex<Usage>,
@@ -59,7 +59,7 @@ pub(crate) struct Outbox {
     mail: mail::Progress,
 }
 
-/// One attempt to deliver what a recipient is owed. It returns whether everything arrived.
+/// One attempt to deliver a recipient's pending messages. Resolves to whether all were delivered.
 type Attempt<'a> = BoxFuture<'a, bool>;
 
 impl Notifier {
@@ -67,7 +67,7 @@ impl Notifier {
         let lead = async {
             loop {
                 sleep(POLL_INTERVAL).await;
-                // The read makes the new leader see what its predecessor has delivered.
+                // The read ensures that a new leader sees its predecessor's deliveries.
                 if let Ok(reign) = self.reigns.current()
                     && self.store.read().await.is_ok()
                 {

@@ -1,4 +1,5 @@
-//! A server as a client of its own socket: the call goes the way of one by `ctl`, also on to the leader.
+//! Connects a server to its own socket. Calls take the same path as those from `ctl`, including forwarding to the
+//! leader.
 
 use std::path::Path;
 
@@ -6,7 +7,7 @@ use roadstead_client::Endpoint;
 use roadstead_proto::console::console_client::ConsoleClient;
 use tonic::Status;
 
-/// Makes a new connection, so that a slow reader holds up no other.
+/// Opens a new connection, so that a slow reader does not block others.
 pub(crate) async fn console(socket: &Path) -> Result<ConsoleClient, Status> {
     let channel = Endpoint::Unix(socket.to_owned()).connect(None).await;
     channel

@@ -1,6 +1,6 @@
-//! The certificate authority inside the control plane.
+//! The control plane's certificate authority (CA).
 //!
-//! `holder` is what a certificate says of whom it was given to, and `renewal` decides on one that is shown again.
+//! `holder` encodes identities in certificates, and `renewal` handles renewal requests.
 
 mod holder;
 pub(crate) mod renewal;
@@ -24,12 +24,12 @@ use sha2::{Digest as _, Sha256};
 use crate::clock;
 pub(crate) use holder::{Holder, cluster_label};
 
-/// Clocks of hosts differ, and some jump.
+/// Allows for host clocks that differ or jump.
 const CLOCK_SKEW: Duration = Duration::from_hours(24);
-/// For who does not renew, and for the port of AWS's tools.
+/// Certificate lifetime for clients that do not renew, and for the AWS API port.
 pub(crate) const YEAR: Duration = Duration::from_hours(365 * 24);
 
-/// A certificate cannot be made.
+/// An error issuing or parsing a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     #[error("the certificate cannot be made")]
@@ -42,7 +42,7 @@ pub enum PkiError {
     NoAuthority,
 }
 
-/// Makes the first authority of a control plane.
+/// Creates a control plane's first CA.
 pub(crate) fn create_authority(
     control_plane_id: &str,
     lifetime: Duration,
@@ -56,7 +56,7 @@ pub(crate) fn create_authority(
     })
 }
 
-/// Makes the successor of the authority that signs.
+/// Creates a successor to the current CA.
 pub(crate) fn rotation(state: &ClusterState, lifetime: Duration) -> Result<TrustChange, PkiError> {
     let (key, number) = (KeyPair::generate()?, state.trust.number() + 1);
     let params = of_authority(
@@ -77,13 +77,13 @@ pub(crate) fn authority(state: &ClusterState) -> Result<&Authority, PkiError> {
     state.authority().ok_or(PkiError::NoAuthority)
 }
 
-/// Returns the key for which a request asks (PKCS #10, DER); what else it says does not count.
+/// Returns the public key of a signing request (PKCS #10, DER). All other fields are ignored.
 pub(crate) fn key_of(request: &[u8]) -> Result<PublicKey, PkiError> {
     let request = CertificateSigningRequestDer::from(request);
     Ok(CertificateSigningRequestParams::from_der(&request)?.public_key)
 }
 
-/// Signs for a key. Returns PEM, with what those need who know only the authority before.
+/// Issues a certificate for a key. The PEM includes the chain needed by peers that only trust the previous CA.
 pub(crate) fn sign(
     state: &ClusterState,
     key: &impl PublicKeyData,
@@ -104,7 +104,7 @@ pub(crate) fn sign(
     Ok(own + predecessor.map_or("", |one| &one.cross_certificate))
 }
 
-/// Makes the credentials of a server that has nobody to ask: the first one, or a restored one.
+/// Issues credentials for a server that has no peer to request them from: the first server, or a restored one.
 pub(crate) fn issue(
     state: &ClusterState,
     holder: &Holder,
@@ -118,8 +118,8 @@ pub(crate) fn issue(
     })
 }
 
-/// Makes the certificate with which people's tools know a server or a load balancer. Returns it and its key as PEM.
-/// Nobody can take part with it.
+/// Issues a TLS server certificate that a server or load balancer presents to external clients. Returns the certificate
+/// and key as PEM. It cannot authenticate a cluster member.
 pub(crate) fn issue_for_names(
     authority: &Authority,
     subject: &str,
@@ -134,24 +134,24 @@ pub(crate) fn issue_for_names(
     ))
 }
 
-/// Returns by which digest those who join know the authority.
+/// Returns the digest that joining hosts use to verify the CA.
 pub(crate) fn digest(authority: &Authority) -> Result<[u8; 32], PkiError> {
     let der = CertificateDer::from_pem_slice(authority.certificate.as_bytes())?;
     Ok(Sha256::digest(&der).into())
 }
 
-/// What is asked of a certificate beside its holder.
+/// Certificate fields other than the holder.
 #[derive(Debug)]
 pub(crate) struct Details {
     pub(crate) ends: Timestamp,
-    /// The number of the authority that says it has signed.
+    /// The number of the issuing CA, as claimed by the certificate.
     pub(crate) authority: u32,
     /// SubjectPublicKeyInfo, DER.
     key: Vec<u8>,
 }
 
 impl Details {
-    /// Reads the first certificate of some PEM.
+    /// Parses the first certificate in `pem`.
     pub(crate) fn of(pem: &str) -> Result<Self, PkiError> {
         let der = CertificateDer::from_pem_slice(pem.as_bytes())?;
         let (_, certificate) =
@@ -172,7 +172,7 @@ impl Details {
     }
 }
 
-/// Returns whether an id can stand in a certificate: one label of a DNS name (RFC 1123 2.1).
+/// Returns whether an id is a valid DNS label (RFC 1123 2.1), as certificates require.
 pub(crate) fn is_label(id: &str) -> bool {
     let letters = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     (1..=63).contains(&id.len())
@@ -260,7 +260,7 @@ mod tests {
             has_logged_in: true,
             ..Holder::joining(&state, Role::User, "aida1")
         };
-        // An id may be any label, also one that the other names have.
+        // An id may be any label, including one used in the certificate's other names.
         let others = Role::ALL.map(|role| Holder::joining(&state, role, "generation"));
         for holder in others.into_iter().chain([person]) {
             assert_eq!(

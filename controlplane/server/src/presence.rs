@@ -1,7 +1,7 @@
-//! What lives in the leader's memory only: who is connected, and what was reported last.
+//! Tracks connected agents and load balancers and their latest reports, in the leader's memory only.
 //!
-//! A new leader begins with nothing and fills up from the sessions, which open with a complete
-//! report. Only a changed verdict becomes a command.
+//! A new leader starts empty and rebuilds this state from sessions, each of which opens with a full report. A command
+//! is written to the log only when the derived status changes.
 
 mod answers;
 mod clock;
@@ -26,15 +26,15 @@ use answers::Windows;
 use clock::Clock;
 use queue::Queue;
 
-/// A host without power tells nobody: an agent that had its session there notices after its keepalive, and may then try
-/// a server or two that cannot be reached.
+/// Grace period for finding a new leader. If the old one loses power, an agent only notices after its keepalive times
+/// out, and may then try one or two unreachable servers.
 const TO_FIND_THE_LEADER: Duration = Duration::from_secs(15);
 
-/// So many sessions of agents write at once. Requests and the leader's loops wait behind no more of them, and no session's write
-/// runs out of time behind thousands.
+/// Maximum number of concurrent writes from agent sessions. Bounds the queue ahead of API requests and leader loops,
+/// and keeps a session's write from timing out behind thousands of others.
 const WRITERS: usize = 256;
 
-/// The presence of everyone, for the length of one leadership.
+/// The liveness of all agents and load balancers during one leader term.
 #[derive(Debug)]
 pub(crate) struct Presence {
     inner: Mutex<Inner>,
@@ -49,20 +49,20 @@ struct Inner {
     nodes: BTreeMap<NodeId, Node>,
     node_sessions: BTreeMap<NodeId, NodeSession>,
     to_tell: Queue,
-    /// For how many things the sessions of each agent wait.
+    /// The number of active `Waiting` guards for each agent.
     waiting: BTreeMap<ContainerInstanceId, usize>,
     windows: Windows,
     /// How many sessions load balancers have opened.
     opened: u64,
-    /// One channel for each loop: the receivers of a shared one are woken in random order, and a simulation could not be
-    /// repeated.
+    /// One channel per loop. A shared channel wakes its receivers in random order, which would make simulations
+    /// nondeterministic.
     watchers: Vec<watch::Sender<()>>,
 }
 
 #[derive(Debug)]
 struct Agent {
     heard: Duration,
-    /// Its host is being shut down: it counts as silent until its next session, whatever it says.
+    /// The host is shutting down. The agent counts as silent until its next session, even if it sends messages.
     leaving: bool,
     session: Option<AgentSession>,
 }
@@ -70,7 +70,7 @@ struct Agent {
 #[derive(Debug)]
 struct AgentSession {
     instructions: mpsc::Sender<AgentInstruction>,
-    /// Cancelled when the same agent opens another session: this one is a connection that broke.
+    /// Cancelled when the same agent opens another session, which means that this connection is dead.
     superseded: CancellationToken,
     changed: Arc<Notify>,
 }
@@ -94,7 +94,7 @@ impl Drop for Waiting<'_> {
 #[derive(Debug, Clone)]
 pub(crate) struct NodeSession {
     number: u64,
-    /// Cancelled when the same load balancer opens another session: what is still on its way here is old.
+    /// Cancelled when the same load balancer opens another session. Messages still in flight on this one are stale.
     pub(crate) superseded: CancellationToken,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct NodeSession {
 struct Node {
     heard: Duration,
     view: Arc<NodeView>,
-    /// As it came.
+    /// The unprocessed report.
     report: Arc<NodeReport>,
     /// Counted by earlier incarnations of the node.
     before: BTreeMap<DeploymentId, Counts>,
@@ -118,7 +118,7 @@ impl Presence {
         }
     }
 
-    /// Keeps the clock of silence right for as long as it is polled, which must be on the thread of the sessions.
+    /// Drives the clock that measures silence. Must be polled on the same thread as the sessions.
     pub(crate) async fn keep_time(&self) {
         loop {
             let next = self.inner.lock().clock.tick();
@@ -133,8 +133,8 @@ impl Presence {
         receiver
     }
 
-    /// An agent has opened its session; instructions to it go through `instructions`. Returns the
-    /// token that is cancelled when a newer session takes its place, and what wakes the session in its turn.
+    /// Registers an agent's session. Returns a token that is cancelled when a newer session replaces it, and a `Notify`
+    /// that wakes the session for its turn to send tasks.
     pub(crate) fn agent_joined(
         &self,
         id: &ContainerInstanceId,
@@ -159,7 +159,7 @@ impl Presence {
         (superseded, changed)
     }
 
-    /// An agent is to be told its tasks; its session is woken when the agents before it have been.
+    /// Queues an agent for a task update. Sessions are woken in FIFO order.
     pub(crate) fn ask_turn(&self, id: &ContainerInstanceId) {
         self.inner.lock().to_tell.push(id);
         self.turn_asked.notify_one();
@@ -176,7 +176,7 @@ impl Presence {
         Some(id)
     }
 
-    /// A session has ended. The agent counts as present for a while: it may be on its way back.
+    /// Records the end of a session. The agent still counts as present for a while, because it may reconnect.
     pub(crate) fn agent_left(
         &self,
         id: &ContainerInstanceId,
@@ -192,7 +192,7 @@ impl Presence {
         }
     }
 
-    /// An agent has said anything.
+    /// Records that a message arrived from an agent.
     pub(crate) fn agent_heard(&self, id: &ContainerInstanceId) {
         let inner = &mut *self.inner.lock();
         if let Some(agent) = inner.agents.get_mut(id) {
@@ -200,39 +200,40 @@ impl Presence {
         }
     }
 
-    /// A session reads no heartbeats while it waits for a write, or for its first turn. Until the guard is dropped, the silence is not the agent's.
+    /// Treats the agent as live until the guard is dropped. A session reads no heartbeats while it waits for a write or
+    /// for its first turn.
     pub(crate) fn keep_waiting<'a>(&'a self, id: &'a ContainerInstanceId) -> Waiting<'a> {
         *self.inner.lock().waiting.entry(id.clone()).or_default() += 1;
         Waiting(self, id)
     }
 
-    /// Carries out a write of an agent's session when it is its turn.
+    /// Runs an agent session's write once a permit is available.
     pub(crate) async fn write<T>(
         &self,
         id: &ContainerInstanceId,
         write: impl Future<Output = T>,
     ) -> T {
         let _waiting = self.keep_waiting(id);
-        // Nobody closes the semaphore.
+        // The semaphore is never closed.
         let _turn = self.writers.acquire().await;
         write.await
     }
 
-    /// An agent has said that its host is being shut down.
+    /// Records that an agent's host is shutting down.
     pub(crate) fn agent_leaves(&self, id: &ContainerInstanceId) {
         if let Some(agent) = self.inner.lock().agents.get_mut(id) {
             agent.leaving = true;
         }
     }
 
-    /// Returns the way to an agent that has a session.
+    /// Returns the instruction channel of an agent, if it has a session.
     pub(crate) fn agent(&self, id: &ContainerInstanceId) -> Option<mpsc::Sender<AgentInstruction>> {
         let inner = self.inner.lock();
         Some(inner.agents.get(id)?.session.as_ref()?.instructions.clone())
     }
 
-    /// Returns for how long an agent has been silent, at most for as long as this leader leads. One that it has not heard
-    /// of yet may be on its way from the leader before, and has time for that first.
+    /// Returns how long an agent has been silent during this leader term. An agent that has not connected yet gets a
+    /// grace period to find the new leader.
     pub(crate) fn agent_silence(&self, id: &ContainerInstanceId) -> Duration {
         let inner = self.inner.lock();
         match inner.agents.get(id) {
@@ -243,7 +244,7 @@ impl Presence {
         }
     }
 
-    /// A load balancer has opened its session; an earlier one of it is over.
+    /// Registers a load balancer's session and cancels its previous one.
     pub(crate) fn node_joined(&self, id: &NodeId) -> NodeSession {
         let mut inner = self.inner.lock();
         inner.opened += 1;
@@ -258,7 +259,7 @@ impl Presence {
         session
     }
 
-    /// A session has ended. The load balancer may be a new process when it is back, with an older table.
+    /// Records the end of a session. The load balancer may reconnect as a new process with an older table.
     pub(crate) fn node_left(&self, id: &NodeId, session: &NodeSession) {
         let mut inner = self.inner.lock();
         let current = inner.node_sessions.get(id);
@@ -268,7 +269,7 @@ impl Presence {
         }
     }
 
-    /// A load balancer has reported everything that it knows.
+    /// Records a full report from a load balancer.
     pub(crate) fn node_reported(
         &self,
         id: NodeId,
@@ -322,7 +323,7 @@ impl Presence {
             .collect()
     }
 
-    /// Returns what each load balancer that is connected has told last, as it came.
+    /// Returns the latest unprocessed report of each connected load balancer.
     pub(crate) fn reports(&self) -> Vec<Arc<NodeReport>> {
         let inner = self.inner.lock();
         let connected = inner.node_sessions.keys();
@@ -330,7 +331,7 @@ impl Presence {
         nodes.map(|node| Arc::clone(&node.report)).collect()
     }
 
-    /// Compares the answers of a deployment with those of its source.
+    /// Compares a deployment's responses with those of its source.
     pub(crate) fn compare(
         &self,
         deployment: &Deployment,
@@ -339,7 +340,7 @@ impl Presence {
         self.inner.lock().windows.compare(deployment, analysis)
     }
 
-    /// Returns what all load balancers have counted for a deployment.
+    /// Returns a deployment's request counts, summed over all load balancers.
     pub(crate) fn counts(&self, deployment: DeploymentId) -> Counts {
         let inner = self.inner.lock();
         let counted = inner
@@ -357,8 +358,8 @@ impl Presence {
 }
 
 impl Inner {
-    /// Forgets what a load balancer has let go of: only a session that goes on keeps that word. Of the health that it has
-    /// seen nothing is taken back.
+    /// Forgets which targets a load balancer has released, because that claim only holds while its session lasts. Keeps
+    /// the target health that it reported.
     fn distrust(&mut self, id: &NodeId) {
         if let Some(node) = self.nodes.get_mut(id) {
             Arc::make_mut(&mut node.view).retain(|_, view| matches!(view, TargetView::Serving(_)));

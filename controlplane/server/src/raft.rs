@@ -1,6 +1,6 @@
-//! The replicated log, behind a small face: propose commands, read the newest state.
+//! A small interface to the replicated log: propose commands and read the latest state.
 //!
-//! openraft stays inside this module; a later version of it changes nothing outside.
+//! openraft is confined to this module, so upgrading it affects no other code.
 
 mod compaction;
 mod consistency;
@@ -38,21 +38,22 @@ pub(crate) use network::MAX_MESSAGE;
 pub(crate) use node::{Member, Node};
 pub(crate) use proposer::in_entries;
 
-/// One entry of the log: what a client asked for or what one pass of a loop decided.
+/// One log entry: the commands from a client request or from one pass of a loop.
 ///
-/// The commands are applied one by one; one that is rejected does not hold up the others.
+/// Commands are applied individually. A rejected command does not block the others.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) commands: Vec<Command>,
-    /// When the leader proposed it, for the action log. Entries of older versions have no time, and leave no actions.
+    /// When the leader proposed the entry, for the action log. Entries from older versions have no time and record no
+    /// actions.
     #[serde(default)]
     pub(crate) at: Option<Timestamp>,
-    /// Who gave which of the commands, for the action log.
+    /// The author of each range of commands, for the action log.
     #[serde(default)]
     pub(crate) authors: Vec<(Range<usize>, String)>,
 }
 
-/// What became of each command of a proposal.
+/// The result of each command in a proposal.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub(crate) results: Vec<Result<(), Rejection>>,
@@ -65,7 +66,7 @@ openraft::declare_raft_types!(
 
 pub(crate) type MemberId = u64;
 
-/// Metadata of a write that a follower passes on to the leader: who gave it.
+/// Metadata key for the author of a write that a follower forwards to the leader.
 const AUTHOR: &str = "roadstead-author-bin";
 
 /// Returns the length of the encoded value.

@@ -1,4 +1,4 @@
-//! Asks agents what their hosts and containers use.
+//! Fetches host and container resource usage from agents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use crate::id;
 use crate::leader::Reign;
 
-/// A host that is too busy to say so in this time is left out.
+/// A host that does not respond within this time is omitted.
 const DEADLINE: Duration = Duration::from_secs(3);
 
 /// Measuring the copies reads every directory in them.
@@ -29,7 +29,7 @@ struct MeasuredCopies {
     copies: Option<Vec<VolumeCopy>>,
 }
 
-/// Who waits for the answer of an agent, by the request's id. Clones share them.
+/// Pending usage requests to agents, by request id. Clones share state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UsageRelay {
     waiting: Arc<Mutex<BTreeMap<String, oneshot::Sender<InstanceUsage>>>>,
@@ -37,7 +37,7 @@ pub(crate) struct UsageRelay {
 }
 
 impl UsageRelay {
-    /// Returns what an instance uses now, or why that is not known.
+    /// Returns an instance's current resource usage, or the reason it is unavailable.
     pub(crate) async fn ask(
         &self,
         reign: &Reign,
@@ -118,7 +118,7 @@ impl UsageRelay {
         usage.ok_or("its agent did not answer in time, or is older than this server")
     }
 
-    /// An agent answers. Nobody may wait any more.
+    /// Delivers an agent's response, unless the request has already timed out.
     pub(crate) fn reported(&self, report: ReportUsageRequest) {
         if let Some(waiting) = self.waiting.lock().remove(&report.request_id) {
             drop(waiting.send(report.usage.unwrap_or_default()));

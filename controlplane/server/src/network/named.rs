@@ -43,7 +43,7 @@ impl<'a> NamedNetworks<'a> {
         Self(networks)
     }
 
-    /// Returns what the tasks on a host can resolve, and where their connections go.
+    /// Returns the aliases and virtual addresses for the tasks on a host.
     pub(super) fn for_host(
         &self,
         state: &ClusterState,

@@ -1,4 +1,4 @@
-//! The names that resolvers answer for: those of services and load balancers, of Cloud Map, and of Service Connect.
+//! DNS records for services, load balancers, Cloud Map and Service Connect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -15,7 +15,8 @@ use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::agent::{AliasScope, Names, Records, ServiceRecord};
 use tracing::warn;
 
-/// Unknown names below other clusters are passed on: `prod.internal` may be the operator's domain too.
+/// Unknown names in other clusters' zones are forwarded, because the operator may also use a domain such as
+/// `prod.internal`.
 const OWN_ZONES: [&str; 2] = ["default.internal", OF_LOAD_BALANCERS];
 
 /// Returns the names that are the same on every host.
@@ -86,7 +87,7 @@ fn add_replicas(names: &mut Names, state: &ClusterState) {
         .filter(is_numbered)
         .flat_map(|service| state.live_tasks_of(&service.id))
     {
-        // A service with the same name keeps it.
+        // A service with the same name takes precedence.
         if let Some(name) = replica_host(task).filter(|name| !names.records.contains_key(name)) {
             add(&mut names.records, &name, address(state, task));
         }
@@ -152,7 +153,7 @@ impl Namespace<'_> {
     }
 }
 
-/// Adds the tasks of a service to their namespaces: all as clients, and the named ones behind their aliases.
+/// Adds a service's tasks to their namespaces: all tasks as clients, and those in `named` as alias targets.
 fn add_aliases<'a>(
     scopes: &mut BTreeMap<&'a str, Namespace<'a>>,
     state: &ClusterState,
@@ -179,7 +180,7 @@ fn add_aliases<'a>(
     }
     for (namespace, address, aliases) in named.iter().copied().filter_map(connected) {
         let records = &mut scopes.entry(namespace).or_default().records;
-        // Aliases of several ports may have one name.
+        // Aliases for different ports may share a name.
         for name in aliases
             .iter()
             .map(|alias| &alias.dns_name)

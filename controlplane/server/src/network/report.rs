@@ -1,4 +1,5 @@
-//! Reads what agents and load balancers say of their hosts' networks. Other hosts act on it, so all of it is bounded and checked.
+//! Parses network reports from agents and load balancers. Other hosts act on this data, so every field is bounded and
+//! validated.
 
 use std::net::Ipv4Addr;
 
@@ -18,7 +19,8 @@ const MOST_ADDRESSES: usize = 16;
 const LONGEST_TEXT: usize = 512;
 const KEY_BYTES: usize = 32;
 
-/// Returns the command for what is new in an agent's report. An agent without one is not in the task network.
+/// Returns a command that records the changes in an agent's report. An agent without a report is not in the task
+/// network.
 pub(crate) fn of_host(
     state: &ClusterState,
     id: &ContainerInstanceId,
@@ -49,7 +51,7 @@ pub(crate) fn of_host(
     })
 }
 
-/// Returns the command for what is new in a load balancer's report.
+/// Returns a command that records the changes in a load balancer's report.
 pub(crate) fn of_node(state: &ClusterState, id: &NodeId, report: &NodeReport) -> Option<Command> {
     let addresses = report.host_addresses.iter().take(MOST_ADDRESSES);
     let location = Location {

@@ -1,7 +1,8 @@
-//! Who is in which security group, and what each host needs to know of that.
+//! Computes security group membership and the subset that each host needs.
 //!
-//! As in a VPC, what names no group is in the default one: tasks, load balancers, and the hosts with their bridges. A group that
-//! does not exist counts as the default one too, because files that come from AWS name groups that are there.
+//! As in a VPC, tasks, load balancers and hosts (with their bridges) are in the default group unless they specify one.
+//! An unknown group is also treated as the default, because files written for AWS refer to groups that only exist
+//! there.
 
 mod host_ports;
 mod in_force;
@@ -110,7 +111,7 @@ impl SecurityGroups {
         .collect()
     }
 
-    /// Returns the tasks of a host, and of each group what their rules need.
+    /// Returns a host's tasks and the group data needed to enforce their rules.
     pub(super) fn for_host(
         &self,
         state: &ClusterState,
@@ -162,7 +163,7 @@ impl SecurityGroups {
         (tasks, groups)
     }
 
-    /// Says where the groups of a service do not do what its user must have meant.
+    /// Lists likely mistakes in a service's security groups.
     pub(super) fn problems_of(&self, state: &ClusterState, service: &Service) -> Vec<String> {
         let definition = state.task_definitions.get(&service.spec.task_definition);
         if service.status != ServiceStatus::Active

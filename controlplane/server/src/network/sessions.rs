@@ -1,4 +1,4 @@
-//! What the leader remembers of each agent in the task network: the view that it has issued, and what the agent has reported.
+//! The leader's in-memory task network state for each agent: the last view sent and the last report received.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,7 +16,7 @@ use crate::clock;
 /// The newest view for one session.
 pub(crate) type ViewReceiver = watch::Receiver<Option<NetworkView>>;
 
-/// The way to one session.
+/// Sends views to one session.
 #[derive(Debug, Clone)]
 pub(crate) struct ViewSender(watch::Sender<Option<NetworkView>>);
 
@@ -25,7 +25,7 @@ impl ViewSender {
         self.0.borrow().is_none()
     }
 
-    /// Sends a view, unless the last one says the same.
+    /// Sends a view if it differs from the previous one.
     pub(crate) fn issue(&self, mut view: NetworkView, now: Timestamp) {
         view.issued_at = self.issued_at().unwrap_or_default();
         if self.0.borrow().as_ref() != Some(&view) {
@@ -39,14 +39,14 @@ impl ViewSender {
     }
 }
 
-/// The agents that have a session, for the length of one leadership.
+/// The agents with an open session in the current leader term.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
     agents: BTreeMap<ContainerInstanceId, Agent>,
-    /// When passes ended, and up to which time all hosts had carried out every change then. Only those of the last TTL.
+    /// For each pass within the last TTL: when it ended, and the time up to which all hosts had applied every change.
     recent: VecDeque<(Timestamp, Timestamp)>,
     in_force: Timestamp,
 }
@@ -59,7 +59,7 @@ struct Agent {
 }
 
 impl Sessions {
-    /// An agent has registered. It is forgotten when the receiver is dropped.
+    /// Registers an agent until the receiver is dropped.
     pub(crate) fn join(&self, id: &ContainerInstanceId) -> ViewReceiver {
         let (sender, receiver) = watch::channel(None);
         let agent = Agent {
@@ -98,12 +98,12 @@ impl Sessions {
             .collect()
     }
 
-    /// Returns a time that no answer of a resolver is older than, of all that clients may still have.
+    /// Returns the time up to which changes are reflected in every DNS response that clients may still have cached.
     pub(crate) fn in_force(&self) -> Timestamp {
         self.0.lock().in_force
     }
 
-    /// Every change up to `issued` is in the views.
+    /// Records that the views include every change up to `issued`.
     pub(crate) fn note_issued(&self, state: &ClusterState, issued: Timestamp, now: Timestamp) {
         let mut inner = self.0.lock();
         let hosts = state.members().filter(|host| host.instance.agent_connected);

@@ -1,4 +1,4 @@
-//! What the task network changes in the routing table of one load balancer node.
+//! Adapts a load balancer node's routing table to the task network.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use roadstead_proto::lb::{Table, Target};
 
 use super::security_groups::SecurityGroups;
 
-/// Who is not on the internet. An internal load balancer of AWS is reached from these networks too.
+/// Private address ranges. An internal AWS load balancer is also reachable from these.
 const PRIVATE: [&str; 7] = [
     "10.0.0.0/8",
     "172.16.0.0/12",
@@ -52,7 +52,7 @@ fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<
         .find_map(|container| task.host_port(&container.name, Protocol::Tcp, port))
 }
 
-/// Returns the task's own address and port, where the node's host reaches them.
+/// Returns the task's own address and port, if the node's host can reach them directly.
 fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(String, u32)> {
     let task = state.tasks.get(&TaskId::new(&target.target_id))?;
     let address = task.assigned_address?;
@@ -68,8 +68,8 @@ fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(
         .then(|| (address.to_string(), binding.container_port.into()))
 }
 
-/// Closes the listeners of internal load balancers to the internet, unless they name their sources, and keeps their requests in
-/// the zone.
+/// Restricts internal load balancers' listeners to private addresses, unless they specify their sources, and keeps
+/// their requests within the zone.
 fn keep_internal(table: &mut Table, state: &ClusterState) {
     let arns = state.arns();
     let (mut internal, mut internal_groups, mut other_groups) =

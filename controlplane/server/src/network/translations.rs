@@ -1,11 +1,11 @@
-//! Which connections a host sends elsewhere than they were meant to go.
+//! The destination address translations that each host applies.
 //!
-//! | meant for | goes to | because |
+//! | original destination | new destination | reason |
 //! |---|---|---|
-//! | the host's address for listeners | the nearest load balancer | so every host serves every listener |
-//! | a task on a host without a link | its host port | that works without one |
-//! | the port of an alias of Service Connect | the container's port | they may differ |
-//! | the host port of a task on a linked host | the task | security groups would see the client's host, and not the client |
+//! | the host's listener address | the nearest load balancer | every host serves every listener |
+//! | a task on a host without a link | its host port | host ports need no link |
+//! | the port of a Service Connect alias | the container port | the ports may differ |
+//! | the host port of a task on a linked host | the task | security groups must see the client, not its host |
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -28,7 +28,7 @@ struct Port {
     protocol: Protocol,
     own: (Ipv4Addr, u16),
     host_port: u16,
-    /// The other ports of the task that lead to it.
+    /// Other ports on the task that redirect to this one.
     aliases: Vec<u16>,
 }
 

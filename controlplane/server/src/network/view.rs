@@ -1,4 +1,4 @@
-//! Makes each agent's view of the task network from a snapshot.
+//! Builds each agent's view of the task network from a snapshot.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::names;
 use super::security_groups::SecurityGroups;
 use super::translations::Translations;
 
-/// What the views of all hosts have in common.
+/// Data shared by all hosts' views.
 pub(crate) struct Views<'a> {
     state: &'a ClusterState,
     groups: SecurityGroups,
@@ -103,7 +103,7 @@ fn peer(state: &ClusterState, host: &Member, other: &Member) -> Option<Peer> {
     let address = other.address().filter(|_| host.can_link_with(other))?;
     let (transport, mtu) = match state.link(host, other) {
         Some(Link::Up { transport: by, mtu }) => (transport(*by), *mtu),
-        // There is no other way, so it is tried whatever the probes say.
+        // This mode has no fallback, so use WireGuard regardless of the probe results.
         _ if state.network.settings.mode == Mode::WireGuard => (agent::Transport::Wireguard, 0),
         Some(Link::Down { .. }) | None => (agent::Transport::None, 0),
     };

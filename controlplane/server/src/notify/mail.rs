@@ -26,7 +26,7 @@ const STRAGGLERS_RETRIED_FOR: Duration = Duration::from_mins(15);
 #[derive(Debug, Default)]
 pub(super) struct Progress(Mutex<BTreeMap<(String, String), Served>>);
 
-/// When the first recipient got a mail, and who has it.
+/// The time of a mail's first delivery, and the recipients reached so far.
 type Served = (Instant, BTreeSet<Address>);
 
 pub(super) struct Mail<'a> {

@@ -1,10 +1,12 @@
-//! What a certificate says of its holder, as DNS names.
+//! Encodes a certificate holder's identity as DNS names.
 //!
-//!     agent.roadstead            the role, which TLS itself checks
-//!     ID.agent.roadstead         which one
-//!     2.generation.roadstead     how often that name had been revoked when it joined; absent for never
-//!     HASH.cluster.roadstead     the only cluster that an agent may register in; absent for any
-//!     login.roadstead            it came by a login, and is not renewed
+//! ```text
+//! agent.roadstead            the role, which TLS itself checks
+//! ID.agent.roadstead         the holder's id
+//! 2.generation.roadstead     how many times the name was revoked before joining; absent if never
+//! HASH.cluster.roadstead     the only cluster that an agent may register in; absent if unrestricted
+//! login.roadstead            issued by a login, and not renewable
+//! ```
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::ClusterName;
@@ -14,11 +16,11 @@ use rustls::pki_types::CertificateDer;
 
 const LOGIN: &str = "login.roadstead";
 
-/// Whom a certificate was given to.
+/// The identity that a certificate was issued to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub(crate) role: Role,
-    /// For a user: the id that tells it from a later one of its name, in lower case.
+    /// For a user, the lowercase unique id, which distinguishes it from a later user with the same name.
     pub(crate) id: String,
     pub(crate) generation: u32,
     /// The name of a user, which is the certificate's subject: it need not be a DNS label.
@@ -34,7 +36,7 @@ pub(crate) fn cluster_label(cluster: &ClusterName) -> String {
 }
 
 impl Holder {
-    /// Returns one who joins now.
+    /// Returns the identity for a new member, at the current generation.
     pub(crate) fn joining(state: &ClusterState, role: Role, id: &str) -> Self {
         Self {
             role,
@@ -46,7 +48,7 @@ impl Holder {
         }
     }
 
-    /// Returns a user who joins now.
+    /// Returns the identity for a user, at the current generation.
     pub(crate) fn of_user(state: &ClusterState, name: &str, unique_id: &str) -> Self {
         Self {
             user: Some(name.to_owned()),
@@ -54,7 +56,7 @@ impl Holder {
         }
     }
 
-    /// Reads a certificate that somebody else has found to be the authority's.
+    /// Parses a certificate. The caller must have verified it against the CA.
     pub(crate) fn of(der: &CertificateDer<'_>) -> Option<Self> {
         let certificate = webpki::EndEntityCert::try_from(der).ok()?;
         let (mut named, mut generation, mut has_logged_in, mut cluster) = (None, 0, false, None);

@@ -1,4 +1,4 @@
-//! Decides what becomes of a certificate that its holder shows again: it stays, it is replaced, or it is refused.
+//! Decides whether a certificate presented for renewal is kept, replaced or rejected.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 
 use super::{Details, Holder, PkiError, authority, sign};
 
-/// People renew only when they use `ctl`, so their certificates last so many times as long.
+/// Lifetime multiplier for people's certificates, which are only renewed when they run `ctl`.
 const FOR_PEOPLE: u32 = 4;
 const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 
@@ -34,7 +34,7 @@ pub(crate) enum Refused {
     Pki(#[from] PkiError),
 }
 
-/// Returns how long a certificate of this role lasts, by how long those of hosts do.
+/// Returns the certificate lifetime for a role, given the lifetime for hosts.
 pub(crate) fn lifetime(role: Role, of_hosts: Duration) -> Duration {
     match role {
         Role::Server | Role::Agent | Role::LoadBalancer => of_hosts,
@@ -42,7 +42,7 @@ pub(crate) fn lifetime(role: Role, of_hosts: Duration) -> Duration {
     }
 }
 
-/// Returns how often a holder asks.
+/// Returns the interval between renewal checks.
 pub(crate) fn pause(of_hosts: Duration) -> Duration {
     (of_hosts / 30).min(LONGEST_PAUSE)
 }
@@ -65,7 +65,7 @@ impl<'a> Shown<'a> {
         let (own, others) = chain.split_first().ok_or(Refused::Foreign)?;
         let current = authority(state)?;
         let is_of_predecessor = !has_signed(current, own, &[], details.ends);
-        // By `others` too: a restored state may be older than the authority that has signed.
+        // Use `others` as intermediates: a restored state may predate the issuing CA.
         let mut trusted = state
             .trust
             .predecessor()
@@ -91,7 +91,7 @@ impl<'a> Shown<'a> {
         key.subject_public_key_info() == self.details.key
     }
 
-    /// Refuses one that has expired, unless an operator readmits those.
+    /// Rejects an expired certificate, unless an operator has enabled readmission.
     pub(crate) fn check_time(&self, state: &ClusterState, now: Timestamp) -> Result<(), Refused> {
         let is_readmitted = state.trust.readmits_until.is_some_and(|until| now < until);
         match (now > self.details.ends, self.holder.has_logged_in) {
@@ -118,7 +118,7 @@ impl<'a> Shown<'a> {
     }
 }
 
-/// Checks a certificate as of its last second.
+/// Verifies a certificate as of its last valid second.
 fn has_signed(
     authority: &Authority,
     own: &CertificateDer<'_>,

@@ -1,4 +1,5 @@
-//! How each deployment has answered in its last minutes. Load balancers report sums since their start; this keeps what they grow by.
+//! Recent response statistics for each deployment. Load balancers report cumulative totals, and this module stores the
+//! deltas.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,17 +10,17 @@ use roadstead_core::id::DeploymentId;
 use roadstead_core::state::service::{Deployment, TrafficAnalysis};
 use roadstead_proto::lb::{NodeReport, Traffic};
 
-/// A deployment that no load balancer has named for so long is forgotten.
+/// A deployment is forgotten when no load balancer has reported it for this long.
 const KEPT_FOR: Duration = Duration::from_secs(600);
-/// The place of 5xx among the classes of answers.
+/// The index of 5xx among the status classes.
 const SERVER_ERRORS: usize = 4;
 
-/// By the name of the deployment, with the time at which it was last reported.
+/// Windows by deployment name, each with the time of its last report.
 #[derive(Debug, Default)]
 pub(super) struct Windows(BTreeMap<String, (Timestamp, Window)>);
 
 impl Windows {
-    /// Takes in what a load balancer has counted since its last report.
+    /// Adds a load balancer's counts since its previous report.
     pub(super) fn add(&mut self, last: Option<&NodeReport>, report: &NodeReport, now: Timestamp) {
         let last = last.filter(|last| last.incarnation == report.incarnation);
         let known = last.iter().flat_map(|last| &last.deployments);
@@ -64,7 +65,7 @@ fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> Answers {
     };
     let answered = grown(&before.by_target, &after.by_target);
     let failed = after.failed.saturating_sub(before.failed);
-    // The last bucket has no end, and counts as its beginning.
+    // The last bucket has no upper bound, so use its lower bound.
     let (starts, ends) = (
         [&0].into_iter().chain(bounds),
         bounds.iter().chain(bounds.last()),

@@ -1,18 +1,18 @@
-//! The clock by which silence is measured. It stands still while the server is behind with its work: heartbeats wait then too, and
-//! a leader that took that for silence would replace tasks that are well, and fall further behind.
+//! The clock for heartbeat timeouts. It pauses while the server is overloaded, because heartbeats are then delayed too.
+//! Otherwise the leader would replace healthy tasks and fall further behind.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A timeout of 2 s lasts for eight turns of everything that waits for the server's thread, however long those take.
+/// A 2 s timeout spans at least eight rounds of the thread's run queue, however long each takes.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Counts the time in which the server has listened.
+/// Measures the time during which the server was responsive.
 #[derive(Debug)]
 pub(super) struct Clock {
     began: Instant,
-    /// By so much all ticks together were late.
+    /// The total delay of all ticks.
     missed: Duration,
     next_tick: Option<Instant>,
 }
@@ -38,7 +38,7 @@ impl Clock {
         self.now().saturating_sub(earlier)
     }
 
-    /// Notes that the server listens, and returns when to do that again.
+    /// Records a tick and returns when the next one is due.
     pub(super) fn tick(&mut self) -> Instant {
         let now = Instant::now();
         self.missed += self.next_tick.map_or(Duration::ZERO, |tick| now - tick);

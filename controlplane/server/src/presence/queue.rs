@@ -1,10 +1,10 @@
-//! The agents that wait to be told their tasks.
+//! The queue of agents waiting for a task update.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use roadstead_core::id::ContainerInstanceId;
 
-/// First in, first out; one that waits already keeps its place.
+/// A FIFO queue without duplicates. An agent that is already queued keeps its position.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     order: VecDeque<ContainerInstanceId>,

@@ -1,8 +1,8 @@
-//! When this server stands for election: only after a majority has said that it would vote for it.
+//! Elections with pre-vote: a server starts an election only after a majority agrees to vote for it.
 //!
-//! openraft 0.9 has no pre-vote. There, a server that was cut off counts up its term, and when it is back its higher term
-//! deposes a leader that all others hear. So openraft's own elections are switched off, and this loop asks first
-//! (Ongaro's thesis, 9.6). See docs/design/0010.
+//! openraft 0.9 has no pre-vote, so a partitioned server keeps incrementing its term and deposes a healthy leader when
+//! it returns. This loop therefore replaces openraft's automatic elections (Ongaro's thesis, 9.6). See
+//! docs/design/0010.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,13 +27,13 @@ use super::log_store::LogEnd;
 use super::network::{PeerError, Peers};
 use super::{MemberId, TypeConfig, decode, encode};
 
-/// The only voter stands after this time, because there is no other leader to wait for.
+/// The election delay for a sole voter, which has no other leader to wait for.
 const ALONE: Duration = Duration::from_millis(20);
-/// The only voter wins as soon as its vote is on its disk. Standing again before that would cancel the election.
+/// A sole voter wins once its vote is persisted. Starting another election before then would cancel the first.
 const LONE_ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
-/// A vote may take so many election timeouts to reach a disk.
+/// The time allowed to persist a vote, in election timeouts.
 const SLOWEST_VOTE: u32 = 8;
-/// The winner writes its own vote, its victory and its first entry before it speaks; one more is the margin.
+/// The winner persists its vote, its victory and its first entry before sending anything. The fourth write is a margin.
 const WRITES_OF_A_WINNER: u32 = 4;
 
 /// A leader whose process exists but does not run is replaced after this many election timeouts.
@@ -42,14 +42,14 @@ const STALLED_LEADER_TIMEOUTS: u32 = 8;
 type Metrics = RaftMetrics<MemberId, BasicNode>;
 type Voted = Result<VoteResponse<MemberId>, RaftError<MemberId>>;
 
-/// Would you vote for me?
+/// Asks whether a member would vote for the candidate.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct PreVote {
     candidate: MemberId,
     last_log_id: Option<LogId<MemberId>>,
 }
 
-/// Decides on elections. Clones share what was heard.
+/// Decides when to start elections and grant pre-votes. Clones share state.
 #[derive(Clone)]
 pub(super) struct Elections {
     id: MemberId,
@@ -60,12 +60,12 @@ pub(super) struct Elections {
     patience: Duration,
     /// When a leader was last heard, or this server last promised to wait for another candidate.
     heard: Arc<Mutex<Instant>>,
-    /// Is held for reading while a vote is on its way to a disk.
+    /// Read-locked while a vote is being persisted.
     voting: Arc<RwLock<()>>,
 }
 
 impl Elections {
-    /// Starts the loop; it ends with raft. Who has heard no leader for `patience` may stand.
+    /// Starts the election loop, which runs until raft stops. `patience` is the election timeout.
     pub(super) fn start(
         id: MemberId,
         raft: Raft<TypeConfig>,
@@ -88,19 +88,20 @@ impl Elections {
         elections
     }
 
-    /// A leader has spoken to this server, or it waits for somebody else.
+    /// Resets the election timer, after a message from a leader or to wait for another candidate.
     pub(super) fn hear(&self) {
         *self.heard.lock() = Instant::now();
     }
 
-    /// Entries have arrived. They count now, because a slow disk may take longer for them than their leader waits.
+    /// Resets the election timer as soon as entries arrive, because on a slow disk the leader's call may time out
+    /// before they are persisted.
     pub(super) fn hear_from(&self, leader: &Vote<MemberId>) {
         if *leader >= self.raft.metrics().borrow().vote {
             self.hear();
         }
     }
 
-    /// Votes, and gives the candidate the time that a disk like this one needs.
+    /// Handles a vote request. If it is granted, extends the election timer in proportion to the local disk's latency.
     pub(super) async fn vote(&self, request: VoteRequest<MemberId>) -> Voted {
         let (_voting, began) = (self.voting.read().await, Instant::now());
         let voted = self.raft.vote(request).await?;
@@ -123,7 +124,7 @@ impl Elections {
         *self.heard.lock()
     }
 
-    /// Answers another server that wants to stand. Who gets a yes is given time: two candidates would split the vote.
+    /// Handles a pre-vote request. Granting it resets the election timer, because two candidates would split the vote.
     pub(super) fn answer(&self, question: &PreVote) -> bool {
         let leads = quorum_silence(&self.raft.metrics().borrow())
             .is_some_and(|silence| silence < self.patience);
@@ -161,7 +162,7 @@ impl Elections {
             let patience = if alone && !leads { ALONE } else { drawn };
             let due = self.heard().max(tried) + patience;
             if due > Instant::now() {
-                // Meanwhile a leader may be heard, or the membership change: look again.
+                // Check again after sleeping: a leader may have made contact, or the membership may have changed.
                 let wake = due.min(Instant::now() + patience);
                 sleep_until(wake).await;
                 if !alone && was_starved(wake.elapsed(), self.patience) {
@@ -170,7 +171,8 @@ impl Elections {
                 }
                 continue;
             }
-            // A try is not a word of a leader: two servers that counted it as one would refuse each other for seconds.
+            // Track attempts separately from leader contact. Otherwise two candidates would deny each other's pre-votes
+            // for seconds.
             (drawn, tried) = (self.draw(), Instant::now());
             if leads {
                 self.hear();
@@ -180,7 +182,7 @@ impl Elections {
                 let has_stood = self.stand(&metrics).await;
                 if has_stood && alone {
                     let waiting = self.raft.wait(Some(LONE_ELECTION_TIMEOUT));
-                    // After a timeout, the next round stands again.
+                    // After a timeout, the next iteration starts another election.
                     drop(waiting.state(ServerState::Leader, "lone election").await);
                 }
             }
@@ -227,8 +229,8 @@ impl Elections {
         if !self.majority(metrics, self.patience, would_vote).await {
             return false;
         }
-        // openraft waits half an election timeout for a vote, and never wins where a disk needs longer. So the votes are asked
-        // for here first; when openraft asks for the same, they are on the disks already.
+        // openraft waits only half an election timeout for a vote, so it never wins with slower disks. Request the
+        // votes here first, so that they are already persisted when openraft repeats the request.
         let (_voting, began) = (self.voting.read().await, Instant::now());
         let request = VoteRequest::new(Vote::new(metrics.current_term + 1, self.id), last_log_id);
         let has_answered = |node| self.ask_for_vote(node, &request);
@@ -241,11 +243,12 @@ impl Elections {
             Duration::ZERO
         });
         let is_current = self.raft.metrics().borrow().vote == metrics.vote;
-        // It fails only when raft has stopped; the next round sees that.
+        // Fails only if raft has stopped, which the next iteration detects.
         answered && is_current && self.raft.trigger().elect().await.is_ok()
     }
 
-    /// Who draws the shortest stands alone. An older member goes first: what it decides as the leader, every member can read.
+    /// Picks a random election timeout to avoid split votes. Members on an older version go first, because every member
+    /// can read their entries.
     fn draw(&self) -> Duration {
         let turns = if self.formats.has_older() { 3 } else { 1 };
         self.patience * turns + rand::random_range(Duration::ZERO..=self.patience / 2)
@@ -287,7 +290,8 @@ impl Elections {
         Ok(decode(&answer.into_inner().body)?)
     }
 
-    /// Returns whether a member has decided. A no counts too: openraft learns of a higher term only by asking itself.
+    /// Returns whether a member responded. A denial counts too, because openraft only learns of a higher term from its
+    /// own requests.
     async fn ask_for_vote(
         &self,
         node: &BasicNode,
@@ -305,14 +309,14 @@ fn was_starved(lateness: Duration, election_timeout: Duration) -> bool {
     lateness > election_timeout / 4
 }
 
-/// Returns for how long a majority has not answered this server, if it is the leader.
+/// Returns the time since the last quorum acknowledgement, if this server is the leader.
 pub(super) fn quorum_silence(metrics: &Metrics) -> Option<Duration> {
     let silence = metrics.millis_since_quorum_ack.map(Duration::from_millis);
-    // Elected, but not yet answered as the leader.
+    // A newly elected leader has no acknowledgement yet.
     (metrics.state == ServerState::Leader).then(|| silence.unwrap_or(Duration::MAX))
 }
 
-/// Returns the voters; there are two sets of them while the membership changes, and each must agree.
+/// Returns the voter sets. A membership change has two, and needs a majority in each.
 fn voters(metrics: &Metrics) -> Vec<BTreeSet<MemberId>> {
     let membership = metrics.membership_config.membership();
     membership.get_joint_config().clone()

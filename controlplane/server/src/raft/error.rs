@@ -1,4 +1,4 @@
-//! Why the replicated log could not serve, and what a caller may conclude.
+//! Errors from the replicated log, and whether the failed operation may have taken effect.
 
 use std::error::Error;
 use std::path::Path;
@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 
 use super::MemberId;
 
-/// Why the replicated log could not serve.
+/// An error from the replicated log.
 #[derive(Debug, thiserror::Error)]
 pub enum RaftError {
     #[error("cannot open the log in {directory}")]
@@ -28,26 +28,26 @@ pub enum RaftError {
     /// A read that no majority confirmed.
     #[error("the control plane did not answer within {} s: it may have lost its quorum", .0.as_secs())]
     NoQuorum(Duration),
-    /// A write of which it is not known whether it will take place.
+    /// The write may or may not take effect.
     #[error(
         "the control plane did not confirm the write within {} s: it may have lost its quorum, and the write may \
          still take place; look before you repeat it", .0.as_secs()
     )]
     Undecided(Duration),
-    /// The membership is as it was.
+    /// The membership is unchanged.
     #[error("the membership cannot be changed now")]
     Membership(#[source] Box<dyn Error + Send + Sync>),
     #[error("server {id} was not admitted at {endpoint}, or another server is there; join again")]
     NotAdmitted { id: u64, endpoint: String },
     #[error("raft has stopped on this server")]
     Stopped(#[source] Box<dyn Error + Send + Sync>),
-    /// What the leader did with the request is not known.
+    /// The leader may or may not have processed the request.
     #[error("the leader did not answer; look before you repeat a write")]
     Leader(#[source] Box<dyn Error + Send + Sync>),
 }
 
 impl RaftError {
-    /// Only what has certainly done nothing is UNAVAILABLE: clients repeat that by themselves.
+    /// Clients retry UNAVAILABLE automatically, so it is only used when the request certainly had no effect.
     fn code(&self) -> Code {
         match self {
             Self::Log { .. } | Self::Start(_) | Self::NoLeader | Self::NoQuorum(_) => {
@@ -66,18 +66,18 @@ impl From<RaftError> for Status {
     }
 }
 
-/// openraft's word on who leads instead of this server.
+/// openraft's redirect to the current leader.
 #[derive(Debug)]
 pub(crate) struct Leader(pub(super) ForwardToLeader<MemberId, BasicNode>);
 
 impl Leader {
-    /// Returns where the leader listens, when one is known.
+    /// Returns the leader's endpoint, if known.
     pub(crate) fn endpoint(&self) -> Option<Endpoint> {
         self.0.leader_node.as_ref()?.addr.parse().ok()
     }
 }
 
-/// What has certainly done nothing may be tried again. What any other failure means is unknown.
+/// Converts a failed call to the leader. It is retryable only if it certainly had no effect.
 pub(super) fn leader_refusal(status: &Status) -> RaftError {
     if roadstead_client::did_nothing(status) {
         RaftError::NoLeader

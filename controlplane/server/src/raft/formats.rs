@@ -1,7 +1,7 @@
-//! Which format each other member reads, so that nothing is written that one of them would misread.
+//! Tracks the format version of each other member, to prevent writes that a member would misread.
 //!
-//! A member counts as it has answered last. One that has never answered holds nothing up: if it is too old, it stops at the first
-//! command that it does not know, until it is upgraded.
+//! Each member's latest response is used. A member that has never responded does not block writes. If it is too old, it
+//! stops at the first unknown command until it is upgraded.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const BETWEEN_QUESTIONS: Duration = Duration::from_secs(1);
 pub(super) struct Formats(Arc<Mutex<BTreeMap<MemberId, u32>>>);
 
 impl Formats {
-    /// Starts asking; it ends with raft.
+    /// Polls the other members until raft stops.
     pub(super) fn start(
         raft: &Raft<TypeConfig>,
         peers: Peers,
@@ -80,7 +80,7 @@ impl Formats {
         self.0.lock().contains_key(&member)
     }
 
-    /// Refuses commands of which an older member would misread one.
+    /// Rejects the commands if an older member would misread any of them.
     pub(super) fn check(&self, commands: &[Command]) -> Result<(), Rejection> {
         for (id, format) in self.0.lock().iter() {
             if let Some(what) = commands.iter().find_map(|one| unknown_to(*format, one)) {

@@ -1,4 +1,4 @@
-//! Says in the log that a member is away, and that it is back: once each, however often it is asked in between.
+//! Logs once when a member becomes unreachable, and once when it recovers.
 
 use std::time::Duration;
 
@@ -7,14 +7,15 @@ use tracing::{info, warn};
 
 use super::MemberId;
 
-/// A slow disk misses a heartbeat now and then; who is away for less than this is not worth a line.
+/// Shorter outages are not logged, because a slow disk causes an occasional missed heartbeat.
 const WORTH_A_LINE: Duration = Duration::from_secs(1);
 
-/// Whether one member answers.
+/// The reachability of one member.
 #[derive(Debug)]
 pub(super) struct Hearing {
     member: MemberId,
-    /// openraft gives a question up by dropping it: one that is still open at the next was not answered.
+    /// Whether a request is outstanding. openraft drops a request on timeout, so one still open when the next starts
+    /// has failed.
     open: bool,
     silent_since: Option<Instant>,
     told: bool,
@@ -30,7 +31,7 @@ impl Hearing {
         }
     }
 
-    /// The member is asked something.
+    /// Records the start of a request.
     pub(super) fn asks(&mut self, now: Instant) {
         if self.open {
             self.missed("no answer in time", now);
@@ -38,7 +39,7 @@ impl Hearing {
         self.open = true;
     }
 
-    /// It has answered.
+    /// Records a response.
     pub(super) fn heard(&mut self, now: Instant) {
         self.open = false;
         let since = self.silent_since.take();
@@ -48,7 +49,7 @@ impl Hearing {
         }
     }
 
-    /// It has not answered, and why; returns whether that was worth a line.
+    /// Records a failed request. Returns whether it logged a warning.
     pub(super) fn missed(&mut self, reason: &str, now: Instant) -> bool {
         self.open = false;
         let since = *self.silent_since.get_or_insert(now);

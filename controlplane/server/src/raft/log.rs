@@ -1,7 +1,7 @@
-//! What loops and sessions need of the replicated log: the newest state, a way to change it, and who leads.
+//! The interface to the replicated log for loops and sessions: the latest state, proposals and leadership.
 //!
-//! `raft::Node` is it in every server. The simulation brings another one, which promises what raft promises and loses what
-//! raft may lose (docs/design/0009-a-simulation-below-the-loops.md).
+//! Servers use `raft::Node`. The simulation has its own implementation, with the same guarantees and failure modes as
+//! raft (docs/design/0009-a-simulation-below-the-loops.md).
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use tokio::sync::watch;
 use crate::RaftError;
 use crate::raft::Node;
 
-/// Who leads, as this server knows it.
+/// The current leader, as known to this server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Leadership {
     Here { term: u64 },
     Elsewhere(Option<Endpoint>),
 }
 
-/// Where every server listens. Each session has it, and compares it with each change of the state.
+/// The endpoints of all servers. Each session holds a copy and compares it on every state change.
 pub type Endpoints = Arc<[String]>;
 
-/// One server's part in the replicated log.
+/// One server's handle to the replicated log.
 pub trait Log: Send + Sync + 'static {
     /// Returns a receiver of the newest applied state.
     fn watch(&self) -> watch::Receiver<Arc<ClusterState>>;
@@ -33,8 +33,8 @@ pub trait Log: Send + Sync + 'static {
     /// Returns the newest state that this server has applied; it may be behind the leader's.
     fn newest(&self) -> Arc<ClusterState>;
 
-    /// Writes several commands as one, here or through the leader, and waits until they are applied here; each is accepted
-    /// or rejected by itself.
+    /// Proposes commands as one entry, forwarding to the leader if needed, and waits until they are applied locally.
+    /// Each command is accepted or rejected independently.
     fn propose(
         &self,
         commands: Vec<Command>,
@@ -48,16 +48,16 @@ pub trait Log: Send + Sync + 'static {
         false
     }
 
-    /// Returns who leads now.
+    /// Returns the current leader.
     fn leadership(&self) -> Leadership;
 
-    /// Waits until who leads is no longer `known`; returns `None` when the log has stopped.
+    /// Waits until the leadership differs from `known`. Returns `None` if the log has stopped.
     fn leadership_changed(
         &self,
         known: &Leadership,
     ) -> impl Future<Output = Option<Leadership>> + Send;
 
-    /// Writes one command. The outer error is the log's, the inner one a rule's.
+    /// Writes one command. The outer error is a log failure, and the inner one is the state machine's rejection.
     fn write(
         &self,
         command: Command,

@@ -1,7 +1,7 @@
-//! The log on disk, as openraft asks for it. See docs/design/0003.
+//! Implements openraft's log storage. See docs/design/0003.
 //!
-//! Every change is one transaction with one fsync, made off the runtime: nothing else waits for the
-//! disk. Writes that come together share a transaction because `proposer` makes one entry of them.
+//! Each change is one transaction with one fsync, run on a blocking thread so that other tasks do not wait for the
+//! disk. Concurrent writes share a transaction because `proposer` batches them into one entry.
 
 mod file;
 
@@ -30,12 +30,12 @@ const PURGED: &str = "purged";
 #[derive(Debug, Clone)]
 pub(crate) struct LogStore {
     file: Arc<LogFile>,
-    /// The last entry of the snapshot on disk. `None` where no state machine runs beside the log.
+    /// The last entry in the snapshot on disk. `None` if the log is opened without a state machine.
     snapshot_end: Option<watch::Receiver<Option<LogId<MemberId>>>>,
 }
 
 impl LogStore {
-    /// Opens the log in `directory`, or makes an empty one.
+    /// Opens or creates the log in `directory`.
     pub(crate) fn open(directory: &Path) -> Result<Self, LogError> {
         Ok(Self::from_file(Arc::new(LogFile::open(directory)?)))
     }
@@ -109,7 +109,7 @@ impl LogStore {
         Ok(term)
     }
 
-    /// Returns a view of where the log ends, that does not hold the file open when raft has stopped.
+    /// Returns a weak handle to the end of the log, which does not keep the file open after raft stops.
     pub(super) fn end(&self) -> LogEnd {
         LogEnd(Arc::downgrade(&self.file))
     }
@@ -127,7 +127,7 @@ impl LogStore {
         })
     }
 
-    /// Makes the changes in one transaction; they are on disk when this returns.
+    /// Durably commits the changes in one transaction.
     async fn commit(&self, changes: Vec<Change>) -> Result<(), LogError> {
         let file = Arc::clone(&self.file);
         blocking(move || file.commit(&changes)).await
@@ -138,12 +138,12 @@ fn decoded(entries: &Entries) -> Result<Vec<Entry<TypeConfig>>, LogError> {
     entries.values().map(|bytes| Ok(decode(bytes)?)).collect()
 }
 
-/// Tells where the log ends.
+/// A weak handle for reading the last log id.
 #[derive(Debug, Clone)]
 pub(super) struct LogEnd(Weak<LogFile>);
 
 impl LogEnd {
-    /// Returns the id of the last entry; fails also when the log is closed.
+    /// Returns the id of the last entry. Fails if the log is unreadable or closed.
     pub(super) fn last_log_id(&self) -> Result<Option<LogId<MemberId>>, LogError> {
         let file = self.0.upgrade().ok_or(LogError::Closed)?;
         Ok(LogStore::from_file(file).state()?.last_log_id)
@@ -159,7 +159,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
             .map_err(|error| StorageIOError::read_logs(&error).into())
     }
 
-    /// A member hears no heartbeat while entries are on their way to it, so few go together. A larger entry goes alone.
+    /// Keeps batches small, because a member gets no heartbeats while entries are in flight. An oversized entry is sent
+    /// alone.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,

@@ -1,4 +1,4 @@
-//! How the membership grows: a server that was admitted asks until it is a voter.
+//! Adds and removes raft members. An admitted server repeats its request until it is a voter.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use super::node::{Member, Node};
 use super::{MemberId, RaftError, TypeConfig};
 use crate::raft::log::Endpoints;
 
-/// A new member first gets everything that the others know.
+/// Long enough for a new member to catch up.
 const CATCH_UP: Duration = Duration::from_secs(60);
-/// Somebody waits for `ctl status`.
+/// Short, because `ctl status` waits for the result.
 const SURVEY: Duration = Duration::from_secs(1);
 /// Elections take less than a second.
 const HANDOVER: Duration = Duration::from_secs(5);
@@ -32,8 +32,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 impl Node {
-    /// Makes a server a voter, as the leader; the inner error names the leader when it is another one. A server that is
-    /// one already is a success.
+    /// Adds a server as a voter. Succeeds if it already is one. On a follower, the inner error identifies the leader.
     pub(crate) async fn add_member(
         &self,
         id: MemberId,
@@ -45,7 +44,7 @@ impl Node {
             .admitted_server(id)
             .map(|server| server.endpoint.as_str());
         let endpoint = endpoint.to_string();
-        // One server under two numbers would be two voters.
+        // One server with two ids would count as two voters.
         let taken = |other: &Member| other.id != id && other.endpoint == endpoint;
         if admitted != Some(endpoint.as_str()) || members.iter().any(taken) {
             return Err(RaftError::NotAdmitted { id, endpoint });
@@ -63,8 +62,8 @@ impl Node {
         outcome(timeout(CATCH_UP, change).await)
     }
 
-    /// Waits until a member has applied what this server had at the look before. A voter that is behind, or that nobody reaches,
-    /// would count in every majority and help in none.
+    /// Waits until a member reaches the index that this server had applied at the previous poll. A lagging or
+    /// unreachable voter would count toward the quorum size without helping to reach it.
     async fn until_caught_up(&self, id: MemberId, endpoint: &str) {
         let (mut wanted, mut has_warned) = (self.progress().1, false);
         loop {
@@ -82,8 +81,8 @@ impl Node {
         }
     }
 
-    /// Takes a server out of the membership, as the leader; the inner error names the leader when it is another one. A
-    /// server that is no member is a success.
+    /// Removes a server from the membership. Succeeds if it is not a member. On a follower, the inner error identifies
+    /// the leader.
     pub(crate) async fn remove_member(
         &self,
         id: MemberId,
@@ -116,8 +115,8 @@ impl Node {
             .unwrap_or(Err(OpenraftError::Fatal(Fatal::Stopped)))
     }
 
-    /// Lets another server lead, which then finds that it can remove this one: openraft ends when a leader removes itself. The
-    /// others elect one when they do not hear from this server for a moment.
+    /// Pauses heartbeats until the others elect a new leader, which can then remove this server. openraft shuts down if
+    /// a leader removes itself.
     async fn step_down(&self) {
         let _quiet = Quiet::keep(&self.raft);
         let id = self.id();
@@ -131,7 +130,7 @@ impl Node {
         }
     }
 
-    /// Asks `servers`, and whoever they name, until this server is a voter or `stop` is cancelled.
+    /// Asks `servers` to add this server, following redirects, until it is a voter or `stop` is cancelled.
     pub(crate) async fn become_member(
         &self,
         endpoint: &Endpoint,
@@ -185,9 +184,10 @@ impl Node {
         }
     }
 
-    /// Asks every member how far it has applied the log; who does not answer within a second has an error instead.
+    /// Returns each member's applied index, or an error if it does not respond within a second.
     ///
-    /// Operators and scripts take a voter to mean that the join is complete, so a server counts as one only after its promotion.
+    /// Operators and scripts take a voter to mean that the join is complete, so a server counts as one only after its
+    /// promotion.
     pub(crate) async fn survey(&self) -> Vec<(Member, Result<u64, String>)> {
         let asked = self.members().into_iter().map(async |mut member| {
             member.votes &= !self.is_being_promoted(member.id);
@@ -231,7 +231,8 @@ fn adds_voter(membership: &Membership<MemberId, BasicNode>, id: MemberId) -> boo
     matches!(membership.get_joint_config().as_slice(), [old, new] if !old.contains(&id) && new.contains(&id))
 }
 
-/// Returns a receiver of every server's endpoint. Metrics change with each entry of the log, this with the membership alone.
+/// Returns a receiver of all server endpoints. Unlike the metrics, which change with every entry, it only changes with
+/// the membership.
 pub(super) fn follow(
     mut metrics: watch::Receiver<RaftMetrics<MemberId, BasicNode>>,
 ) -> watch::Receiver<Endpoints> {
@@ -253,13 +254,13 @@ pub(super) fn follow(
     servers
 }
 
-/// Finishes changes that an earlier leader has left half done: between its two steps both the old majority and the new one are
-/// needed for everything. The changes of this leader are left to who makes them.
+/// Completes membership changes that a previous leader left in the joint state, which needs both the old and the new
+/// majority. Changes started by this leader are left to their callers.
 pub(super) async fn finish_changes(raft: openraft::Raft<TypeConfig>) {
     let mut metrics = raft.metrics();
     loop {
         if is_left_over(&metrics.borrow_and_update()) {
-            // To what the change leads, and nothing else.
+            // An empty change commits the final membership.
             let nothing_new = ChangeMembers::AddVoterIds(BTreeSet::new());
             match timeout(CATCH_UP, raft.change_membership(nothing_new, false)).await {
                 Ok(Ok(_)) => {
@@ -288,7 +289,7 @@ fn is_left_over(metrics: &RaftMetrics<MemberId, BasicNode>) -> bool {
 
 type Changed = Result<(), OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>>;
 
-/// While it lives, this server sends no heartbeats.
+/// Suppresses this server's heartbeats until dropped.
 struct Quiet<'a>(&'a openraft::Raft<TypeConfig>);
 
 impl<'a> Quiet<'a> {
@@ -310,7 +311,7 @@ fn outcome(changed: Result<Changed, Elapsed>) -> Result<Result<(), Leader>, Raft
         Ok(Err(OpenraftError::APIError(ClientWriteError::ForwardToLeader(leader)))) => {
             Ok(Err(Leader(leader)))
         }
-        // Another change is under way, or the last member would go.
+        // Another change is in progress, or this one would remove the last member.
         Ok(Err(OpenraftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
             Err(RaftError::Membership(error.into()))
         }

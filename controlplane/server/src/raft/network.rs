@@ -1,4 +1,4 @@
-//! The way to the other members: one gRPC channel to each, which connects again by itself.
+//! Raft's transport: one automatically reconnecting gRPC channel per member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,17 +32,17 @@ use super::{MemberId, Node, TypeConfig, decode, encode, size};
 
 /// The largest message between members: a chunk of a snapshot or a batch of entries.
 pub(crate) const MAX_MESSAGE: usize = 64 << 20;
-/// Entries of so many bytes may take longer than openraft waits for an answer, which is one heartbeat.
+/// An append of this many bytes may exceed openraft's timeout of one heartbeat interval.
 const LARGE_APPEND: usize = 8 << 10;
 const LARGE_APPEND_DEADLINE: Duration = Duration::from_secs(30);
 
 /// The channels to the members, made when first needed. Clones share them.
 #[derive(Debug, Clone)]
 pub(crate) struct Peers {
-    /// Where the connections live.
+    /// The runtime that drives the connections.
     thread: Handle,
     channels: Arc<Mutex<BTreeMap<Endpoint, Channel>>>,
-    /// The first server of all has none until raft runs.
+    /// `None` on a control plane's first server until raft is running.
     credentials: Arc<Mutex<Option<Arc<Credentials>>>>,
 }
 
@@ -66,7 +66,6 @@ impl Peers {
         Ok(channel)
     }
 
-    /// Returns a client of a member.
     pub(super) fn client(&self, endpoint: &Endpoint) -> Result<RaftClient, ReachError> {
         Ok(RaftClient::new(self.channel(endpoint)?)
             .max_decoding_message_size(MAX_MESSAGE)
@@ -85,16 +84,16 @@ impl Node {
         self.peers.channel(endpoint).map_err(unreachable(endpoint))
     }
 
-    /// Connects to another server, beside the channel for raft.
+    /// Opens a connection to another server, separate from raft's channel.
     pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Channel, super::RaftError> {
         let connected = endpoint.connect(self.credentials().as_deref()).await;
         connected.map_err(unreachable(endpoint))
     }
 
-    /// Gives the credentials with which other servers know this one.
+    /// Sets the credentials that this server presents to other servers.
     pub(crate) fn identify(&self, credentials: Credentials) {
         *self.peers.credentials.lock() = Some(Arc::new(credentials));
-        // A channel would connect again with the credentials that it was made with.
+        // Existing channels would reconnect with the old credentials.
         self.peers.channels.lock().clear();
     }
 
@@ -103,7 +102,7 @@ impl Node {
     }
 }
 
-/// Without credentials nobody was asked anything.
+/// Logs the error and makes it retryable, because no request was sent.
 fn unreachable(endpoint: &Endpoint) -> impl FnOnce(ReachError) -> super::RaftError {
     move |error| {
         warn!(%endpoint, error = &error as &dyn std::error::Error, "cannot reach a server");
@@ -125,7 +124,7 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
     }
 }
 
-/// One other member. Its endpoint comes from the membership, and may be of a newer version's form.
+/// Another member. Its endpoint comes from the membership and may use a newer version's syntax.
 #[derive(Debug)]
 pub(crate) struct Peer {
     target: MemberId,
@@ -135,18 +134,18 @@ pub(crate) struct Peer {
     large: Option<LargeAppend>,
 }
 
-/// A call that goes on when openraft gives it up. openraft then sends the same entries again, and waits for this call in its
-/// place. Begun anew each time, they would never arrive.
+/// An append that keeps running after openraft times out. When openraft retries the same entries, it waits for this
+/// call instead. If each retry started over, the entries would never arrive.
 #[derive(Debug)]
 struct LargeAppend {
     entries: Appended,
     call: AbortOnDropHandle<Result<Response<Payload>, Status>>,
 }
 
-/// The vote of the leader, the entry before the first one, and the last one: the same three mean the same entries.
+/// Identifies a batch of entries: the leader's vote, the preceding log id and the last log id.
 type Appended = (Vote<MemberId>, Option<LogId<MemberId>>, LogId<MemberId>);
 
-/// Why a member could not be asked.
+/// An error calling another member.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PeerError {
     #[error("the member's endpoint cannot be used")]
@@ -169,7 +168,7 @@ impl Peer {
         Ok(self.peers.client(endpoint)?)
     }
 
-    /// Asks within openraft's deadline. The answer is the member's own result, encoded whole.
+    /// Sends a request with openraft's deadline. The response encodes the member's entire `Result`.
     async fn ask<Q, T, E, F>(&mut self, question: &Q, option: &RPCOption, call: F) -> Answer<T, E>
     where
         Q: Serialize,

@@ -1,4 +1,4 @@
-//! The rules of security groups as agents take them.
+//! Converts security group rules to the format that agents use.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,8 @@ use tracing::warn;
 
 use crate::network::cidr;
 
-/// A group of everything in the default VPC. It stands for that VPC's range, which no task has an address of.
+/// A pseudo-group of everything in the default VPC. It replaces that VPC's CIDR range, which contains no real task
+/// address.
 pub(crate) const WHOLE_VPC: &str = "vpc";
 pub(crate) const TCP: u32 = 6;
 pub(crate) const UDP: u32 = 17;
@@ -58,7 +59,7 @@ pub(super) fn members_in_range(range: Ipv4Net, vpc: &str, subnets: &Subnets) -> 
         .collect()
 }
 
-/// `None` for a rule that no packet of IPv4 fits.
+/// Returns `None` for a rule that cannot match any IPv4 packet.
 fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityGroupRule>> {
     use security_group_rule::Peer::{Group, Range};
     let (protocol, most) = match rule.protocol.as_str() {

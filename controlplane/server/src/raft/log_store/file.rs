@@ -17,7 +17,7 @@ const ENTRIES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("entries")
 const CELLS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("cells");
 /// The log is read once at start and appended to from then on: a small cache is enough.
 const CACHE_BYTES: usize = 2 << 20;
-/// What the operator can do about a log that cannot be used.
+/// Recovery advice for an unusable log.
 const NEXT_STEP: &str = "if the other servers have a majority, remove this one with `ctl server delete` and join it again with an \
     empty data directory; otherwise run `ctl server recover` on another server, or restore a backup";
 
@@ -84,12 +84,11 @@ pub(super) enum Change {
     },
 }
 
-/// The open file.
 #[derive(Debug)]
 pub(super) struct LogFile(Database);
 
 impl LogFile {
-    /// Opens the log in `directory`, or makes an empty one.
+    /// Opens or creates the log in `directory`.
     pub(super) fn open(directory: &Path) -> Result<Self, LogError> {
         let path = directory.join("log.redb");
         let database = Database::builder()
@@ -144,7 +143,8 @@ impl LogFile {
         entries.range(range)?.map(read).collect()
     }
 
-    /// Returns the first entries of a range: as many as have `bytes` together, and always one.
+    /// Returns as many entries from the start of a range as fit in `bytes`. The first is included regardless of its
+    /// size.
     pub(super) fn first_entries(
         &self,
         range: impl RangeBounds<u64>,
@@ -163,7 +163,7 @@ impl LogFile {
         Ok(first)
     }
 
-    /// Makes all changes in order, or none; they are on disk when this returns.
+    /// Commits the changes in order, atomically and durably.
     pub(super) fn commit(&self, changes: &[Change]) -> Result<(), LogError> {
         let write = self.0.begin_write()?;
         {
