@@ -1,10 +1,12 @@
-//! The smallest process around the agent: what the tests kill and start again. `ctl` is the real one.
+//! A minimal agent binary for tests to kill and restart. In production, `ctl` runs the agent.
 //!
-//! Registry credentials are taken from a `config.json` beside the data directory, if there is one.
+//! Reads registry credentials from a `config.json` next to the data directory, if there is one.
 //!
-//!     agent run NAME DATA_DIR CONTROL_PLANE_SOCKET SUBNET FIRST_PORT [CONTAINERD_SOCKET]
-//!     agent container-logger DIRECTORY
-//!     agent container-init -- COMMAND
+//! ```text
+//! agent run NAME DATA_DIR CONTROL_PLANE_SOCKET SUBNET FIRST_PORT [CONTAINERD_SOCKET]
+//! agent container-logger DIRECTORY
+//! agent container-init -- COMMAND
+//! ```
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};

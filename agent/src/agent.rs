@@ -1,4 +1,4 @@
-//! Puts the parts of an agent together, and takes them apart.
+//! Entry points for running and removing an agent, and for managing its images.
 
 mod host_parts;
 
@@ -46,15 +46,15 @@ use crate::usage;
 use crate::volumes::{EFS_MOUNTS, Volumes, remove_if_empty};
 use host_parts::HostParts;
 
-/// The last report arrives within so long.
+/// Time allowed for the final report to reach the control plane.
 const FAREWELL: Duration = Duration::from_millis(500);
-/// More than a server has open at once.
+/// More than the number of streams that a server opens concurrently.
 const STREAMS_ASKED_AT_ONCE: usize = 512;
-/// A few people may look at the same time.
+/// Allows a few users to request resource usage at the same time.
 const USAGE_ASKED_AT_ONCE: usize = 8;
 const EVICTIONS_AT_ONCE: usize = 16;
 
-/// Why an agent does not work.
+/// An error from starting or managing an agent.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     #[error(transparent)]
@@ -95,11 +95,11 @@ pub enum AgentError {
     },
 }
 
-/// Runs an agent on containerd until it is stopped. Containers go on running, and so does a
-/// containerd of its own; the next agent in the same data directory takes them over.
+/// Runs an agent on containerd until `stop` is cancelled. Containers and the managed containerd keep running
+/// afterwards, and the next agent with the same data directory adopts them.
 ///
 /// # Errors
-/// Fails when it cannot begin; what fails later is tried again.
+/// Fails if the agent cannot start. Later failures are retried.
 pub async fn run(
     config: Config,
     control_plane: ControlPlane,
@@ -120,7 +120,7 @@ pub async fn run(
         ..Ending::default()
     };
     let stop = ending.now.clone();
-    // Ends with this function, also when it ends with an error.
+    // Stops the background tasks when this function returns, including on error.
     let _guard = stop.clone().drop_guard();
     roadstead_client::spawn(ending.clone().decide());
     if let Some(own) = own {
@@ -180,10 +180,10 @@ pub async fn run(
     .await
 }
 
-/// Runs an agent on any runtime, such as the fake one, until it is stopped.
+/// Runs an agent on any runtime, such as the fake one, until `stop` is cancelled.
 ///
 /// # Errors
-/// Fails when it cannot begin.
+/// Fails if the agent cannot start.
 pub async fn run_on<R: Runtime>(
     config: Config,
     runtime: Arc<R>,
@@ -309,12 +309,12 @@ async fn serve<R: Runtime>(
     let work = async {
         engine.run(wanted, evictions, &report, ending).await;
         if ending.leaving.is_cancelled() {
-            // The control plane shall hear how the tasks ended.
+            // Give the session time to report the tasks' final states.
             sleep(FAREWELL).await;
         }
         ending.now.cancel();
     };
-    // The engine publishes what it adopted before the session can report.
+    // The engine publishes its adopted tasks before the session can report.
     tokio::join!(
         work,
         until(
@@ -330,7 +330,7 @@ async fn serve<R: Runtime>(
     Ok(())
 }
 
-/// Returns the names of the volumes that the removal of an agent would delete though they outlive tasks.
+/// Returns the names of the persistent volumes and snapshots that removing the agent would delete.
 #[must_use]
 pub fn kept_volumes(config: &Config) -> Vec<String> {
     let volumes = Volumes::new(config.volumes_dir());
@@ -347,11 +347,11 @@ pub fn kept_volumes(config: &Config) -> Vec<String> {
     volumes.kept().into_iter().chain(snapshots).collect()
 }
 
-/// Removes everything that an agent with this configuration has left on the machine: containers,
-/// images, network, a containerd of its own, and the data directory. Nothing there is a success.
+/// Removes the agent's containers, images, network, managed containerd and data directory from the host. Succeeds if
+/// there is nothing to remove.
 ///
 /// # Errors
-/// Fails when an agent is running, or something cannot be removed.
+/// Fails if the agent is running or a resource cannot be removed.
 pub async fn remove(config: &Config) -> Result<(), AgentError> {
     config.check()?;
     name::check(config)?;
@@ -360,7 +360,7 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
         let _lock = lock(&config.data_dir)?;
         let own = (config.containerd == config::Containerd::Own).then(|| Own::of(config));
         if let Some(own) = &own {
-            // It alone knows the shims that still run.
+            // Only containerd knows which shims are still running.
             own.ensure().await?;
         }
         let runtime = Containerd::connect(config, Arc::clone(&network), None).await?;
@@ -381,11 +381,11 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
     Ok(())
 }
 
-/// Imports the images of an archive with an OCI layout; returns their complete names. They are used
-/// without asking any registry.
+/// Imports the images in an OCI layout archive and returns their fully qualified names. Tasks use imported images
+/// without contacting a registry.
 ///
 /// # Errors
-/// Fails when containerd does not answer or the archive is not sound.
+/// Fails if containerd is unreachable or the archive is invalid.
 pub async fn import_image(config: &Config, archive: &Path) -> Result<Vec<String>, AgentError> {
     let images = stored_images(config).await?;
     let imported = images.import(archive, &config.data_dir).await;
@@ -395,19 +395,19 @@ pub async fn import_image(config: &Config, archive: &Path) -> Result<Vec<String>
     })
 }
 
-/// Returns the images that the agent's containerd has.
+/// Lists the images stored in the agent's containerd.
 ///
 /// # Errors
-/// Fails when containerd does not answer.
+/// Fails if containerd is unreachable.
 pub async fn list_images(config: &Config) -> Result<Vec<StoredImage>, AgentError> {
     let images = stored_images(config).await?;
     images.list().await.map_err(AgentError::Images)
 }
 
-/// Removes an image that no container has.
+/// Removes an unused image.
 ///
 /// # Errors
-/// Fails when there is none, a container has it, or containerd does not answer.
+/// Fails if the image does not exist, a container uses it, or containerd is unreachable.
 pub async fn remove_image(config: &Config, name: &str) -> Result<(), AgentError> {
     let images = stored_images(config).await?;
     images.remove(name).await.map_err(AgentError::Images)
@@ -443,7 +443,7 @@ async fn until<T>(stop: &CancellationToken, work: impl Future<Output = T>) -> Op
     }
 }
 
-/// Removes a directory with everything in it; mounts in it are let go first, never followed.
+/// Removes a directory recursively. Mounts inside it are detached first, so their contents are not deleted.
 fn remove_directory(directory: &Path) -> Result<(), AgentError> {
     let error = |cause: io::Error| AgentError::Remove {
         path: directory.to_owned(),

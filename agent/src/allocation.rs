@@ -1,7 +1,7 @@
-//! Chooses addresses and host ports for containers.
+//! Allocates addresses and host ports to containers.
 //!
-//! What is taken follows from the tasks' records, so it survives the agent. Addresses and dynamic
-//! ports go round: the one given back last is used again last, when nobody speaks to it any more.
+//! Allocations are derived from the task records, so they survive an agent restart. Addresses and dynamic ports are
+//! assigned round-robin, which delays reuse until clients have stopped sending to the previous owner.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -12,7 +12,7 @@ use roadstead_client::proto::ecs::{HostPort, PortMapping};
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, NetworkMode, Phase, Protocol, Task};
 
-/// What containers have that are not released yet.
+/// Addresses and ports held by containers that have not been released yet.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Taken {
     addresses: BTreeSet<Ipv4Addr>,
@@ -20,7 +20,7 @@ pub(crate) struct Taken {
 }
 
 impl Taken {
-    /// Returns what the containers of these tasks have.
+    /// Collects the allocations of these tasks' containers.
     pub(crate) fn by<'a>(tasks: impl Iterator<Item = &'a Task>) -> Self {
         let mut taken = Self::default();
         for container in tasks.flat_map(|task| &task.containers) {
@@ -33,7 +33,7 @@ impl Taken {
         taken
     }
 
-    /// Adds what others have.
+    /// Adds the allocations of other attachments.
     pub(crate) fn and<'a>(mut self, others: impl Iterator<Item = &'a Attachment>) -> Self {
         others.for_each(|network| self.take(network));
         self
@@ -46,10 +46,10 @@ impl Taken {
     }
 }
 
-/// Why a container gets no place in the network.
+/// An error allocating an address or a host port.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub(crate) enum AllocationError {
-    /// Worth another attempt: the port is about to be given back.
+    /// Retryable: the port is about to be released.
     #[error("host port {0} belongs to a container that is being removed")]
     Held(u16),
     #[error("host port {0} is already in use on this machine")]
@@ -62,7 +62,7 @@ pub(crate) enum AllocationError {
     NoAddress(Subnet),
 }
 
-/// Where addresses and ports come from.
+/// An allocator of addresses and host ports.
 #[derive(Debug)]
 pub(crate) struct Pool {
     subnet: Subnet,
@@ -73,7 +73,7 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
-    /// Returns a pool that begins at `seed`, so that a new agent does not repeat the last one's choices.
+    /// Creates a pool that starts at `seed`, so that a restarted agent does not repeat its earlier allocations.
     #[must_use]
     pub(crate) fn new(
         subnet: Subnet,
@@ -92,11 +92,11 @@ impl Pool {
         }
     }
 
-    /// Returns a place for a container; `shared` is the address that its task has already, and `is_free` tells
-    /// whether nobody else on the machine has a port.
+    /// Allocates an address and host ports for a container. `shared` is the task's existing address, if any. `is_free`
+    /// checks that no other process on the host uses a port.
     ///
     /// # Errors
-    /// Fails when a port or an address cannot be had.
+    /// Fails if a port or an address is unavailable.
     pub(crate) fn attach(
         &mut self,
         mode: NetworkMode,

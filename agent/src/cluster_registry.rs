@@ -1,6 +1,7 @@
-//! The cluster's own registry, as an agent reaches it: by its certificate, and by the servers that it knows.
+//! Client for the cluster's built-in registry. Connects to the agent's known servers with the agent's certificate.
 //!
-//! A large blob comes from a neighbour where one has it (`neighbours`). `prefetch` fetches the images that deployments wait for.
+//! Large blobs are fetched from another agent when possible (`neighbours`). `prefetch` pulls the images that
+//! deployments are waiting for.
 
 mod neighbours;
 pub(crate) mod prefetch;
@@ -25,30 +26,29 @@ use tracing::debug;
 use crate::peers;
 pub(crate) use neighbours::Content;
 
-/// An agent that has just started waits so long for the addresses of the registry.
+/// How long a newly started agent waits to learn the registry's addresses.
 const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
-/// A cache may have to fetch the image, and a scan to run.
+/// Long, because a pull-through cache may have to fetch the image and a scan may have to run.
 const RESOLVE_DEADLINE: Duration = Duration::from_mins(30);
-/// A source that sends nothing for so long has failed.
+/// Idle timeout for a blob source.
 const SILENCE_DEADLINE: Duration = Duration::from_secs(40);
-/// A smaller blob is not worth a neighbour.
+/// Smaller blobs are not worth fetching from another agent.
 const SMALLEST_SHARED: u64 = 1 << 20;
 
 /// The bytes of a blob.
 pub(crate) type Chunks = BoxStream<'static, Result<Vec<u8>, Status>>;
 
-/// The cluster's registry.
 #[derive(Debug)]
 pub(crate) struct ClusterRegistry {
     control_plane: ControlPlane,
     container_instance_id: String,
     listener: Arc<peers::Listener>,
-    /// As the session has heard it last.
+    /// The latest value received by the session.
     pub(crate) desired: watch::Sender<Option<DesiredImages>>,
     pub(crate) neighbours: Arc<neighbours::Neighbours>,
 }
 
-/// The turn of this host at a source. It ends when it is dropped.
+/// This host's download slot at a blob source. Released on drop.
 #[derive(Debug, Default)]
 pub(crate) struct Turn {
     pub(crate) source: BlobSource,
@@ -70,7 +70,7 @@ impl ClusterRegistry {
         }
     }
 
-    /// Returns whether an address means this registry.
+    /// Returns whether `address` refers to this registry.
     pub(crate) async fn has_address(&self, address: &str) -> bool {
         let mut desired = self.desired.subscribe();
         let known = timeout(FIRST_SET_DEADLINE, desired.wait_for(Option::is_some)).await;
@@ -82,7 +82,7 @@ impl ClusterRegistry {
             .any(|own| own.eq_ignore_ascii_case(address))
     }
 
-    /// Returns whether it caches the images of another registry.
+    /// Returns whether this registry is a pull-through cache for the registry at `address`.
     pub(crate) fn caches(&self, address: &str) -> bool {
         self.desired
             .borrow()
@@ -91,7 +91,7 @@ impl ClusterRegistry {
             .any(|cached| cached == address)
     }
 
-    /// Returns the digest of an image's manifest, unless another registry has to be asked.
+    /// Returns the digest of an image's manifest, or `None` if the image must be pulled from another registry.
     pub(crate) async fn resolve(
         &self,
         name: String,
@@ -106,7 +106,7 @@ impl ClusterRegistry {
         Ok(resolved?.into_inner().digest)
     }
 
-    /// Waits until a source of a blob is free. Any server is that of a small one.
+    /// Waits for a free source for a blob. Small blobs are read from any server without waiting.
     pub(crate) async fn locate(
         &self,
         digest: &str,
@@ -121,7 +121,7 @@ impl ClusterRegistry {
             digest: digest.to_owned(),
             failed: failed.to_vec(),
         };
-        // The server bounds the wait, by the size of the blob.
+        // The server applies a timeout based on the size of the blob.
         let mut call = ImageSourcesClient::new(self.server().await?)
             .locate_blob(request)
             .await?
@@ -132,7 +132,7 @@ impl ClusterRegistry {
         })
     }
 
-    /// Reads at most so many bytes of a blob. containerd checks its digest.
+    /// Streams a blob, up to the given number of bytes. containerd verifies the digest.
     pub(crate) async fn read(
         &self,
         source: &BlobSource,
@@ -159,7 +159,7 @@ impl ClusterRegistry {
         Ok(chunks.boxed())
     }
 
-    /// Offers a blob to neighbours, and then ends the turn in which it was fetched.
+    /// Offers a blob to other agents, then releases the download slot used to fetch it.
     pub(crate) async fn offer(&self, turn: Turn, digest: &str, content: Content) {
         if turn.call.is_none() || !self.listener.open() {
             return;
@@ -213,7 +213,7 @@ impl ClusterRegistry {
     }
 }
 
-/// Returns whether the registry would refuse in the same way again.
+/// Returns whether a retry would fail with the same error.
 pub(crate) fn is_final(status: &Status) -> bool {
     matches!(
         status.code(),

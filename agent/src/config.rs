@@ -1,7 +1,7 @@
-//! What an agent is told at its start, and the names that follow from it.
+//! Agent configuration, and the names and paths derived from it.
 //!
-//! Everything that an agent leaves on a machine carries its `name`, so that several agents can
-//! share one machine and `remove` can find what belongs to which.
+//! Every resource that an agent creates on a host includes its `name`, so that several agents can share a host and
+//! `remove` can tell their resources apart.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -13,7 +13,7 @@ use crate::end_notice::EndNotice;
 use crate::runtime::containerd::is_registry;
 use crate::subnet::Subnet;
 
-/// The kernel takes 15 bytes for an interface's name, and the bridge adds one digit.
+/// The kernel limits interface names to 15 bytes, and the bridge name appends one digit.
 const LONGEST_NAME: usize = 14;
 
 /// The highest process limit that the kernel accepts (`PID_MAX_LIMIT`).
@@ -22,62 +22,63 @@ pub(crate) const MAX_PROCESS_LIMIT: u32 = 4_194_304;
 /// Which containerd runs the containers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Containerd {
-    /// One that somebody else looks after, by its socket.
+    /// An externally managed containerd at this socket.
     Socket(PathBuf),
-    /// One with a root, state and socket of its own, which the agent starts and starts again when it
-    /// dies. It outlives the agent and is found again by the next one.
+    /// A containerd that the agent starts and restarts, with its own root, state and socket. It outlives the agent, and
+    /// the next agent adopts it.
     Own,
 }
 
-/// What an agent is told at its start.
+/// The agent's startup configuration.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Tells apart the agents of one machine: names its bridge, nftables table, cgroup parent,
-    /// containerd namespace and the directory of its network namespaces.
+    /// Distinguishes agents on the same host. Names the bridge, nftables table, cgroup parent, containerd namespace and
+    /// network namespace directory.
     pub name: String,
     /// The cluster that the container instance joins.
     pub cluster: String,
-    /// Keeps the identity, the tasks' records and logs, and the root of a containerd of its own.
+    /// Stores the identity, task records, logs and the managed containerd's root.
     pub data_dir: PathBuf,
-    /// Where others reach the ports of this instance's tasks.
+    /// The address at which clients reach the ports of this instance's tasks.
     pub address: IpAddr,
-    /// The addresses of this host on which host ports are open; all of them when empty.
+    /// The local addresses on which host ports are published. Empty means all.
     pub publish_addresses: Vec<Ipv4Addr>,
     pub containerd: Containerd,
-    /// Where containers get their addresses; chosen by the routes of this host when absent.
+    /// The subnet for container addresses. If `None`, it is chosen based on the host's routes.
     pub subnet: Option<Subnet>,
-    /// Where dynamic host ports come from.
+    /// The range of dynamically allocated host ports.
     pub dynamic_ports: RangeInclusive<u16>,
-    /// A `config.json` as `docker login` writes it; pulls use its credentials, and ask the helpers that it names.
+    /// A `config.json` written by `docker login`. Pulls use its credentials and credential helpers.
     pub registry_auth: Option<PathBuf>,
     /// The credentials for ECR, and the metadata service if this host is an EC2 instance.
     pub aws: roadstead_aws::Settings,
     pub metadata_access: crate::MetadataAccess,
-    /// Registries, as `HOST` or `HOST:PORT`, that may have any certificate or speak plain HTTP. Those on loopback always may.
+    /// Registries (`HOST` or `HOST:PORT`) that may use an unverified certificate or plain HTTP. Loopback registries
+    /// always may.
     pub insecure_registries: Vec<String>,
-    /// 1024 for each core; what the machine has when absent.
+    /// CPU capacity, at 1024 units per core. Detected if `None`.
     pub cpu_units: Option<u32>,
-    /// What the machine has when absent.
+    /// Memory capacity. Detected if `None`.
     pub memory_mib: Option<u32>,
     /// The maximum number of processes and threads in each container, unless its `nproc` ulimit is higher.
     pub process_limit: u32,
-    /// Host ports that no task may have.
+    /// Host ports that tasks cannot use.
     pub reserved_ports: Vec<u16>,
     /// The directories with CDI specifications of GPUs. A later directory overrides an earlier one.
     pub cdi_spec_dirs: Vec<PathBuf>,
     pub attributes: BTreeMap<String, String>,
-    /// Between the stop signal and SIGKILL, for containers that do not say.
+    /// The default time between the stop signal and SIGKILL.
     pub stop_timeout: Duration,
-    /// How long the log of a stopped task can still be read, and its record is kept; at most the
-    /// newest 200 are. Default 1 h, as long as the control plane describes a stopped task.
+    /// How long a stopped task's record and logs are retained, for at most the newest 200 tasks. The default of 1 h
+    /// matches the control plane's retention.
     pub stopped_task_retention: Duration,
-    /// How long an image stays that no container has. Imported ones stay until they are removed.
+    /// How long unused images are retained. Imported images never expire.
     pub image_retention: Duration,
-    /// Beyond so many percent of the disk, unused images go before their time.
+    /// The percentage of the disk above which unused images are deleted early.
     pub image_share: u8,
-    /// Stopped tasks go before their time where their logs could take more percent of the disk.
+    /// Stopped tasks are deleted early if their logs could exceed this percentage of the disk.
     pub stopped_task_share: u8,
-    /// Where the host announces its end, so that it is drained in time; nowhere by default.
+    /// Sources of termination notices, used to drain the host in time. Empty by default.
     pub end_notices: Vec<EndNotice>,
     /// Another OCI runtime in place of `runc`.
     pub oci_runtime: Option<PathBuf>,
@@ -87,7 +88,7 @@ pub struct Config {
     pub logger: PathBuf,
 }
 
-/// Why an agent cannot work with its configuration.
+/// An invalid agent configuration.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ConfigError {
     #[error(
@@ -105,7 +106,7 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Returns a configuration with the defaults of Roadstead for everything else.
+    /// Creates a configuration with default values for all other fields.
     #[must_use]
     pub fn new(cluster: String, data_dir: PathBuf, address: IpAddr, logger: PathBuf) -> Self {
         Self {
@@ -138,11 +139,11 @@ impl Config {
         }
     }
 
-    /// Tells whether an agent can work with it. [`run`](crate::run) checks too; who calls this first
-    /// can refuse a bad value before anything is made.
+    /// Validates the configuration. [`run`](crate::run) also does so, but calling this first lets you reject a bad
+    /// value before creating anything.
     ///
     /// # Errors
-    /// Fails with the key of the value that is wrong.
+    /// The error names the invalid key.
     pub fn check(&self) -> Result<(), ConfigError> {
         let letters = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let name = &self.name;
@@ -175,7 +176,8 @@ impl Config {
         format!("{}0", self.name)
     }
 
-    /// Holds sockets and network namespaces: short paths, and gone after a reboot as they are.
+    /// The directory for sockets and network namespaces. Its path is short and, like them, it does not survive a
+    /// reboot.
     pub(crate) fn run_dir(&self) -> PathBuf {
         PathBuf::from(format!("/run/{}-agent", self.name))
     }

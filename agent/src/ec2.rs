@@ -1,4 +1,4 @@
-//! What an agent learns from EC2's metadata service, and how it keeps tasks away from that service.
+//! Reads instance attributes from the EC2 metadata service and restricts tasks' access to it.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};

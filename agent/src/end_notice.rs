@@ -1,7 +1,7 @@
-//! Finds out that the host is about to end: from a file, a program, or EC2's instance metadata.
+//! Detects that the host is about to be terminated, using a file, a command or EC2 instance metadata.
 //!
-//! Each heartbeat carries the notice for as long as it stands, and the control plane drains the instance. A source that fails keeps
-//! its last answer, so a broken source never drains a host.
+//! Each heartbeat carries the notice while it is active, and the control plane drains the instance. A failing source
+//! retains its last result, so a broken source never drains a host.
 
 mod ec2;
 
@@ -22,15 +22,15 @@ use tracing::{info, warn};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const DEADLINE: Duration = Duration::from_secs(5);
-/// The most bytes of a notice that are passed on.
+/// Notices are truncated to this many bytes.
 const LONGEST: u64 = 200;
 
-/// Where a host announces its end.
+/// A source of host termination notices.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EndNotice {
-    /// The notice stands while this file exists.
+    /// The notice is active while this file exists.
     File(PathBuf),
-    /// The notice stands while this program prints something and succeeds.
+    /// The notice is active while this command succeeds and prints output.
     Command(PathBuf),
     /// The EC2 metadata service at this address announces a spot interruption or an Auto Scaling termination.
     Spot(SocketAddr),
@@ -38,7 +38,8 @@ pub enum EndNotice {
     Rebalance(SocketAddr),
 }
 
-/// Asks the sources again and again, and publishes the first notice, or an empty text. Without sources it returns at once.
+/// Polls the sources and publishes the first active notice, or an empty string. Returns immediately if there are no
+/// sources.
 pub(crate) async fn watch(sources: &[EndNotice], published: watch::Sender<String>) {
     let mut watched: Vec<_> = sources
         .iter()
@@ -102,7 +103,7 @@ async fn read(path: &Path) -> io::Result<Option<String>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         metadata => metadata?,
     };
-    // Opening a pipe would block a thread for good.
+    // Opening a pipe could block a thread forever.
     if !metadata.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }

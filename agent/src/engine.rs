@@ -1,11 +1,11 @@
-//! The loop that makes tasks be what is desired.
+//! The reconciliation loop, which drives tasks to their desired state.
 //!
-//! It owns the tasks and is the only one to change them. Each pass asks `plan` what to do, begins what
-//! is not under way yet, writes down what changed and publishes the report. What was begun comes back
-//! as an outcome, which the next pass takes in. Restart and normal work are one path.
+//! The engine owns all task state. Each pass gets actions from `plan`, starts those not already in progress, persists
+//! changes and publishes the report. Each action produces an outcome, which is applied before the next pass. Recovery
+//! after a restart uses the same code path.
 //!
-//! Containers that a new agent finds go on as they are, if there is a record of their task; `engine/restore.rs` looks for them. Those without
-//! one are ended (`plan/strays.rs`): a removal was cut short.
+//! A restarted agent adopts containers whose task has a record (`engine/restore.rs`). Containers without one are left
+//! over from an interrupted removal and are removed (`plan/strays.rs`).
 
 mod effect;
 mod names;
@@ -38,10 +38,10 @@ use effect::{Limits, Outcome};
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
-/// The complete set of tasks that the control plane wants here; `None` until it has said so.
+/// The complete set of tasks assigned to this instance. `None` until the control plane has sent it.
 pub(crate) type Desired = Option<Arc<Vec<DesiredTask>>>;
 
-/// Why the agent cannot go on with what the last one left.
+/// An error restoring the state of the previous agent process.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     #[error("cannot read the tasks' records")]
@@ -50,7 +50,7 @@ pub enum EngineError {
     Restore(#[source] RuntimeError),
 }
 
-/// The tasks of this container instance, and what is being done about them.
+/// This container instance's tasks and their actions in progress.
 #[derive(Debug)]
 pub(crate) struct Engine<R> {
     runtime: Arc<R>,
@@ -60,31 +60,31 @@ pub(crate) struct Engine<R> {
     settings: plan::Settings,
     limits: Limits,
     tasks: BTreeMap<TaskId, Task>,
-    /// Tasks that run, but whose records cannot be read. They are not reported, so the control plane goes on with
-    /// what it heard last.
+    /// Running tasks with unreadable records. They are not reported, so the control plane retains their last known
+    /// state.
     left_alone: BTreeMap<TaskId, Unreadable>,
     /// Tasks that are not in the desired set. They stop, unless they use a disputed copy of a volume.
     unknown: BTreeSet<TaskId>,
     evictions: waits::Evictions,
-    /// Tasks whose record is older than they are.
+    /// Tasks with changes that have not been persisted.
     dirty: BTreeSet<TaskId>,
-    /// The host is being shut down, and no task runs any more.
+    /// Whether the host is shutting down, in which case all tasks stop.
     leaving: bool,
     /// Whether the control plane has sent its tasks since this agent started.
     is_synchronised: bool,
     busy: BTreeSet<Action>,
-    /// Actions that failed and are tried again at a time.
+    /// Failed actions, with the time of their next retry.
     paused: BTreeMap<Action, (Instant, Backoff)>,
     effects: JoinSet<(Action, Outcome)>,
     told: names::Told,
 }
 
 impl<R: Runtime> Engine<R> {
-    /// Returns an engine that goes on with the tasks on record.
+    /// Creates an engine from the persisted task records. Retries while the runtime is unreachable; drop the future to
+    /// cancel.
     ///
     /// # Errors
-    /// Fails when the records or the runtime cannot be read. While the runtime cannot be reached it
-    /// tries again; who calls may cancel.
+    /// Fails if the records or the runtime's state cannot be read.
     pub(crate) async fn restore(
         runtime: Arc<R>,
         records: Records,
@@ -106,7 +106,7 @@ impl<R: Runtime> Engine<R> {
                 info!(task = %id, status = report::last_status(task), "adopted");
             }
         }
-        // What only a record is left of is as it was.
+        // Tasks that remain only as a record have not changed.
         let dirty = tasks.iter().filter(|(_, task)| !task.is_only_kept());
         Ok(Self {
             runtime,
@@ -129,7 +129,8 @@ impl<R: Runtime> Engine<R> {
         })
     }
 
-    /// Works until it is stopped; containers go on running. When the host is being shut down, they are stopped first.
+    /// Runs until stopped. Containers keep running, unless the host is shutting down, in which case they are stopped
+    /// first.
     pub(crate) async fn run(
         mut self,
         mut desired: watch::Receiver<Desired>,
@@ -175,7 +176,7 @@ impl<R: Runtime> Engine<R> {
         }
     }
 
-    /// Begins what is worth doing; returns when to look again.
+    /// Starts the planned actions and returns the time of the next pass.
     fn pass(&mut self) -> Option<Instant> {
         self.keep();
         self.tell_names();
@@ -191,13 +192,13 @@ impl<R: Runtime> Engine<R> {
             let paused = self.paused.get(&action).map(|(until, _)| *until);
             let again = match paused.filter(|until| *until > now) {
                 None if self.begin(action, pass) => continue,
-                // What cannot begin has changed the task.
+                // An action that could not start has changed the task, so plan again.
                 None => now,
                 Some(until) => until,
             };
             wake = Some(wake.map_or(again, |wake| wake.min(again)));
         }
-        // Also what began just now, before anything comes of it.
+        // Persist the actions that just started, before their outcomes arrive.
         self.keep();
         wake
     }
@@ -211,7 +212,7 @@ impl<R: Runtime> Engine<R> {
         true
     }
 
-    /// Takes in a complete desired set.
+    /// Applies a complete desired set.
     fn accept(&mut self, desired: &[DesiredTask]) {
         let now = now();
         self.is_synchronised = true;
@@ -266,7 +267,7 @@ impl<R: Runtime> Engine<R> {
         }
     }
 
-    /// Lets every task stop, because the host does.
+    /// Stops every task for a host shutdown.
     fn end_tasks(&mut self) {
         let now = now();
         for (id, task) in &mut self.tasks {
@@ -276,7 +277,7 @@ impl<R: Runtime> Engine<R> {
         }
     }
 
-    /// Writes down what changed. What cannot be written is tried again at the next pass.
+    /// Persists changed tasks. Failed writes are retried on the next pass.
     fn keep(&mut self) {
         let (records, tasks) = (&self.records, &self.tasks);
         self.dirty.retain(|id| {
@@ -299,7 +300,7 @@ async fn sleep_until(wake: Option<Instant>) {
     }
 }
 
-/// Reads both clocks.
+/// Reads the wall clock and the monotonic clock.
 fn now() -> Now {
     let wall = roadstead_client::faults::system_time().duration_since(UNIX_EPOCH);
     let wall = wall.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(0));

@@ -1,9 +1,10 @@
 //! Container health checks as a state machine over probe results.
 //!
-//! ECS's rules: a probe each `interval`; `retries` failures in a row make a container UNHEALTHY, one
-//! success makes it HEALTHY; failures in the start period do not count, and a success ends it. Unlike
-//! ECS, whose first probe waits for a whole interval, the first interval is probed early and often
-//! until a success, and failures there do not count: a container that is ready is seen to be.
+//! As in ECS, a probe runs every `interval`. `retries` consecutive failures make a container UNHEALTHY, and one success
+//! makes it HEALTHY. Failures during the start period do not count, and a success ends that period.
+//!
+//! ECS waits a whole interval before the first probe. To detect readiness sooner, the agent probes frequently during
+//! the first interval until a probe succeeds. Failures of these early probes do not count.
 
 mod image;
 pub(crate) mod ports;
@@ -19,15 +20,15 @@ pub(crate) use probe::Probe;
 
 const FIRST_PROBE: Duration = Duration::from_secs(1);
 
-/// What one run of a health check came to.
+/// The result of one health check attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeResult {
     Passed,
-    /// Says how the check ended, and the end of what it printed.
+    /// Contains the cause of the failure and the tail of the check's output.
     Failed(String),
 }
 
-/// What is known of a container's health.
+/// A container's health status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Status {
@@ -37,7 +38,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// Returns ECS's word.
+    /// Returns the status as named in the ECS API.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -61,7 +62,7 @@ pub struct Check {
 }
 
 impl Check {
-    /// Returns the check of a container definition, or `None` when it has nothing to do.
+    /// Builds the check from its definition. Returns `None` if it is disabled or empty.
     #[must_use]
     pub fn of(definition: &HealthCheck) -> Option<Self> {
         let probe = Probe::of(&definition.command)?;
@@ -83,12 +84,12 @@ impl Check {
     }
 }
 
-/// The clock of a checked container: not kept over a restart of the agent.
+/// A container's probe schedule. Not persisted across agent restarts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Clock {
     started: Instant,
     due: Instant,
-    /// The pause after the next failure of the first interval.
+    /// The delay after the next failure during the first interval.
     early: Duration,
 }
 
@@ -96,13 +97,13 @@ struct Clock {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
     pub status: Status,
-    /// Failures in a row that count.
+    /// Consecutive failures that count towards `retries`.
     failures: u32,
     /// A success ended the start period.
     settled: bool,
-    /// Why the container is not healthy: the first failure after the first interval, and later the one that
-    /// made it UNHEALTHY. Not the newest one, which may differ by a time of day: each change is written down by
-    /// the control plane.
+    /// Why the container is not healthy: the first failure after the first interval, later replaced by the failure that
+    /// made it UNHEALTHY. The latest failure is not used, because its text may contain a timestamp and the control
+    /// plane persists every change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     failure: Option<String>,
     #[serde(skip)]
@@ -126,7 +127,7 @@ impl Health {
         }
     }
 
-    /// Goes on with a container that another agent started `ago`.
+    /// Resumes checking an adopted container. `ago` is the time since it started.
     pub fn resume(&mut self, now: Instant, ago: Duration) {
         self.clock = Some(Clock {
             started: now.checked_sub(ago).unwrap_or(now),
@@ -135,7 +136,7 @@ impl Health {
         });
     }
 
-    /// Returns when the next probe shall begin; `None` before `resume`.
+    /// Returns when the next probe is due, or `None` before `resume`.
     #[must_use]
     pub fn due(&self) -> Option<Instant> {
         self.clock.map(|clock| clock.due)
@@ -148,7 +149,7 @@ impl Health {
         failure.filter(|_| self.status != Status::Healthy)
     }
 
-    /// Takes in a probe that ended now; tells whether anything but the clock has changed.
+    /// Applies a probe result. Returns whether anything other than the schedule changed.
     pub fn observe(&mut self, check: &Check, result: &ProbeResult, now: Instant) -> bool {
         let known = |health: &Self| {
             let failed = health.failure.is_some();
@@ -160,7 +161,7 @@ impl Health {
         let turned = before.0 != self.status;
         match result {
             ProbeResult::Passed => self.failure = None,
-            // Most containers are not ready at once: that is no news.
+            // Early failures are not recorded, because most containers are not ready immediately.
             ProbeResult::Failed(why) if turned || (self.failure.is_none() && !early) => {
                 self.failure = Some(why.clone());
             }
@@ -169,7 +170,7 @@ impl Health {
         before != known(self)
     }
 
-    /// Tells whether the container began less than an interval ago and no check has passed yet.
+    /// Returns whether the container started less than an interval ago and no check has passed yet.
     fn is_early(&self, check: &Check, now: Instant) -> bool {
         let young = |clock: Clock| now.duration_since(clock.started) < check.interval;
         !self.settled && self.clock.is_some_and(young)
@@ -206,8 +207,8 @@ impl Health {
     }
 }
 
-/// Returns a task's health from `(essential, health)` of its containers with a check (ECS: essential
-/// ones decide; without any, UNKNOWN).
+/// Derives a task's health from `(essential, health)` of each container with a check. As in ECS, only essential
+/// containers count, and the result is UNKNOWN if there are none.
 #[must_use]
 pub(crate) fn of_task(checked: impl Iterator<Item = (bool, Status)>) -> Status {
     checked

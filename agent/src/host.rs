@@ -1,4 +1,4 @@
-//! This host as `ctl doctor` sees it, and the faults that `ctl drill` causes on it. All of it works beside an agent that runs.
+//! Host inspection for `ctl doctor` and fault injection for `ctl drill`. Both work while an agent is running.
 
 use std::error::Error;
 use std::fs;
@@ -18,10 +18,10 @@ use crate::task::Task;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// Returns the tasks that have not stopped, by their records.
+/// Returns the tasks that have not stopped, according to their records.
 ///
 /// # Errors
-/// Fails when the records cannot be listed.
+/// Fails if the records cannot be listed.
 pub fn tasks(config: &Config) -> Result<Vec<HostTask>, Failure> {
     let told = |task: Task| HostTask {
         id: Some(task.definition.id.to_string()),
@@ -49,7 +49,7 @@ fn has_openat2() -> bool {
     .is_ok()
 }
 
-/// Returns what containers need of kernel and firewall, without the tasks.
+/// Checks the kernel features and firewall settings that containers need. Leaves `tasks` empty.
 pub async fn inspect(config: &Config) -> AgentFacts {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
     let listing = program::run("nft", &["--terse", "--json", "list", "ruleset"], "").await;
@@ -73,7 +73,7 @@ pub async fn inspect(config: &Config) -> AgentFacts {
         (has("memory"), "the memory controller of control groups"),
         (has("cpu"), "the cpu controller of control groups"),
     ];
-    // Asking without a table would make one.
+    // Listing the table would create it if it did not exist.
     let legacy = if read("/proc/net/ip_tables_names").contains("filter") {
         program::run("iptables-legacy", &["-S", "FORWARD"], "")
             .await
@@ -100,7 +100,7 @@ pub async fn inspect(config: &Config) -> AgentFacts {
     }
 }
 
-/// Returns the chains that drop what comes in, in tables where no rule names the port of VXLAN or of WireGuard.
+/// Returns the chains that drop inbound traffic, in tables where no rule mentions the VXLAN or WireGuard port.
 fn closed_chains(ruleset: &Value) -> Vec<String> {
     let objects = ruleset["nftables"]
         .as_array()
@@ -128,10 +128,10 @@ fn closed_chains(ruleset: &Value) -> Vec<String> {
     closed.map(name).collect()
 }
 
-/// Sends SIGKILL to every container of a task, and tells nobody.
+/// Sends SIGKILL to every container of a task, without notifying the agent or the control plane.
 ///
 /// # Errors
-/// Fails when the task does not run here, or containerd refuses.
+/// Fails if the task is not running on this host or containerd returns an error.
 pub async fn kill_task(config: &Config, id: &str) -> Result<(), Failure> {
     let task = live(config)?
         .into_iter()
@@ -146,11 +146,11 @@ pub async fn kill_task(config: &Config, id: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Drops every packet of this host but those of loopback, for a while. The kernel counts the time, so the cut ends also when this process
-/// does first.
+/// Drops all of this host's non-loopback traffic for `time`. The kernel enforces the timeout, so connectivity returns
+/// even if this process dies.
 ///
 /// # Errors
-/// Fails when `nft` refuses.
+/// Fails if `nft` fails.
 pub async fn cut_network(time: Duration) -> Result<(), Failure> {
     let seconds = time.as_secs().max(1);
     let script = format!(

@@ -1,5 +1,5 @@
-//! Who this agent is, kept in its data directory: its container instance id, and the control plane
-//! that it belongs to since the first contact.
+//! The agent's identity, stored in its data directory: the container instance ID, and the control plane ID pinned at
+//! first contact.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,11 +12,11 @@ use roadstead_client::durable;
 const INSTANCE: &str = "container-instance-id";
 const CONTROL_PLANE: &str = "control-plane-id";
 const LOCK: &str = "lock";
-/// A program that a killed agent was about to run holds the lock too, until it has begun.
+/// How long to wait for the lock. A child forked by a killed agent holds it until the child calls `exec`.
 const PATIENCE: Duration = Duration::from_millis(500);
 const LOOK: Duration = Duration::from_millis(10);
 
-/// Why an agent does not know who it is.
+/// An error loading or storing the agent's identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     #[error("cannot {operation} {path}")]
@@ -32,7 +32,7 @@ pub enum IdentityError {
     InUse { directory: PathBuf },
 }
 
-/// An agent's identity. While it exists no other agent works in the same directory.
+/// An agent's identity. Holds an exclusive lock on the data directory.
 #[derive(Debug)]
 pub(crate) struct Identity {
     directory: PathBuf,
@@ -42,7 +42,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Returns the identity kept in a directory; a new one if there is none.
+    /// Loads the identity from a directory, or creates one.
     pub(crate) fn load(directory: &Path) -> Result<Self, IdentityError> {
         let lock = lock(directory)?;
         let path = directory.join(INSTANCE);
@@ -63,7 +63,7 @@ impl Identity {
         })
     }
 
-    /// Tells whether a control plane is the one that this agent belongs to. The first one is.
+    /// Returns whether this agent belongs to the control plane. The first ID seen is pinned.
     pub(crate) fn belongs_to(&mut self, control_plane_id: &str) -> Result<bool, IdentityError> {
         if let Some(own) = &self.control_plane_id {
             return Ok(own == control_plane_id);
@@ -74,15 +74,15 @@ impl Identity {
     }
 }
 
-/// Returns the id of the container instance that an agent in this directory is; made at the first call.
+/// Returns the container instance ID stored in a data directory, creating it on first use.
 ///
 /// # Errors
-/// Fails when an agent is running there, or the directory cannot be used.
+/// Fails if an agent is running there or the directory is unusable.
 pub fn container_instance_id(directory: &Path) -> Result<String, IdentityError> {
     Ok(Identity::load(directory)?.container_instance_id)
 }
 
-/// Takes a data directory for itself; it is made if need be.
+/// Locks a data directory exclusively, creating it if necessary.
 pub(crate) fn lock(directory: &Path) -> Result<Flock<File>, IdentityError> {
     fs::create_dir_all(directory).map_err(|cause| file("create", directory, cause))?;
     let path = directory.join(LOCK);

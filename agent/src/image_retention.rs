@@ -1,8 +1,8 @@
-//! Removes images that no task needs any more.
+//! Garbage-collects unused images.
 //!
-//! An image that a container has is never removed, nor by itself one that was imported, because no registry could bring
-//! it back. Others go when no container has had them for a while, unless the control plane may start them next, and sooner
-//! when the disk fills up or images have more than their share of it.
+//! Images in use by a container are never removed. Neither are imported images, because they cannot be pulled again.
+//! Other images are removed once unused for the retention period, unless the control plane may need them for a new
+//! task. They are removed earlier if the disk is nearly full or images exceed their share of it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,28 +24,28 @@ use crate::session::LARGEST_MESSAGE;
 
 const LOOK: Duration = Duration::from_secs(60);
 const DEADLINE: Duration = Duration::from_secs(5);
-/// Between its pull and its container an image belongs to nobody; that takes less.
+/// Protects a new image, which appears unused between its pull and the creation of its container.
 const LEAST_IDLE: Duration = Duration::from_secs(600);
-/// A disk with less than this free, in percent, takes images away before their time.
+/// Images are removed early when the percentage of free disk space is below this.
 const LEAST_FREE_PERCENT: u64 = 15;
-/// At most so many go for a full disk before its space is measured again.
+/// The maximum number of images removed early before free space is measured again.
 const AT_ONCE: usize = 5;
 
-/// What decides which images stay.
+/// The image garbage collector.
 #[derive(Debug)]
 pub(crate) struct ImageRetention {
     pub(crate) images: Arc<Images>,
     pub(crate) control_plane: ControlPlane,
     pub(crate) cluster: String,
-    /// So long an image stays that no container has.
+    /// How long an unused image is retained.
     pub(crate) retention: Duration,
-    /// The percent of the disk beyond which it counts as full of images.
+    /// The percentage of the disk that images may use before they are removed early.
     pub(crate) share: u8,
-    /// Watched when containerd does not say where it keeps images.
+    /// The directory whose disk is monitored if containerd does not report its image directory.
     pub(crate) data_dir: PathBuf,
 }
 
-/// An image that no container has.
+/// An image that no container uses.
 #[derive(Debug, Clone, Copy)]
 struct Idle<'a> {
     name: &'a str,
@@ -55,7 +55,7 @@ struct Idle<'a> {
 }
 
 impl ImageRetention {
-    /// Removes images for as long as it is polled.
+    /// Removes unused images periodically until the future is dropped.
     pub(crate) async fn keep(&self) {
         let mut seen = BTreeMap::new();
         let mut look = interval(LOOK);
@@ -94,13 +94,13 @@ impl ImageRetention {
             });
             each.collect::<Vec<_>>()
         };
-        // Most looks find nothing to remove, and nobody has to be asked.
+        // Most passes have nothing to remove, so skip the request to the control plane.
         if surplus(idle(&|_| false), self.retention, full).is_empty() {
             return Ok(());
         }
         let images = match self.needed().await {
             Ok(needed) => idle(&|name| needed.contains(name)),
-            // A server on this disk may not answer before there is room.
+            // A server that shares this disk may not respond until space is freed.
             Err(_) if full => idle(&|_| true),
             Err(error) => return Err(error),
         };
@@ -114,7 +114,7 @@ impl ImageRetention {
         Ok(())
     }
 
-    /// Returns the complete names of the images that the control plane may start next.
+    /// Returns the fully qualified names of the images that the control plane may need for new tasks.
     async fn needed(&self) -> Result<BTreeSet<String>, Box<dyn Error + Send + Sync>> {
         let channel = timeout(DEADLINE, self.control_plane.connect()).await??;
         let mut client =
@@ -134,7 +134,7 @@ impl ImageRetention {
     }
 }
 
-/// Returns the images that go now, out of those that no container has.
+/// Selects the unused images to remove now.
 fn surplus(mut idle: Vec<Idle<'_>>, retention: Duration, full: bool) -> Vec<&str> {
     idle.sort_by_key(|image| (image.needed, Reverse(image.since)));
     let retention = retention.max(LEAST_IDLE);
@@ -149,7 +149,7 @@ fn surplus(mut idle: Vec<Idle<'_>>, retention: Duration, full: bool) -> Vec<&str
         .collect()
 }
 
-/// A disk that cannot be looked at is not taken for full.
+/// Returns `false` if the disk cannot be inspected.
 fn is_full(directory: &Path) -> bool {
     statvfs(directory)
         .is_ok_and(|disk| disk.blocks_available() * 100 < disk.blocks() * LEAST_FREE_PERCENT)

@@ -1,5 +1,4 @@
-//! The first process of a container that asks for one: it passes signals on to the command, and takes in the ends of
-//! processes that nobody waits for.
+//! The optional init process of a container. Forwards signals to the command and reaps orphaned processes.
 
 use std::ffi::OsString;
 use std::io;
@@ -10,10 +9,10 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
-/// Runs a command until it ends; returns its exit code, as a shell gives it.
+/// Runs a command and returns its exit code, or 128 plus the signal number if it was killed.
 ///
 /// # Errors
-/// Fails when the command cannot be started.
+/// Fails if the command cannot be started.
 pub fn container_init(command: &[OsString]) -> io::Result<i32> {
     let Some((program, arguments)) = command.split_first() else {
         return Err(io::Error::other("no command is given"));
@@ -34,7 +33,7 @@ pub fn container_init(command: &[OsString]) -> io::Result<i32> {
                     return Ok(code);
                 }
             }
-            // One that has just ended is told by SIGCHLD.
+            // Ignore ESRCH: if the command has just exited, SIGCHLD follows.
             signal => match kill(child, signal) {
                 Ok(()) | Err(Errno::ESRCH) => {}
                 Err(errno) => return Err(errno.into()),
@@ -43,7 +42,7 @@ pub fn container_init(command: &[OsString]) -> io::Result<i32> {
     }
 }
 
-/// Takes in every process that has ended; returns the code of the command if it is among them.
+/// Reaps all exited processes. Returns the command's exit code if it is among them.
 fn reap(command: Pid) -> io::Result<Option<i32>> {
     let mut ended = None;
     loop {

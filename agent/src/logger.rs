@@ -1,11 +1,11 @@
-//! The process that writes a container's log: started by the containerd shim, one for each container.
+//! The logger process. The containerd shim starts one for each container to write its log.
 //!
-//! It outlives agent and containerd, so neither loses a line nor blocks the container when it dies. It
-//! has one thread and two small buffers, and it never stops reading: a full disk costs lines, not the
-//! container's progress.
+//! The logger outlives the agent and containerd, so a crash of either loses no lines and does not block the container.
+//! It uses one thread and two small buffers. It never stops reading: on a full disk, it drops lines instead of blocking
+//! the container.
 //!
-//! A pipe that nobody reads any more ends most programs at their next line. So there are two processes: one writes, and the
-//! other only holds the pipes and begins another writer when that one dies.
+//! Most programs die when they write to a pipe without a reader. The logger therefore forks: the child writes the log,
+//! and the parent holds the pipes open and restarts the child if it dies.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -24,10 +24,10 @@ use crate::logs::writer::{MAX_FILE_BYTES, Writer};
 /// A log has two files once its lines are delivered.
 pub(crate) const LARGEST_LOG: u64 = 2 * MAX_FILE_BYTES;
 const BUFFER: usize = 16 << 10;
-/// Between a writer's death and the next one: what kills it may do so again.
+/// The delay before restarting a writer, in case it is killed repeatedly.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Why there is no log.
+/// An error in the logger process.
 #[derive(Debug, thiserror::Error)]
 pub enum LoggerError {
     #[error("cannot open log {path}")]
@@ -40,14 +40,13 @@ pub enum LoggerError {
     Wait(#[source] io::Error),
 }
 
-/// Writes what arrives on the file descriptors 3 (stdout) and 4 (stderr) into `directory`, until both
-/// have ended. Closes 5 when it is ready. To be called first thing in a process that a shim started:
-/// nothing else may use these descriptors.
+/// Copies file descriptors 3 (stdout) and 4 (stderr) to a log in `directory` until both reach EOF. Closes descriptor 5
+/// to signal readiness. Call this first in a process started by a shim: nothing else may use these descriptors.
 ///
 /// # Errors
-/// Fails when the log cannot be opened.
+/// Fails if the log cannot be opened.
 pub fn container_logger(directory: &Path) -> Result<(), LoggerError> {
-    // The shim sends SIGTERM as soon as the container is gone; what is in the pipes still counts.
+    // The shim sends SIGTERM as soon as the container exits, but the pipes must still be drained.
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGTERM);
     signals
@@ -63,12 +62,12 @@ pub fn container_logger(directory: &Path) -> Result<(), LoggerError> {
         drop(ready.take());
         match waitpid(writer, None) {
             Ok(WaitStatus::Signaled(..)) => {}
-            // It has read everything, or it would fail again.
+            // The writer reached EOF, or hit an error that would recur.
             Ok(_) => return Ok(()),
             Err(errno) => return Err(LoggerError::Wait(errno.into())),
         }
         std::thread::sleep(PAUSE);
-        // The dead one may have begun a new file. Without another one, its own does.
+        // The dead writer may have rotated the log. If reopening fails, reuse the old handle.
         if let Ok(newest) = Writer::open(directory) {
             log = newest;
         }
@@ -77,10 +76,10 @@ pub fn container_logger(directory: &Path) -> Result<(), LoggerError> {
     write(log, pipes)
 }
 
-/// Begins another process here; returns it, or `None` in the new one.
+/// Forks a writer. Returns its PID in the parent and `None` in the child.
 fn begin_writer() -> Result<Option<Pid>, LoggerError> {
     #[expect(unsafe_code, reason = "there is no other way to share what is open")]
-    // SAFETY: this process has one thread, so no lock can be held by another one that is not there any more.
+    // SAFETY: this process is single-threaded, so the child cannot inherit a lock held by another thread.
     let forked = unsafe { fork() };
     match forked.map_err(|errno| LoggerError::Wait(errno.into()))? {
         ForkResult::Parent { child } => Ok(Some(child)),
@@ -119,7 +118,7 @@ fn inherited(number: i32) -> OwnedFd {
     }
 }
 
-/// Waits until some inputs have something, or have ended; returns which.
+/// Waits until an input is readable or closed, and returns the indices of the ready inputs.
 fn wait(inputs: &[Option<(Input, Stream)>; 2]) -> Result<Vec<usize>, LoggerError> {
     let open = inputs.iter().enumerate();
     let open = open.filter_map(|(index, input)| Some((index, &input.as_ref()?.0)));
@@ -139,7 +138,7 @@ fn wait(inputs: &[Option<(Input, Stream)>; 2]) -> Result<Vec<usize>, LoggerError
 struct Input {
     pipe: File,
     splitter: Splitter,
-    /// What the last read made: whole lines for the log.
+    /// The complete log lines produced by the last read.
     out: Vec<u8>,
 }
 
@@ -152,7 +151,7 @@ impl Input {
         }
     }
 
-    /// Reads once; returns `false` when there is no more to come.
+    /// Reads once. Returns `false` at EOF or on a permanent error.
     fn read(&mut self, now: i64, stream: Stream) -> bool {
         self.out.clear();
         let mut buffer = [0; BUFFER];

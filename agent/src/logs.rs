@@ -1,7 +1,7 @@
-//! Reads the logs that the loggers write.
+//! Reads container logs.
 //!
-//! Files are read in batches, so that neither a large log nor a slow reader costs memory. Who follows
-//! looks again a few times a second; a log that was put aside in the meantime is read to its end first.
+//! Files are read in batches, so memory use is bounded even with a large log or a slow client. Followers poll a few
+//! times per second, and finish reading a rotated file before moving to the new one.
 
 pub(crate) mod line;
 pub(crate) mod spool;
@@ -17,7 +17,7 @@ pub(crate) use line::Line;
 use spool::Header;
 pub(crate) use unsent::Position;
 
-/// Where the logger writes, and what it put aside.
+/// The names of the current and the rotated log file.
 pub(crate) const FILE: &str = "log";
 pub(crate) const OLD_FILE: &str = "log.1";
 
@@ -31,7 +31,7 @@ pub(crate) struct Reader {
     directory: PathBuf,
     /// The files that are left to read, the current one last.
     files: Vec<BufReader<Take<File>>>,
-    /// The current file, to see when another takes its place.
+    /// The current file's inode, used to detect rotation.
     inode: Option<u64>,
     /// A line that was not complete yet.
     partial: Vec<u8>,
@@ -93,7 +93,7 @@ impl Reader {
         Ok(reader)
     }
 
-    /// Returns the next lines, at most a batch; none when there are none yet.
+    /// Returns up to one batch of lines. Empty if no new lines are available.
     pub(crate) fn batch(&mut self) -> io::Result<Vec<Line>> {
         let mut lines = Vec::new();
         while lines.len() < BATCH {
@@ -141,7 +141,7 @@ impl Reader {
         })
     }
 
-    /// Takes up the current file, if it is not the one that is being read.
+    /// Queues the new current file if the log has been rotated.
     fn follow_rotation(&mut self) -> io::Result<bool> {
         if !self.follow {
             return Ok(false);

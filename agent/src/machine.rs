@@ -1,4 +1,4 @@
-//! What this machine offers to tasks.
+//! Detects the host's resources and capabilities.
 
 use std::collections::HashMap;
 use std::num::NonZero;
@@ -10,7 +10,7 @@ use crate::task::LOG_DRIVERS;
 
 const UNITS_PER_CORE: u32 = 1024;
 
-/// Returns how the agent introduces itself: configured values first, the machine's otherwise.
+/// Builds the registration message. Configured values override detected ones.
 pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register {
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let cores = u32::try_from(cores).unwrap_or(1);
@@ -21,7 +21,7 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         ("ecs.cpu-architecture".to_owned(), architecture().to_owned()),
     ]);
     attributes.extend(config.attributes.clone());
-    // Last: what the agent can do is not a matter of configuration.
+    // Added last, so that the configuration cannot override capabilities.
     attributes.extend(capabilities().map(|name| (name, String::new())));
     // Load balancers on this host see containers connect from these addresses, and need them for security groups.
     attributes.extend(
@@ -47,13 +47,13 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
             .collect(),
         attributes: attributes.into_iter().collect(),
         network_namespace: roadstead_client::network_namespace(),
-        // Each session adds the newest.
+        // Each session fills in the latest value.
         network: None,
         gpu_ids: Vec::new(),
     }
 }
 
-/// Returns so many percent of a directory's disk in bytes; of one that cannot be seen, no limit.
+/// Returns `percent` of the size of a directory's file system in bytes, or `u64::MAX` if the size is unknown.
 pub(crate) fn share_of_disk(directory: &std::path::Path, percent: u8) -> u64 {
     let disk = nix::sys::statvfs::statvfs(directory);
     disk.map_or(u64::MAX, |disk| {
@@ -61,8 +61,8 @@ pub(crate) fn share_of_disk(directory: &std::path::Path, percent: u8) -> u64 {
     })
 }
 
-/// Names what tasks may ask for that not every agent can do, in ECS's words. The scheduler looks for these, so
-/// that an agent is not given what it would leave out.
+/// Returns the agent's capabilities as ECS attribute names. The scheduler uses them to avoid placing a task on an agent
+/// that would ignore some of its settings.
 fn capabilities() -> impl Iterator<Item = String> {
     let drivers = LOG_DRIVERS.iter();
     let drivers =
@@ -70,13 +70,13 @@ fn capabilities() -> impl Iterator<Item = String> {
     let others = [
         // Tasks in network mode `awsvpc`.
         "ecs.capability.task-eni",
-        // An imported image is found by its digest too.
+        // Imported images can be referenced by digest.
         "roadstead.capability.image-by-digest",
         // Containers with `readonlyRootFilesystem` or `workingDirectory`.
         "roadstead.capability.root-filesystem",
-        // Containers ask at 169.254.170.2 who they are.
+        // The task endpoint at 169.254.170.2.
         "roadstead.capability.task-endpoint",
-        // Volumes, and what the ECS guide calls advanced parameters.
+        // Volumes, and the "advanced parameters" of the ECS guide.
         "roadstead.capability.advanced-parameters",
         // A task is stopped when it exceeds its `ephemeralStorage`.
         "roadstead.capability.ephemeral-storage",
@@ -92,7 +92,7 @@ fn capabilities() -> impl Iterator<Item = String> {
     drivers.chain(others.map(str::to_owned))
 }
 
-/// ECS's names of architectures.
+/// Returns the CPU architecture as named by ECS.
 fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "aarch64" => "arm64",
@@ -100,7 +100,7 @@ fn architecture() -> &'static str {
     }
 }
 
-/// Reads the whole memory from /proc/meminfo (proc(5)), in MiB.
+/// Parses the total memory in MiB from /proc/meminfo (proc(5)).
 fn total_mib(meminfo: &str) -> u32 {
     let line = meminfo
         .lines()

@@ -1,7 +1,7 @@
-//! An agent's name belongs to one data directory of the machine.
+//! Ensures that only one data directory on a host uses each agent name.
 //!
-//! Bridge, firewall table, control groups and containerd's namespace are all found by the name. A second agent with it
-//! would take the first one's containers for leftovers, and its removal would take them all.
+//! The name identifies the bridge, firewall table, cgroups and containerd namespace. A second agent with the same name
+//! would treat the first agent's containers as orphans, and removing it would delete them all.
 
 use std::fs;
 use std::io;
@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use crate::config::Config;
 
-/// Beside the sockets: it is gone after a reboot, as what carries the name is.
+/// Stored in the run directory, so a reboot clears it along with the named resources.
 const OWNER: &str = "owner";
 
-/// Why an agent may not have its name.
+/// An error claiming an agent name.
 #[derive(Debug, thiserror::Error)]
 pub enum NameError {
     #[error(
@@ -28,27 +28,27 @@ pub enum NameError {
     },
 }
 
-/// Takes the name for the configuration's data directory.
+/// Claims the name for the configured data directory.
 ///
 /// # Errors
-/// Fails when an agent in another directory has it.
+/// Fails if an agent in another directory owns the name.
 pub(crate) fn claim(config: &Config) -> Result<(), NameError> {
     check(config)?;
     let directory = config.run_dir();
     write(&directory, &config.data_dir)
 }
 
-/// Tells whether the name is free or this configuration's.
+/// Checks that the name is free or belongs to the configured data directory.
 ///
 /// # Errors
-/// Fails when an agent in another directory has it.
+/// Fails if an agent in another directory owns the name.
 pub(crate) fn check(config: &Config) -> Result<(), NameError> {
     match owner(&config.run_dir())? {
         Some(owner) if owner != config.data_dir && owner.exists() => Err(NameError::Taken {
             name: config.name.clone(),
             owner,
         }),
-        // Whose directory is gone can never come back to remove what it left.
+        // An owner whose directory was deleted can never clean up, so its name is free.
         Some(_) | None => Ok(()),
     }
 }

@@ -1,8 +1,8 @@
-//! Whom containers ask for names.
+//! Chooses the DNS servers for containers.
 //!
-//! In the task network they ask the agent's resolver, which passes on to the servers of this host. Outside it they ask those servers
-//! themselves. One on the loopback interface cannot be reached from a container: if there is no other, the bridge's address takes its
-//! place, and the firewall passes on what comes there.
+//! Containers in the task network use the agent's resolver, which forwards to the host's servers. Other containers
+//! query those servers directly. Containers cannot reach a server on loopback. If the host has no other server, they
+//! use the bridge's address, and the firewall forwards their queries.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -11,16 +11,16 @@ use nix::net::if_::if_nametoindex;
 
 pub(crate) const PORT: u16 = 53;
 const MACHINE: &str = "/etc/resolv.conf";
-/// Where systemd-resolved keeps the servers behind its stub on 127.0.0.53.
+/// Lists the upstream servers of systemd-resolved's stub on 127.0.0.53.
 const RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
 
-/// The agent's resolver, as containers are told of it.
+/// The agent's resolver, as configured in containers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Resolver {
     pub(crate) address: Ipv4Addr,
 }
 
-/// Returns the servers that this host asks. Without any, the C library asks the host itself.
+/// Returns the host's DNS servers. Defaults to localhost, as libc does.
 pub(crate) fn of_host() -> Vec<SocketAddr> {
     let named: Vec<SocketAddr> = sockets(&read(MACHINE)).collect();
     if named.is_empty() {
@@ -30,7 +30,7 @@ pub(crate) fn of_host() -> Vec<SocketAddr> {
     }
 }
 
-/// Returns the domains that a `resolv.conf` puts behind short names. Its last such line counts.
+/// Returns the search domains of a `resolv.conf`. The last `search` or `domain` line wins.
 pub(crate) fn search_domains(text: &str) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().rev().map(str::split_whitespace);
     let line = lines
@@ -43,7 +43,7 @@ pub(crate) fn resolv_conf(gateway: Ipv4Addr) -> String {
     choose(&read(MACHINE), &read(RESOLVED), gateway)
 }
 
-/// Returns the server on loopback for which the bridge's address stands; `None` when containers need it not.
+/// Returns the loopback DNS server to which the bridge's address forwards, or `None` if containers do not need it.
 pub(crate) fn on_loopback() -> Option<Ipv4Addr> {
     behind_gateway(&read(MACHINE), &read(RESOLVED))
 }
@@ -78,7 +78,7 @@ fn behind_gateway(machine: &str, resolved: &str) -> Option<Ipv4Addr> {
     })
 }
 
-/// Returns the lines that make sense in a container.
+/// Removes the `nameserver` lines with loopback addresses.
 fn reachable(text: &str) -> String {
     let lines = text.lines().filter(|line| {
         let mut server = servers(line);
@@ -91,7 +91,7 @@ fn servers(text: &str) -> impl Iterator<Item = IpAddr> {
     sockets(text).map(|server| server.ip())
 }
 
-/// Reads as the C library does: anything may follow an address, and one of IPv6 may name its interface.
+/// Parses `nameserver` lines as libc does: trailing text is ignored, and an IPv6 address may name an interface.
 fn sockets(text: &str) -> impl Iterator<Item = SocketAddr> {
     text.lines().filter_map(|line| {
         let word = line

@@ -1,5 +1,5 @@
-//! How containers find the tasks on their host's bridge: the name of a service stands for its healthy tasks there, in the
-//! `/etc/hosts` of every container. Only this host knows their addresses; `resolver` answers for all other tasks.
+//! Service discovery for tasks on the host's bridge. Each container's `/etc/hosts` maps a service name to the service's
+//! healthy tasks on the bridge. These addresses are local to the host; `resolver` handles all other tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
@@ -10,30 +10,30 @@ use std::path::Path;
 use crate::health::Status;
 use crate::task::{Container, Phase, Task, TaskId};
 
-/// What stands between these lines is the agent's; a container may add others.
+/// The agent manages the lines between these markers. A container may add lines outside them.
 const MARK: &str = "# services on this host";
 const END: &str = "# end of services";
-/// What Docker Compose writes on its containers: within a project, its services know each other by their short names.
+/// Docker Compose's container labels. Services in the same project reach each other by short name.
 const PROJECT: &str = "com.docker.compose.project";
 const SERVICE: &str = "com.docker.compose.service";
-/// `GROUP` of a service's tasks, as ECS has it.
+/// The prefix of the ECS task group of a service's tasks.
 const OF_SERVICE: &str = "service:";
 
 type Addresses = BTreeMap<String, BTreeSet<Ipv4Addr>>;
 
-/// The names that containers know, by cluster. Tasks of several clusters can share a host.
+/// Service names by cluster. Tasks of several clusters can share a host.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Names(BTreeMap<String, ClusterNames>);
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct ClusterNames {
     everywhere: Addresses,
-    /// By the project of Docker Compose.
+    /// Keyed by Docker Compose project.
     projects: BTreeMap<String, Addresses>,
 }
 
 impl Names {
-    /// Returns the names of those tasks that can be spoken to.
+    /// Collects the names of the tasks that can receive traffic.
     #[must_use]
     pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut clusters = BTreeMap::<String, ClusterNames>::new();
@@ -75,10 +75,10 @@ impl Names {
             .filter(|_| container.definition.roadstead.is_none())
             .and_then(|project| names.projects.get(project));
         let own = own.into_iter().flatten();
-        // A short name of the project's own wins over a service of that name elsewhere.
+        // A short name in the container's project overrides another service with that name.
         let hidden = |name: &String| own.clone().any(|(other, _)| other == name);
         let others = names.everywhere.iter().filter(|(name, _)| !hidden(name));
-        // And what the definition says wins over both.
+        // Names in the container definition override both.
         let said = said(container);
         let all = own.clone().chain(others);
         let all = all.filter(|(name, _)| !said.contains(name.as_str()));
@@ -90,7 +90,7 @@ impl Names {
     }
 }
 
-/// Returns the names that a container has by its definition.
+/// Returns the host names set by the container definition.
 fn said(container: &Container) -> BTreeSet<&str> {
     let definition = &container.definition;
     let hosts = definition.extra_hosts.iter();
@@ -109,7 +109,7 @@ fn said(container: &Container) -> BTreeSet<&str> {
         .collect()
 }
 
-/// Returns the first essential container with its address, if it runs and nothing says that it is not well.
+/// Returns the container and its address if it is essential, running, and either healthy or without a health check.
 fn reachable(container: &Container) -> Option<(&Container, Ipv4Addr)> {
     let health = container.health.as_ref();
     let well = health.is_none_or(|health| health.status == Status::Healthy);
@@ -127,16 +127,16 @@ fn label<'a>(container: &'a Container, name: &str) -> Option<&'a str> {
     labels.get(name).map(String::as_str)
 }
 
-/// Returns the end of a new hosts file.
+/// Returns the agent's section of a hosts file.
 #[must_use]
 pub(crate) fn section(lines: &str) -> String {
     format!("{MARK}\n{lines}{END}\n")
 }
 
-/// Puts lines at the end of a hosts file, in place: it is mounted in the container.
+/// Updates the agent's section of a hosts file. Writes in place, because the file is mounted in the container.
 ///
 /// # Errors
-/// Fails when the file cannot be written; one that is not there needs nothing.
+/// Fails if the file cannot be written. A missing file is not an error.
 pub(crate) fn write(hosts: &Path, lines: &str) -> io::Result<()> {
     let before = match fs::read_to_string(hosts) {
         Ok(before) => before,
@@ -150,7 +150,7 @@ pub(crate) fn write(hosts: &Path, lines: &str) -> io::Result<()> {
     if !below.is_empty() {
         text.push('\n');
     }
-    // Never shorter, and in one piece: who reads meanwhile finds the old lines or the new ones.
+    // Pad instead of truncating, and write once, so that a concurrent reader sees either the old or the new lines.
     while text.len() < before.len() {
         text.push('\n');
     }
@@ -215,7 +215,7 @@ mod tests {
             seen(&tasks, "b1"),
             "10.0.0.9\tdb\n10.0.0.9\tdb.staging.internal\n"
         );
-        // One that is to stop is not spoken to any more.
+        // A stopping task is no longer listed.
         let second = tasks.get_mut(&TaskId::parse("a2").unwrap()).unwrap();
         second.want(crate::task::Wanted::Stopped, now());
         assert!(!seen(&tasks, "a4").contains("10.0.0.2"));

@@ -1,4 +1,4 @@
-//! Gives other agents the blobs that this host has fetched from the cluster's registry, and no others.
+//! Serves blobs to other agents. Only blobs that this host fetched from the cluster's registry are served.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 
 use super::Chunks;
 
-/// Reads a blob of this host by its digest.
+/// Reads a local blob by digest.
 pub(crate) type Content = Box<dyn Fn(String) -> Chunks + Send + Sync>;
 
 #[derive(Default)]

@@ -1,4 +1,4 @@
-//! Fetches the images that deployments wait for, from whichever registry, and reports how it went.
+//! Pulls the images that deployments are waiting for, from any registry, and reports the results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use tracing::warn;
 use super::{ClusterRegistry, SILENCE_DEADLINE, within};
 use crate::runtime::containerd::Images;
 
-/// Tells the control plane that this agent fetches ahead.
+/// Advertises prefetch support to the control plane.
 pub(crate) const CAPABILITY: &str = "roadstead.capability.prefetch";
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 
-/// Fetches for as long as it is polled.
+/// Prefetches images until the future is dropped.
 pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
     let (mut desired, mut begun) = (registry.desired.subscribe(), BTreeMap::new());
     loop {
@@ -47,7 +47,7 @@ pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
     }
 }
 
-/// A pull that has begun runs to its end, because tasks may share it.
+/// Cancellation does not interrupt a pull in progress, because tasks may share it.
 async fn fetch(
     registry: Arc<ClusterRegistry>,
     images: Arc<Images>,

@@ -4,7 +4,7 @@ use crate::task::TaskId;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
-/// What Fargate gives every task.
+/// Matches Fargate's default ephemeral storage.
 const MIN_DEFAULT_LIMIT: u64 = 20 * GIB;
 
 /// A task to kill, with the reason that its user sees.
@@ -21,12 +21,12 @@ pub(super) struct Space {
     pub(super) total: u64,
 }
 
-/// What a task has written to its containers' writable layers and its task volumes.
+/// The disk space used by a task's writable layers and task volumes.
 #[derive(Debug)]
 pub(super) struct Usage {
     pub(super) task: TaskId,
     pub(super) bytes: u64,
-    /// When the disk last had enough space.
+    /// The usage when the disk last had enough space.
     pub(super) earlier_bytes: u64,
     /// 0 is the default. `None` until the control plane has sent the task, because its limit may be above the default.
     pub(super) limit_gib: Option<u32>,

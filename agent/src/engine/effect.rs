@@ -1,7 +1,7 @@
-//! Turns an action into a future that carries it out.
+//! Turns an action into a future that executes it.
 //!
-//! What is heavy is bounded: launches so that runc does not fight itself for the cores, releases and
-//! removals by fewer, so that what is old never delays what is new.
+//! Expensive actions have concurrency limits. Launches are limited so that runc processes do not contend for CPU.
+//! Releases and removals have a separate, lower limit, so that cleanup never delays launches.
 
 use std::future::Future;
 use std::num::NonZero;
@@ -25,7 +25,7 @@ use crate::records::RecordError;
 use crate::runtime::{Exit, Launch, Runtime, RuntimeError};
 use crate::task::{Image, NetworkMode, Now, Task};
 
-/// What came of an action.
+/// The result of an action.
 #[derive(Debug)]
 pub(super) enum Outcome {
     Exited(Exit),
@@ -33,7 +33,7 @@ pub(super) enum Outcome {
     Pulled(Vec<Result<Image, RuntimeError>>),
     Launched(Result<(), RuntimeError>),
     Probed(Result<ProbeResult, RuntimeError>),
-    /// With a warning, if they accept no connections.
+    /// Contains a warning if the ports accept no connections.
     CheckedPorts(Option<String>),
     Released(Result<(), RuntimeError>),
     Removed(Result<(), RuntimeError>),
@@ -42,7 +42,7 @@ pub(super) enum Outcome {
 
 pub(super) type Effect = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
-/// How many heavy effects run at once.
+/// Concurrency limits for expensive effects.
 #[derive(Debug, Clone)]
 pub(super) struct Limits {
     launches: Arc<Semaphore>,
@@ -63,8 +63,8 @@ impl Default for Limits {
 }
 
 impl<R: Runtime> Engine<R> {
-    /// Returns the future for an action, or `None` when it cannot begin; the task then says why.
-    /// `pass` is the time of all that begin together.
+    /// Returns the future for an action, or `None` if it cannot start, in which case the task records the reason.
+    /// `pass` is the start time shared by all actions in this pass.
     pub(super) fn effect(&mut self, action: &Action, pass: Now) -> Option<Effect> {
         let runtime = Arc::clone(&self.runtime);
         let limits = self.limits.clone();
@@ -184,7 +184,7 @@ impl<R: Runtime> Engine<R> {
         })
     }
 
-    /// Chooses a container's place in the network, and writes it down before anything exists.
+    /// Allocates a container's address and ports, and persists them before any resource is created.
     fn prepare(&mut self, action: &Action, container: usize) -> Option<Launch> {
         let id = action.task();
         let places = self
@@ -214,7 +214,7 @@ impl<R: Runtime> Engine<R> {
         let mappings = &task.containers[container].definition.port_mappings;
         let mode = task.network_mode(container);
         let attached = match task.containers[container].network.clone() {
-            // An earlier launch came to nothing.
+            // Reuse the allocation of an earlier launch attempt.
             Some(network) => Ok(network),
             None => {
                 let shared = task.address().or(task.definition.assigned_address);
@@ -271,8 +271,8 @@ impl<R: Runtime> Engine<R> {
             .map_err(std::io::Error::other)
             .and_then(|()| firelens::prepare(&self.records, task, container));
         if let Err(error) = prepared.map(|mounts| launch.volumes.extend(mounts)) {
-            // Without a record the container could not be found again. A full disk may stay full: with a reason, the task's
-            // service tries elsewhere.
+            // Without a record, the container could not be adopted after a restart. A full disk may stay full, so fail
+            // the task and let its service try another host.
             let reason = with_causes(&error);
             warn!(task = %id, error = reason, "cannot launch without a record");
             let reason = format!("CannotCreateContainerError: {reason}");
@@ -297,7 +297,7 @@ fn pull<R: Runtime>(runtime: Arc<R>, task: &Task, asked: Instant) -> Effect {
     })
 }
 
-/// Waits for a place. The semaphores are never closed, so there is one in the end.
+/// Acquires a permit. The semaphores are never closed, so this always succeeds.
 async fn enter(limit: &Semaphore) -> Option<SemaphorePermit<'_>> {
     limit.acquire().await.ok()
 }

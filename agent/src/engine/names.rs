@@ -1,4 +1,4 @@
-//! Tells containers the names of services, whenever these change.
+//! Updates the service names in containers' hosts files.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::names::{self, Names};
 use crate::runtime::{ContainerId, Runtime};
 use crate::task::Phase;
 
-/// The names that are in force, and which containers know them.
+/// The current names, and the containers whose hosts files are up to date.
 #[derive(Debug, Default)]
 pub(super) struct Told {
     names: Names,
@@ -32,7 +32,7 @@ impl<R: Runtime> Engine<R> {
                 if !self.told.containers.contains(&container) {
                     let hosts = self.records.container(id, index).join("hosts");
                     if let Err(error) = names::write(&hosts, &lines()) {
-                        // Tried again at the next pass.
+                        // Retried on the next pass.
                         warn!(%container, error = with_causes(&error), "cannot tell a container the names of services");
                         continue;
                     }

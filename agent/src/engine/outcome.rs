@@ -1,4 +1,4 @@
-//! Takes in what came of an action.
+//! Applies the outcomes of actions to tasks.
 
 use roadstead_client::{Backoff, with_causes};
 use tokio::time::Instant;
@@ -28,7 +28,7 @@ impl<R: Runtime> Engine<R> {
             Outcome::Launched(result) => self.launched(&id, container, result),
             Outcome::Probed(result) => {
                 let probed = self.probed(&id, container, result);
-                // Most say what is known; a record for each would keep the disk busy.
+                // Most probes change nothing. Persisting each one would keep the disk busy.
                 changed = matches!(probed, Ok(true));
                 probed.err()
             }
@@ -74,7 +74,7 @@ impl<R: Runtime> Engine<R> {
         }
     }
 
-    /// Lets an action rest for a while before it is tried again.
+    /// Schedules a retry of the action with backoff.
     pub(super) fn pause(&mut self, action: Action) {
         let fresh = || (Instant::now(), Backoff::new(FIRST_PAUSE, LONGEST_PAUSE));
         let (until, backoff) = self.paused.entry(action).or_insert_with(fresh);
@@ -82,7 +82,7 @@ impl<R: Runtime> Engine<R> {
     }
 
     fn exited(&mut self, id: &TaskId, container: usize, exit: Exit) {
-        // The news of a kill may come after that of the death.
+        // The exit may be reported before the outcome of the kill.
         let kill = Action::Kill {
             task: id.clone(),
             container,
@@ -154,14 +154,14 @@ impl<R: Runtime> Engine<R> {
         match (&result, action) {
             (Ok(()), Action::Kill { .. }) => task.killed(container),
             (Ok(()), _) => task.signalled(container, now()),
-            // Not asked yet: its time to stop begins when the runtime is back.
+            // The signal was not sent, so the stop timeout starts only when the runtime is back.
             (Err(RuntimeError::Unavailable(_)), _) => {}
             (Err(_), _) => task.stop_refused(container, now()),
         }
         result.err()
     }
 
-    /// Tells whether there is news of the container.
+    /// Applies a probe result and returns whether the container's state changed.
     fn probed(
         &mut self,
         id: &TaskId,
@@ -170,7 +170,7 @@ impl<R: Runtime> Engine<R> {
     ) -> Result<bool, RuntimeError> {
         let probed = match result {
             Ok(probed) => probed,
-            // Says nothing about the container.
+            // A runtime outage does not count as a failed probe.
             Err(error @ RuntimeError::Unavailable(_)) => return Err(error),
             Err(error) => {
                 warn!(task = %id, error = with_causes(&error), "a health check could not run");
@@ -183,7 +183,7 @@ impl<R: Runtime> Engine<R> {
 
     fn forgotten(&mut self, id: &TaskId, result: Result<(), RecordError>) {
         if let Err(error) = result {
-            // The next agent finds it and tries again.
+            // The next agent process retries the removal.
             warn!(task = %id, error = with_causes(&error), "something of a task is left behind");
         }
         self.tasks.remove(id);

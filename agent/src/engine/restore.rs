@@ -1,4 +1,4 @@
-//! Finds out what the last agent left, before anything begins.
+//! Recovers the previous agent process's containers at startup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::records::{Kept, Unreadable};
 use crate::runtime::{ContainerId, Found, Runtime, RuntimeError};
 use crate::task::{Attachment, Phase, TaskId};
 
-/// Returns what the runtime has of each container, and ends those that have no record.
+/// Returns each container's runtime state, and removes containers that have no record.
 pub(super) async fn restore<R: Runtime>(
     runtime: &R,
     kept: &Kept,
@@ -42,7 +42,7 @@ async fn restore_once<R: Runtime>(
     for (task, containers) in strays(found.keys(), &recorded) {
         match runtime.remove(&task, containers).await {
             Err(error @ RuntimeError::Unavailable(_)) => return Err(error),
-            // One that cannot be killed must not keep the agent from all the others.
+            // An unkillable container must not prevent the agent from managing the others.
             Err(error) => warn!(%task, error = with_causes(&error), "a leftover stays behind"),
             Ok(()) => warn!(%task, "containers without a record were removed"),
         }
@@ -50,7 +50,7 @@ async fn restore_once<R: Runtime>(
     Ok(found)
 }
 
-/// Returns where every container is in the network that may still run.
+/// Returns the network attachment of every container that may still be running.
 fn places(kept: &Kept) -> BTreeMap<ContainerId, Attachment> {
     let live = kept.tasks.values().flat_map(|task| {
         let containers = task.containers.iter().enumerate();
@@ -67,8 +67,8 @@ fn places(kept: &Kept) -> BTreeMap<ContainerId, Attachment> {
     live.chain(unreadable).collect()
 }
 
-/// Returns the tasks that are left alone: their containers exist, but their records cannot be read. People are
-/// told; a task without containers is lost, and the control plane hears that when it asks for it.
+/// Returns the tasks that have containers but an unreadable record, and logs an error for each. An unreadable task
+/// without containers is lost, which is reported when the control plane next sends it.
 pub(super) fn left_alone(
     unreadable: BTreeMap<TaskId, Unreadable>,
     found: &BTreeMap<ContainerId, Found>,

@@ -1,4 +1,4 @@
-//! The engine on the fake runtime, with the clock of the tests.
+//! Engine tests, using the fake runtime and a paused clock.
 
 use super::*;
 use crate::runtime::Exit;
@@ -83,14 +83,14 @@ impl Bench {
         self.reports(one).await.remove(0)
     }
 
-    /// Ends the engine in the middle of whatever it does, and starts another one.
+    /// Aborts the engine mid-operation and starts a new one.
     async fn killed_and_restarted(self) -> Self {
         self.killed_and_restarted_with(HOUR).await
     }
 
     async fn killed_and_restarted_with(self, retention: Duration) -> Self {
         self.engine.abort();
-        // Cancelled is what it should be.
+        // The cancellation error is expected.
         let _ = self.engine.await;
         let desired = self.desired.borrow().clone();
         let next = Self::start(self.fake, self.directory, retention).await;
@@ -290,7 +290,7 @@ async fn a_failed_start_is_told_in_the_words_of_ecs() {
 #[tokio::test(start_paused = true)]
 async fn a_task_whose_record_cannot_be_written_says_so() {
     let mut bench = Bench::new().await;
-    // As a full disk does, this refuses a directory for the task.
+    // Simulates a full disk: the task's directory cannot be created.
     std::fs::write(bench.directory.path().join("a1"), "").unwrap();
     bench.desire(vec![desired("a1", &["web"])]);
     let task = bench.status("STOPPED").await;

@@ -1,5 +1,5 @@
-//! What a health check does: a command in the container, or a question to one of its ports, for which the image needs no
-//! program.
+//! Health check probes: a command run in the container, or a request to one of its ports. Network probes need no binary
+//! in the image.
 
 /// One attempt of a health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -8,16 +8,16 @@ pub enum Probe {
     Command(Vec<String>),
     /// `["HTTP", ":8080/health"]`: healthy from 200 to 399.
     Http { port: u16, path: String },
-    /// `["TCP", ":5432"]`: healthy when it takes a connection.
+    /// `["TCP", ":5432"]`: healthy if the port accepts a connection.
     Tcp { port: u16 },
-    /// `["GRPC", ":50051"]` or `["GRPC", ":50051/SERVICE"]`: healthy when it says SERVING (gRPC's health protocol).
+    /// `["GRPC", ":50051"]` or `["GRPC", ":50051/SERVICE"]`: healthy if the gRPC health service returns SERVING.
     Grpc { port: u16, service: String },
     /// Always passes: the container uses its image's check, and the image has none.
     Running,
 }
 
 impl Probe {
-    /// Reads the command of a definition; `None` when there is nothing to do.
+    /// Parses a health check's `command`. Returns `None` if it is disabled, empty or malformed.
     #[must_use]
     pub(super) fn of(command: &[String]) -> Option<Self> {
         let (kind, rest) = command.split_first()?;

@@ -1,22 +1,22 @@
-//! Makes lines of what a container writes.
+//! Splits container output into lines.
 //!
-//! A line's text is what came up to a newline. It is bounded: a longer line is split between two characters.
+//! A line that exceeds the maximum length is split at a character boundary.
 
 use std::io::Write as _;
 
 pub(crate) use roadstead_client::proto::container_log::{Line, Stream};
 
-/// The longest text of a line, in bytes (as Docker's drivers split).
+/// The maximum line length in bytes. Matches Docker's log drivers.
 const LONGEST: usize = 16 << 10;
 
-/// Makes lines of what arrives in pieces.
+/// Assembles lines from chunks of output.
 #[derive(Debug, Default)]
 pub(crate) struct Splitter {
     partial: Vec<u8>,
 }
 
 impl Splitter {
-    /// Takes a piece, and appends the lines that it completes to `out`.
+    /// Consumes a chunk and appends the completed lines to `out`.
     pub(crate) fn push(&mut self, piece: &[u8], now: i64, stream: Stream, out: &mut Vec<u8>) {
         for part in piece.split_inclusive(|byte| *byte == b'\n') {
             let (text, complete) = match part.strip_suffix(b"\n") {
@@ -39,7 +39,7 @@ impl Splitter {
         }
     }
 
-    /// Appends a last line that has no end.
+    /// Flushes a final unterminated line.
     pub(crate) fn end(&mut self, now: i64, stream: Stream, out: &mut Vec<u8>) {
         if !self.partial.is_empty() {
             self.emit(now, stream, out);

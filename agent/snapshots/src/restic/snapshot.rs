@@ -11,7 +11,7 @@ use crate::work::{damage, unless_damaged};
 /// No volume's name has a colon.
 const MANUAL_TAG: &str = "roadstead:manual";
 
-/// What a new snapshot records about itself.
+/// Metadata recorded in a new snapshot.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Origin<'a> {
     pub taken_at_ms: i64,
