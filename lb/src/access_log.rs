@@ -1,7 +1,6 @@
-//! The access log: one line per request, as JSON or as ALB writes it, written by a thread of its own.
+//! The access log: one line per request, in JSON or ALB format, written by a dedicated thread.
 //!
-//! The queue is bounded and never waited for: when the disk is slow, lines are lost and their number
-//! is logged, and requests are not held up.
+//! The queue is bounded and never blocks requests. If the disk is slow, lines are dropped and their number is logged.
 
 mod alb;
 mod entry;
@@ -29,11 +28,11 @@ const QUEUE: usize = 8192;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Open {
     Now,
-    /// As soon as it can be; lines are lost meanwhile.
+    /// As soon as possible. Lines are dropped until then.
     Sometime,
 }
 
-/// Takes entries; cheap to clone.
+/// A handle for submitting lines. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct AccessLog {
     messages: SyncSender<Message>,
@@ -44,19 +43,19 @@ pub(crate) struct AccessLog {
 #[derive(Debug)]
 enum Message {
     Line(Box<Line>),
-    /// The file may have been moved away.
+    /// Reopen the file, which may have been rotated.
     Reopen,
     End,
 }
 
-/// Counts lines that are not written.
+/// Counts dropped lines.
 #[derive(Debug, Clone, Default)]
 struct Lost(Arc<LostCounts>);
 
 #[derive(Debug, Default)]
 struct LostCounts {
     ever: AtomicU64,
-    /// Lines whose loss is not in the journal yet.
+    /// Dropped lines not yet reported in the journal.
     untold: AtomicU64,
 }
 
@@ -71,7 +70,7 @@ impl Lost {
     }
 }
 
-/// The thread that writes.
+/// A handle to the writer thread.
 #[derive(Debug)]
 pub(crate) struct Writer {
     thread: JoinHandle<()>,
@@ -79,10 +78,11 @@ pub(crate) struct Writer {
 }
 
 impl AccessLog {
-    /// Starts to append lines in `format` to the file. A file that cannot be opened is tried again, and lines are lost meanwhile.
+    /// Starts appending lines in `format` to the file. A failed open is retried, and lines are dropped until it
+    /// succeeds.
     ///
     /// # Errors
-    /// Fails when the file must be open now and cannot be, or when no thread can be started.
+    /// Fails if the file cannot be opened with `Open::Now`, or if the thread cannot be spawned.
     pub(crate) fn open(
         path: &Path,
         format: AccessLogFormat,
@@ -110,7 +110,7 @@ impl AccessLog {
         Ok((log, Writer { thread, messages }))
     }
 
-    /// Takes a line, or counts it as lost.
+    /// Queues a line, or counts it as dropped.
     fn take(&self, line: Box<Line>) {
         if self.messages.try_send(Message::Line(line)).is_err() {
             self.lost.add(1);
@@ -122,7 +122,7 @@ impl AccessLog {
         self.lost.0.ever.load(Relaxed)
     }
 
-    /// Has the file opened anew once the lines that wait are written; blocks while the queue is full.
+    /// Asks the writer to reopen the file after writing the queued lines. Blocks while the queue is full.
     pub(crate) fn reopen(&self) {
         // An error means that the writer has ended.
         self.messages.send(Message::Reopen).ok();
@@ -130,7 +130,7 @@ impl AccessLog {
 }
 
 impl Writer {
-    /// Writes what is in the queue and ends the thread; blocks until then.
+    /// Blocks until the queue is flushed and the thread has exited.
     pub(crate) fn finish(self) {
         // An error means that the thread has ended already.
         if self.messages.send(Message::End).is_ok() && self.thread.join().is_err() {

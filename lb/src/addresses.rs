@@ -1,8 +1,8 @@
-//! Limits each client address: connections at once, and requests a second.
+//! Per-client limits on concurrent connections and request rate.
 //!
-//! One client is an IPv4 address, or an IPv6 network of 64 bits, because one subscriber has all of that. Connections are counted for
-//! every address. Requests are counted for at most `MOST_REMEMBERED` addresses. Further ones are let through: one client with so many
-//! addresses cannot be told from a crowd.
+//! A client is an IPv4 address or an IPv6 /64, because one subscriber owns a whole /64. Connections are counted for
+//! every client. Request rates are tracked for at most `MOST_REMEMBERED` clients, and further ones are not limited: one
+//! client with that many addresses is indistinguishable from many clients.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 const MOST_REMEMBERED: usize = 65_536;
 
-/// What counts as one client.
+/// Identifies a client: an IPv4 address or an IPv6 /64.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Source(IpAddr);
 
@@ -38,7 +38,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Returns a count that admits `most` connections of each address.
+    /// Creates a limiter that allows `most` connections per address.
     pub(crate) fn new(most: usize) -> Self {
         Self {
             most,
@@ -46,7 +46,7 @@ impl Connections {
         }
     }
 
-    /// Counts one more connection; `None` when the address has as many as it may.
+    /// Admits a connection, or returns `None` if the address is at its limit.
     pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
         let source = Source::of(address);
         let mut open = self.open.lock();
@@ -64,7 +64,7 @@ impl Connections {
     }
 }
 
-/// One connection, as long as it is open.
+/// Counts a connection against its address until dropped.
 #[derive(Debug)]
 pub(crate) struct Admitted {
     connections: Arc<Connections>,
@@ -87,23 +87,23 @@ impl Drop for Admitted {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RateLimit {
     pub(crate) requests_per_second: NonZeroU32,
-    /// The most requests that may come at once.
+    /// The maximum number of requests in a burst.
     pub(crate) burst: NonZeroU32,
 }
 
-/// The requests of each address on one listener, measured against its limit.
+/// A per-address rate limiter for one listener.
 ///
-/// This is the generic cell rate algorithm: for each address, one moment is remembered, at which its next request is due at an even pace.
+/// Implements the generic cell rate algorithm (GCRA), which stores the theoretical arrival time of each address's next
+/// request.
 #[derive(Debug)]
 pub(crate) struct Meter {
     limit: RateLimit,
-    /// The time between two requests at an even pace.
+    /// The time between requests at the sustained rate.
     interval: Duration,
     due: Mutex<HashMap<Source, Instant>>,
 }
 
 impl Meter {
-    /// Returns a meter on which no address has made a request.
     pub(crate) fn new(limit: RateLimit) -> Self {
         Self {
             limit,
@@ -135,7 +135,8 @@ impl Meter {
         let source = Source::of(address);
         let mut due = self.due.lock();
         if due.len() >= MOST_REMEMBERED && !due.contains_key(&source) {
-            // Idle addresses are forgotten every second. If they were looked for here, a client that fills the map could cause much work.
+            // Idle addresses are evicted every second. Scanning for them here would let a client that fills the map
+            // waste CPU.
             return Ok(());
         }
         let moment = due.entry(source).or_insert(now);
@@ -143,12 +144,12 @@ impl Meter {
         Ok(())
     }
 
-    /// Forgets addresses that may make a whole burst again.
+    /// Evicts addresses whose burst allowance has fully recovered.
     pub(crate) fn forget_idle(&self, now: Instant) {
         self.due.lock().retain(|_, due| *due > now);
     }
 
-    /// Returns when the request after this one is due at an even pace, if the one before was due at `due`.
+    /// Advances the theoretical arrival time `due` by one request, or returns the time to wait.
     fn next(&self, due: Instant, now: Instant) -> Result<Instant, Duration> {
         let ahead = self.interval * (self.limit.burst.get() - 1);
         match due.checked_duration_since(now + ahead) {

@@ -1,10 +1,9 @@
-//! Wakes every task of the workers when something changes that a few of them must know at once: a listener closes, or
-//! the requests of a target are cut.
+//! Wakes all worker tasks when a listener closes or a target's requests are aborted.
 //!
-//! Without it, an idle connection would notice a closed listener, and a silent answer the end of its target, only when its own timer fires.
+//! Otherwise an idle connection or a stalled response would notice only when its own timer fires.
 //!
-//! An alarm carries no data. Each poll of a request looks at its listener and its target anyway, which costs two reads, so a
-//! woken task sees what has changed.
+//! An alarm carries no data. Every poll of a request already checks its listener and target, at the cost of two loads,
+//! so a woken task sees the change.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering::AcqRel, Ordering::Acquire};
@@ -13,7 +12,7 @@ use std::task::{Poll, Waker};
 use parking_lot::Mutex;
 use slab::Slab;
 
-/// The tasks of all workers.
+/// The wakers of all worker tasks.
 #[derive(Debug)]
 pub(crate) struct Alarm {
     times: AtomicU64,
@@ -37,13 +36,15 @@ impl Alarm {
         }
     }
 
-    /// Returns how often it has rung. A task that has other tasks wakes them when this number has changed.
+    /// Returns how often the alarm has rung. A task with subtasks wakes them when this number changes.
     pub(crate) fn times(&self) -> u64 {
         self.times.load(Acquire)
     }
 
-    /// Has each alarm wake the task that calls this, as long as the task keeps what is returned. The rest of the task is no argument, because
-    /// futures hold each of their arguments twice, and most connections are idle most of the time.
+    /// Registers the current task for wakeups until the returned guard is dropped.
+    ///
+    /// This does not wrap the task's future, because async functions store their arguments twice, which wastes memory
+    /// on the many idle connections.
     pub(crate) async fn wake_me(&self, worker: usize) -> Woken<'_> {
         let tasks = &self.workers[worker];
         let waker = std::future::poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
@@ -52,7 +53,7 @@ impl Alarm {
     }
 }
 
-/// A task that alarms wake.
+/// Keeps a task registered with the alarm until dropped.
 pub(crate) struct Woken<'a> {
     tasks: &'a Mutex<Slab<Waker>>,
     place: usize,

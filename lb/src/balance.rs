@@ -1,7 +1,8 @@
-//! Picks a target of a group, by the group's algorithm, among those that are fit.
+//! Selects an eligible target from a group, using the group's algorithm.
 //!
-//! Pure: it gets the standing of each target, whose turn it is, and a random number. When no target is healthy it fails open to all that
-//! are not draining, as ALB does: a wrong health check must not take a whole service down.
+//! Selection is a pure function of each target's standing, a round-robin counter and a random number. If no target is
+//! healthy, it fails open to all non-draining targets, as ALB does: a misconfigured health check must not take down a
+//! whole service.
 
 /// How a group's requests are spread over its targets, as ALB names it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -12,34 +13,34 @@ pub(crate) enum Algorithm {
     WeightedRandom,
 }
 
-/// Whether a target is fit for the request at hand.
+/// A target's eligibility for the current request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Standing {
     Healthy,
-    /// Healthy, but in another zone than the load balancer: used when no target in its own zone is healthy.
+    /// Healthy, but in another zone. Used when no target in the load balancer's zone is healthy.
     Far,
-    /// Healthy by its probes, but requests have failed there: used when there is nothing better.
+    /// Passes health checks, but has failed requests. Used when no better target exists.
     Ejected,
     /// Initial or unhealthy: used when there are none of the above.
     Doubtful,
-    /// Healthy, but it has as many requests as it may have at once: not used now.
+    /// Healthy, but at its concurrency limit. Not used for now.
     Full,
-    /// As `Full`, and ejected or doubtful.
+    /// At its concurrency limit, and also ejected or doubtful.
     Crowded,
     /// Draining, or this request could not reach it: never used.
     Out,
 }
 
-/// The weight of a target that gets its full share; one that starts slowly has less.
+/// The weight of a target that gets its full share. A target in slow start has less.
 pub(crate) const FULL_WEIGHT: u32 = 100;
 
-/// What is known of the targets of a group, by their index.
+/// The state of a group's targets, by index.
 pub(crate) trait Targets {
     fn count(&self) -> usize;
     fn standing(&self, index: usize) -> Standing;
     /// Returns 1 to `FULL_WEIGHT`.
     fn weight(&self, index: usize) -> u32;
-    /// Returns how many requests are there.
+    /// Returns the number of in-flight requests.
     fn requests(&self, index: usize) -> u64;
 }
 
@@ -57,20 +58,20 @@ pub(crate) fn pick(
         }
         Algorithm::RoundRobin | Algorithm::WeightedRandom => by_weight(targets, wanted, draw),
         Algorithm::LeastOutstandingRequests => {
-            // Starts at another target each turn, so that the first of equals is not always the same.
+            // Rotate the starting point, so that ties do not always favor the same target.
             let first = turn % fit;
             let turned = of_standing(targets, wanted).skip(first);
             let turned = turned.chain(of_standing(targets, wanted).take(first));
             turned.min_by_key(|index| targets.requests(*index))
         }
     };
-    // Another core changed a target meanwhile: any that is still fit will do.
+    // If another core changed a target concurrently, fall back to any eligible one.
     let unfit = [Standing::Full, Standing::Crowded, Standing::Out];
     let fit = |index: &usize| !unfit.contains(&targets.standing(*index));
     chosen.or_else(|| (0..targets.count()).find(fit))
 }
 
-/// Returns the standing that a target must have, and how many have it.
+/// Returns the best standing and the number of targets with it, or `None` if no target can be used now.
 fn fit(targets: &impl Targets) -> Option<(Standing, usize)> {
     let (mut healthy, mut far, mut full, mut ejected, mut doubtful) = (0, 0, 0, 0, 0);
     for index in 0..targets.count() {
@@ -86,7 +87,8 @@ fn fit(targets: &impl Targets) -> Option<(Standing, usize)> {
     let best_first = [
         (Standing::Healthy, healthy),
         (Standing::Far, far),
-        // Before ejected and doubtful ones, though it cannot be used now: excess requests must not go where they most likely fail.
+        // Unusable now, but ranked above ejected and doubtful targets, so that overflow is not sent to targets likely
+        // to fail.
         (Standing::Full, full),
         (Standing::Ejected, ejected),
         (Standing::Doubtful, doubtful),
@@ -110,7 +112,7 @@ fn by_weight(targets: &impl Targets, wanted: Standing, draw: u32) -> Option<usiz
     drawn(draw, weighted)
 }
 
-/// Returns the item on which the random number `draw` falls, by their weights; `None` when all weights are 0.
+/// Makes a weighted choice with the random number `draw`. Returns `None` if all weights are 0.
 pub(crate) fn drawn<T>(draw: u32, mut each: impl Iterator<Item = (T, u32)> + Clone) -> Option<T> {
     let sum = each.clone().map(|(_, weight)| u64::from(weight)).sum();
     let mut left = u64::from(draw).checked_rem(sum)?;
@@ -129,7 +131,7 @@ mod tests {
     use super::Standing::{Crowded, Doubtful, Ejected, Full, Healthy, Out};
     use super::*;
 
-    /// Standing, weight and requests of each.
+    /// The standing, weight and request count of each target.
     struct Given(Vec<(Standing, u32, u64)>);
 
     impl Targets for Given {

@@ -1,4 +1,4 @@
-//! A client's connection, as its requests see it.
+//! Per-connection state shared by a client's requests.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -65,18 +65,18 @@ pub(crate) struct Client {
     pub(crate) scheme: &'static str,
     /// `None` without TLS.
     pub(crate) negotiated: Option<Negotiated>,
-    /// Its TLS handshake; known only if there is an access log.
+    /// TLS handshake details, recorded only if the access log is enabled.
     tls: Option<Handshake>,
-    /// Its certificate, if the listener asks for one.
+    /// The client certificate, if the listener requests one.
     certificate: Option<ClientCertificate>,
-    /// The address as `X-Forwarded-For` has it.
+    /// The address, formatted for `X-Forwarded-For`.
     forwarded_for: HeaderValue,
-    /// The listener's port as `X-Forwarded-Port` has it.
+    /// The listener port, formatted for `X-Forwarded-Port`.
     forwarded_port: HeaderValue,
 }
 
 impl Client {
-    /// Returns what is known of a client; `session` is its TLS session.
+    /// Creates the client state from an accepted connection and its TLS session, if any.
     pub(crate) fn new(accepted: Accepted, session: Option<&ServerConnection>) -> Self {
         let Accepted {
             shared,
@@ -85,7 +85,7 @@ impl Client {
             peer,
             arrival,
         } = accepted;
-        // A client of a dual-stack listener is known to its target by its IPv4 address.
+        // Report IPv4 clients of a dual-stack listener by their plain IPv4 address.
         let address = peer.ip().to_canonical();
         let logged = session.filter(|_| shared.access_log.is_some());
         Self {
@@ -105,7 +105,7 @@ impl Client {
         }
     }
 
-    /// Returns what its targets are told about it.
+    /// Returns the client details forwarded to targets.
     pub(crate) fn forwarded(&self, may_leave: bool) -> Forwarded<'_> {
         Forwarded {
             address: &self.forwarded_for,
@@ -116,7 +116,7 @@ impl Client {
         }
     }
 
-    /// Returns what the access log has of it.
+    /// Returns the client details for the access log.
     pub(crate) fn sender(&self) -> Sender<'_> {
         Sender {
             address: self.address,

@@ -1,4 +1,4 @@
-//! The settings of a load balancer at its start. Everything else is in the routing table.
+//! Startup settings of a load balancer. All other configuration is in the routing table.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ pub enum AccessLogFormat {
 /// How requests are traced.
 #[derive(Debug, Clone)]
 pub struct Traces {
-    /// The share of the traces that begin here which are marked as sampled.
+    /// The percentage of traces started here that are sampled.
     pub sample_percent: f64,
     /// The URL to which the spans of sampled requests are posted, by OTLP/HTTP.
     pub otlp_endpoint: Option<reqwest::Url>,
@@ -37,54 +37,55 @@ pub struct Config {
     pub workers: usize,
     /// The availability zone of the load balancer; empty, the default, when that does not matter.
     pub zone: String,
-    /// The file that gets one line per request; none by default.
+    /// The access log file. Disabled by default.
     pub access_log: Option<PathBuf>,
     /// How a line of the access log is written. Default JSON.
     pub access_log_format: AccessLogFormat,
-    /// Where Prometheus may read metrics over HTTP, at `/metrics`; nowhere by default.
+    /// The address that serves Prometheus metrics over HTTP at `/metrics`. Disabled by default.
     pub metrics: Option<SocketAddr>,
-    /// Where the zones are served, by UDP and TCP; nowhere by default.
+    /// The address that serves DNS zones over UDP and TCP. Disabled by default.
     pub dns: Option<SocketAddr>,
-    /// Gives every request trace ids. By default, those of clients pass through and none is made.
+    /// Assigns trace IDs to every request. By default, client IDs pass through and none are generated.
     pub traces: Option<Traces>,
-    /// The most bytes of a request's head; a longer one is answered with 431, or 414 if its first line alone is
-    /// longer. Default 64 KiB, as ALB.
+    /// The maximum size of a request head. Larger heads get 431, or 414 if the request line alone is too long. Default
+    /// 64 KiB, as in ALB.
     pub max_header_bytes: usize,
-    /// The most client connections at once; further ones wait in the kernel. Default 65,536.
+    /// The maximum number of concurrent client connections. Further ones wait in the kernel. Default 65,536.
     pub max_connections: usize,
-    /// The most connections at once of one client address, or of one IPv6 network of 64 bits; further ones are closed.
-    /// Default 16,384, a quarter of all: many clients may have one proxy before them.
+    /// The maximum number of concurrent connections per IPv4 address or IPv6 /64. Further ones are closed. Default
+    /// 16,384, a quarter of the total, because many clients may share a proxy.
     pub max_connections_per_address: usize,
-    /// The most requests under way at once, of which each worker has an equal share; further ones are answered with 503. Default 65,536.
+    /// The maximum number of in-flight requests, divided evenly among workers. Further ones get 503. Default 65,536.
     pub max_requests: usize,
-    /// After this many requests a connection ends; its client is told before. Default 10,000.
+    /// A connection is closed gracefully after this many requests. Default 10,000.
     pub max_requests_per_connection: u64,
-    /// After this time a connection ends; its client is told before. Default 1 h, as ALB's client keep-alive.
+    /// A connection is closed gracefully at this age. Default 1 h, like ALB's client keep-alive.
     pub max_connection_age: Duration,
-    /// The least bytes a second that a client must send of a request's body, or read of an answer that waits for it, once it has lagged for
-    /// the target timeout. Default 240; 0 allows any rate.
+    /// The minimum rate, in bytes per second, at which a client must send a request body or read a pending response.
+    /// Enforced once the client has lagged for the target timeout. Default 240; 0 allows any rate.
     pub min_client_rate: u32,
-    /// How long a client may take from the end of one answer to the end of the next request's head,
-    /// before its connection is closed. Default 60 s, as ALB's idle timeout.
+    /// The time allowed from the end of one response to the end of the next request head, after which the connection
+    /// closes. Default 60 s, like ALB's idle timeout.
     pub client_timeout: Duration,
     /// A client's connection that is unused for this long frees its buffers until it is used again. Default 100 ms;
     /// only tests need another value.
     pub park_after: Duration,
-    /// How long a target may take to accept a connection and, over TLS, to shake hands. Default 10 s, as ALB.
+    /// The timeout for connecting to a target, including any TLS handshake. Default 10 s, as in ALB.
     pub connect_timeout: Duration,
-    /// How long nothing may move in either direction while a request is with a target; 504 after
-    /// that. Default 60 s, as ALB's idle timeout.
+    /// A forwarded request gets 504 after this long without traffic in either direction. Default 60 s, like ALB's idle
+    /// timeout.
     pub target_timeout: Duration,
-    /// How long nothing may move on a connection of a TCP listener. Default 350 s, as NLB's idle timeout.
+    /// The idle timeout for connections to TCP listeners. Default 350 s, as in NLB.
     pub tcp_timeout: Duration,
-    /// How long a connection to a target is kept unused. Default 4 s: below the 5 s after which
-    /// Node.js and Apache hang up.
+    /// The idle timeout for pooled target connections. Default 4 s, below the 5 s keep-alive timeout of Node.js and
+    /// Apache.
     pub pool_timeout: Duration,
-    /// The most unused connections that each worker keeps per target. Default 512.
+    /// The maximum number of idle connections per worker and target. Default 512.
     pub pool_size: usize,
-    /// How long requests may go on after `stop`. Default 30 s.
+    /// The grace period for in-flight requests after `stop`. Default 30 s.
     pub stop_timeout: Duration,
-    /// How long requests and tunnels may go on beside a successor. Default 5 min, as the deregistration delay.
+    /// The grace period for requests and tunnels after a successor takes over. Default 5 min, like the deregistration
+    /// delay.
     pub handover_timeout: Duration,
 }
 
@@ -131,7 +132,7 @@ impl Config {
         }
     }
 
-    /// Returns how long clients and targets may take.
+    /// Returns the client and target timeouts.
     pub(crate) fn limits(&self) -> Limits {
         Limits {
             idle: self.client_timeout,

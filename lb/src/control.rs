@@ -1,10 +1,15 @@
-//! The control loop: puts tables in force, cuts requests at deadlines, and reports.
+//! The control loop: applies routing tables, aborts requests at their deadlines, and reports status.
 //!
-//! The drain handshake relies on the order of a change. First, the new table is put in place, so that every core finds the new targets.
-//! Then the targets that leave are marked, and get no new request. Then each worker passes through its loop, so that none holds the old
-//! table. Only then is the revision reported. A target counts as drained only when the table that says so is also on disk: a load balancer
-//! that is killed would otherwise start with the table before, and send requests to a task that was told to stop. Nor does it count as
-//! drained while another process of this node may have requests there.
+//! The drain handshake depends on this order:
+//!
+//! 1. Publish the new table, so that every core sees the new targets.
+//! 2. Mark departing targets, so that they get no new requests.
+//! 3. Wait for each worker to pass through its loop, so that none holds the old table.
+//! 4. Report the revision.
+//!
+//! A target counts as drained only once the table that drains it is on disk. Otherwise a killed load balancer would
+//! restart with the previous table and route to a task that was told to stop. A target also does not count as drained
+//! while another process of this node may have requests in flight to it.
 
 mod end;
 mod sockets;
@@ -37,10 +42,10 @@ use sockets::{Open, bind, bind_error, by_port, host_addresses};
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
 const LONGEST_SAVE: Duration = Duration::from_secs(2);
-/// How long a successor waits for the first probe of each target; one whose host is gone answers none.
+/// How long a successor waits for each target's first probe. A target whose host is down never responds.
 const FIRST_PROBES: Duration = Duration::from_secs(5);
 
-/// Why a table is not in force.
+/// Why a table could not be applied.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ApplyError {
     #[error("the table cannot be followed")]
@@ -59,11 +64,11 @@ pub(crate) struct Control {
     changed: Arc<Notify>,
     open: BTreeMap<u16, Open>,
     udp_ports: UdpPorts,
-    /// Sockets of earlier processes, by their ports, until the first table is in force.
+    /// Sockets inherited from earlier processes, by port. Kept until the first table is applied.
     inherited: BTreeMap<u16, Vec<Arc<TcpListener>>>,
-    /// The newest table; `revision` says whether it is in force.
+    /// The newest table. `revision` shows whether it is fully applied.
     table: Option<Arc<Table>>,
-    /// The last revision that was in force on every worker.
+    /// The last revision applied on every worker.
     revision: u64,
     identity: Identity,
     network_namespace: String,
@@ -71,11 +76,11 @@ pub(crate) struct Control {
     reports: watch::Sender<NodeReport>,
     disk: Disk,
     phase: watch::Receiver<Phase>,
-    /// Where the predecessor still has requests.
+    /// The targets to which the predecessor still has requests in flight.
     held: watch::Receiver<Option<BTreeSet<TargetName>>>,
     progress: watch::Sender<Readiness>,
     born: Instant,
-    /// When the first table was in force, as far as it can be.
+    /// When the first table was applied, possibly only in part.
     started: Option<Instant>,
 }
 
@@ -115,7 +120,7 @@ impl Control {
         }
     }
 
-    /// Reports, and follows tables, until `stop`.
+    /// Applies new tables and sends reports until `stop`.
     pub(crate) async fn run(
         &mut self,
         mut tables: mpsc::Receiver<Table>,
@@ -157,7 +162,8 @@ impl Control {
         }
     }
 
-    /// The first table is in force, as far as it can be, or there is none. Sockets of earlier processes that it does not use are closed.
+    /// Completes startup and closes unused inherited sockets. Call after trying to apply the first table, if there is
+    /// one.
     pub(crate) fn start(&mut self) {
         self.inherited.clear();
         self.started = Some(Instant::now());
@@ -169,8 +175,8 @@ impl Control {
         let phase = *self.phase.borrow();
         let saved = *self.disk.saved.borrow();
         let held = self.held.borrow();
-        // Another process of this node may not know that a target drains. But once it begins no more requests,
-        // it says where it still has some.
+        // Another process of this node may not know that a target is draining. Once it stops starting requests, it
+        // reports which targets it still uses.
         let drains = |target: &TargetName| match &*held {
             _ if phase.is_alone() => true,
             Some(held) if phase == Phase::Joined => !held.contains(target),
@@ -226,7 +232,8 @@ impl Control {
                 warn!(received, current, "an older routing table is refused");
                 return;
             }
-            // After an upgrade, the same revision may have more content: the former process did not keep what it could not read.
+            // After an upgrade, the same revision may have more content, because the old process dropped unknown
+            // fields.
             if table.revision == current.revision && table == **current {
                 return;
             }
@@ -255,11 +262,11 @@ impl Control {
         }
     }
 
-    /// Puts a table in force.
+    /// Applies a routing table.
     ///
     /// # Errors
-    /// A table that cannot be followed changes nothing. When a listener does not open, everything
-    /// else is in force, and `catch_up` tries it again.
+    /// An invalid table changes nothing. If a listener fails to open, the rest of the table is applied and `catch_up`
+    /// retries the listener.
     pub(crate) async fn apply(&mut self, table: Table) -> Result<(), ApplyError> {
         let number = self.disk.newest.borrow().number + 1;
         let draft = Draft::read(&table, &mut self.keyring)?;
@@ -286,7 +293,7 @@ impl Control {
         Ok(())
     }
 
-    /// Tries again to put the table in force, if it is not.
+    /// Retries the current table if it is not fully applied.
     async fn catch_up(&mut self) {
         let wanted = self.table.as_ref().map(|table| table.revision);
         if !self.phase.borrow().follows_tables() || wanted.is_none_or(|it| it == self.revision) {
@@ -306,7 +313,7 @@ impl Control {
         }
     }
 
-    /// Opens and closes the workers' listeners as the table says; then the table is in force.
+    /// Opens and closes the workers' listeners to match the table, then marks its revision as applied.
     async fn enforce(&mut self) -> Result<(), WorkerError> {
         let table = self.shared.table.load_full();
         // The first listener of each port opens its sockets.
@@ -328,14 +335,15 @@ impl Control {
                 open.listener.close();
             }
             if listeners.contains_key(port) {
-                // A new listener has the port of one that is gone. It takes over the sockets, with the clients that are just connecting.
+                // A new listener reuses the port of a removed one. It inherits the sockets and their pending
+                // connections.
                 self.inherited.insert(*port, open.sockets.clone());
             }
         }
         if !closing.is_empty() {
             self.shared.alarm.ring();
         }
-        // A socket that is kept would outlive its listener.
+        // Release the sockets, so that they do not outlive their listeners.
         drop(closing);
         let mut failure = None;
         let mut closed = BTreeMap::new();
@@ -370,8 +378,8 @@ impl Control {
         let taken_over = inherited.is_some();
         let sockets = match inherited {
             Some(sockets) => sockets,
-            // Inherited sockets are used as they are: none is added, and none is closed. Otherwise one process alone would have a socket,
-            // and connections that wait there would be lost if that process ended now.
+            // Never add to or close inherited sockets. A socket held by only one process would lose its pending
+            // connections if that process exited.
             None => bind(&self.shared, port, self.workers.len())?,
         };
         let opened = Arc::new(OpenListener::new(listener));

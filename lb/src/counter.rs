@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Because only one thread writes it, a plain load and store is enough, and readers cost that thread nothing.
+/// A single-writer counter. A plain load and store is enough, and readers never block the writer.
 #[derive(Debug, Default)]
 pub(crate) struct Counter(AtomicU64);
 

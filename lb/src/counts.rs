@@ -10,7 +10,7 @@ use roadstead_proto::lb::DeploymentCounts;
 
 use crate::counter::Counter;
 
-/// How many deployments without a target group are remembered. The receipts of older ones are written long before.
+/// How many deployments without a target group are retained. Older ones had their receipts written long ago.
 pub(crate) const MOST_RETIRED: usize = 256;
 
 /// How the requests of one deployment ended.

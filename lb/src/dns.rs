@@ -1,4 +1,4 @@
-//! Serves the zones by UDP and TCP. `zones` decides what is answered.
+//! Serves DNS over UDP and TCP. `zones` builds the responses.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -23,7 +23,7 @@ const LONGEST_CONNECTION: Duration = Duration::from_secs(10);
 const LONGEST_QUERY: usize = 4096;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Serves until it is dropped; a successor begins when it is its turn. An address that fails is tried again.
+/// Serves DNS until dropped, retrying on socket errors. A successor starts only once it has taken over.
 pub(crate) async fn serve(address: SocketAddr, shared: Arc<Shared>) {
     turn(&mut shared.phase.clone()).await;
     loop {

@@ -1,9 +1,10 @@
-//! Two load balancers that are one node: a running one, and the successor that takes over its listening sockets.
+//! Hands a node's listening sockets from a running load balancer process to its successor.
 //!
-//! The successor accepts connections when its table is in force, its targets are probed, and the running one has given way.
+//! The successor starts accepting once it has applied its table and probed its targets, and the predecessor has
+//! yielded.
 //!
-//! `cli/src/daemon/handover.rs` starts the processes. It tells each by `Phase` what it may do, and sees by `Readiness` how far it is. Each
-//! message holds the complete state, so that none can come too late.
+//! `cli/src/daemon/handover.rs` starts the processes. It directs each through `Phase` and observes it through
+//! `Readiness`. Every message carries the complete state, so a late message is harmless.
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;
@@ -11,28 +12,27 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, watch};
 
-/// What a load balancer may do while there are two.
+/// A process's role during a handover.
 //
-//   predecessor   Alone ──► HandingOver ──────────► Leaving ──► its end
+//   predecessor   Alone ──► HandingOver ──────────► Leaving ──► exit
 //                   ▲            │ the successor        │
-//                   └────────────┘ failed               │ each is told in turn what it may do, so that
-//   successor     Waiting ──────────────────────────► Joined ──► Alone     one of them serves at each moment
-//   predecessor                                 Leaving ──► Ending ──► its end, if it is told to stop meanwhile
-//
+//                   └────────────┘ failed               │ phases change one process at a time, so that
+//   successor     Waiting ──────────────────────────► Joined ──► Alone     one of them is always serving
+//   predecessor                                 Leaving ──► Ending ──► exit, if it is told to stop meanwhile
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Phase {
-    /// The predecessor serves: this one gets ready, accepts nothing and has no session.
+    /// The predecessor is serving. This process is starting up, accepts no connections and has no session.
     Waiting,
-    /// This one serves. The predecessor ends its requests, and their targets do not count as drained before.
+    /// This process is serving. Targets do not count as drained until the predecessor finishes its requests to them.
     Joined,
     /// There is no other process.
     #[default]
     Alone,
-    /// This one serves, with the table and the sockets that the successor was given.
+    /// This process is still serving, with the table and sockets that the successor was given.
     HandingOver,
-    /// The successor serves. Each connection here may end its request, or one that is on its way.
+    /// The successor is serving. Each connection here may finish its current request, or one already in transit.
     Leaving,
-    /// As `Leaving`, and told to stop: requests that do not end soon are cut off.
+    /// Like `Leaving`, but told to stop: requests that do not finish soon are aborted.
     Ending,
 }
 
@@ -46,8 +46,8 @@ impl Phase {
         }
     }
 
-    /// Whether another table may be put in force. It may not while a successor reads the one on disk: the successor would not know which
-    /// listeners this process has opened since, or which targets no longer get requests.
+    /// Returns whether new tables may be applied. They may not while a successor reads the table on disk, because it
+    /// would miss newly opened listeners and newly drained targets.
     pub(crate) fn follows_tables(self) -> bool {
         match self {
             Self::Joined | Self::Alone => true,
@@ -55,25 +55,25 @@ impl Phase {
         }
     }
 
-    /// Whether this process knows all requests that the node has at a target.
+    /// Returns whether this process sees all of the node's in-flight requests.
     pub(crate) fn is_alone(self) -> bool {
         self == Self::Alone
     }
 }
 
-/// How far a load balancer is.
+/// A load balancer's status, as reported to its supervisor.
 #[derive(Debug, Clone, Default)]
 pub struct Readiness {
-    /// The phase that it was last told and now follows.
+    /// The most recently acknowledged phase.
     pub phase: Phase,
-    /// It serves, or could at once: every listener is open that can be opened, and a successor has probed its targets.
+    /// Serving or ready to serve: every listener that can be opened is open, and a successor has probed its targets.
     pub ready: bool,
-    /// The newest table is where a successor finds it.
+    /// The newest table is saved where a successor can load it.
     pub saved: bool,
-    /// All its listening sockets. The kernel also gives connections to a socket from which nobody accepts, so keep one only
-    /// until a process can take it over.
+    /// All listening sockets. The kernel assigns connections even to a socket that no process accepts from, so hold one
+    /// only until a process can take it over.
     pub sockets: Vec<Arc<TcpListener>>,
-    /// Where a predecessor still has requests, once it begins no more.
+    /// The targets with in-flight requests, once a predecessor has stopped starting new ones.
     pub busy: Option<BTreeSet<TargetName>>,
 }
 
@@ -87,7 +87,7 @@ pub struct Supervised {
     pub(crate) progress: watch::Sender<Readiness>,
     pub(crate) inherited: Vec<TcpListener>,
     pub(crate) reopen_log: Arc<Notify>,
-    /// Where the predecessor still has requests; `None` while that is not known.
+    /// The targets to which the predecessor still has requests in flight, or `None` if unknown.
     pub(crate) held: watch::Receiver<Option<BTreeSet<TargetName>>>,
 }
 
@@ -101,7 +101,8 @@ pub struct Supervisor {
 }
 
 impl Supervised {
-    /// Returns both ends for a load balancer whose predecessor has ended. `kept` are its listening sockets, if some were kept.
+    /// Creates both ends for a load balancer with no running predecessor. `kept` holds any listening sockets that
+    /// outlived the predecessor.
     #[must_use]
     pub fn alone(kept: Vec<TcpListener>) -> (Self, Supervisor) {
         Self::new(Phase::Alone, kept)
@@ -138,29 +139,29 @@ impl Supervised {
 }
 
 impl Supervisor {
-    /// Tells the load balancer what it may do from now on.
+    /// Moves the load balancer to `phase`.
     pub fn enter(&self, phase: Phase) {
         self.phase.send_replace(phase);
     }
 
-    /// Says where the predecessor, which begins no more requests, still has some; `None` if that is not known.
+    /// Sets the targets that the predecessor still uses after it has stopped starting requests, or `None` if unknown.
     pub fn predecessor_has(&self, requests: Option<BTreeSet<TargetName>>) {
         self.held.send_replace(requests);
     }
 
-    /// Returns a function that has the access log's file opened anew, because it may have been moved away.
+    /// Returns a function that reopens the access log after rotation.
     pub fn log_opener(&self) -> impl Fn() + Send + 'static {
         let reopen_log = Arc::clone(&self.reopen_log);
         move || reopen_log.notify_one()
     }
 
-    /// Waits until `so_far` is true; returns `None` if the load balancer ends before.
+    /// Waits until `so_far` is true. Returns `None` if the load balancer exits first.
     pub async fn until(&mut self, so_far: impl Fn(&Readiness) -> bool) -> Option<Readiness> {
         let progress = self.progress.wait_for(|progress| so_far(progress)).await;
         Some(progress.ok()?.clone())
     }
 
-    /// Waits until anything has changed since the last look; returns `None` if the load balancer ends before.
+    /// Waits for a status change. Returns `None` if the load balancer exits first.
     pub async fn changed(&mut self) -> Option<Readiness> {
         self.progress.changed().await.ok()?;
         Some(self.progress.borrow_and_update().clone())
@@ -172,8 +173,10 @@ pub(crate) async fn turn(phase: &mut watch::Receiver<Phase>) {
     phase.wait_for(|phase| phase.serves()).await.ok();
 }
 
-/// Returns from which of a port's sockets each worker accepts. There must be at least one socket. Every worker has at least one, and every
-/// socket at least one worker: otherwise the kernel would give it connections that nobody accepts.
+/// Assigns a port's sockets to workers. Requires at least one socket.
+///
+/// Every worker gets at least one socket. Every socket gets at least one worker, or its connections would never be
+/// accepted.
 pub(crate) fn share(sockets: usize, workers: usize) -> Vec<Vec<usize>> {
     (0..workers)
         .map(|worker| {

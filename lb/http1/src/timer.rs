@@ -15,7 +15,7 @@ pub struct Timer<'a> {
 }
 
 impl<'a> Timer<'a> {
-    /// Returns a timer that is part of its caller's future.
+    /// Creates a timer from a `Sleep` pinned in the caller's future.
     #[must_use]
     pub fn new(sleep: Pin<&'a mut Sleep>) -> Self {
         Self {
@@ -29,12 +29,13 @@ impl<'a> Timer<'a> {
         self.sleep.as_mut().reset(moment.into());
     }
 
-    /// Ready when it has fired; the caller must then set it again.
+    /// Returns `Ready` once the timer has fired. The caller must then reset it.
     pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if !self.sleep.is_elapsed() && std::mem::replace(&mut self.is_set, true) {
             return Poll::Pending;
         }
-        // Otherwise, a task that has used up its budget would not register the timer, and `is_set` would keep it from trying again.
+        // Without `unconstrained`, a task that has exhausted its budget would not register the timer, and `is_set`
+        // would prevent a retry.
         ready!(pin!(unconstrained(self.sleep.as_mut())).poll(cx));
         Poll::Ready(())
     }

@@ -1,14 +1,14 @@
-//! A line as ALB writes it ("Access logs for your Application Load Balancer", the log entry's syntax).
+//! The ALB log format (see the entry syntax in "Access logs for your Application Load Balancer").
 //!
-//! Every field is there, in ALB's order, so that programs that read ALB's logs can read these. Sizes are those of bodies alone;
-//! `chosen_cert_arn`, `error_reason`, the two of classification and `conn_trace_id` are always `-`.
+//! All fields are present in ALB's order, so that ALB log parsers work. Sizes count bodies only. `chosen_cert_arn`,
+//! `error_reason`, both classification fields and `conn_trace_id` are always `-`.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::line::Line;
 
-/// Returns the line, without its end.
+/// Formats a line, without the trailing newline.
 pub(super) fn text(line: &Line) -> String {
     let created = humantime::format_rfc3339_micros(line.time);
     let answered = humantime::format_rfc3339_micros(line.time + line.duration);
@@ -19,7 +19,7 @@ pub(super) fn text(line: &Line) -> String {
         _ => "https",
     };
     let url = match line.host.rsplit_once(':') {
-        // A whole address, or the asterisk of OPTIONS.
+        // An absolute URL, or the `*` of OPTIONS.
         _ if !line.path.starts_with('/') => line.path.clone(),
         Some((_, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => {
             format!("{scheme}://{}{}", line.host, line.path)
@@ -76,7 +76,7 @@ fn load_balancer(listener: &str) -> &str {
     owner.map_or(listener, |(owner, _)| owner)
 }
 
-/// Returns seconds with milliseconds; -1 for what did not happen.
+/// Formats seconds with millisecond precision, or -1 for a phase that did not occur.
 fn seconds(duration: Option<Duration>) -> String {
     duration.map_or_else(
         || "-1".to_owned(),
@@ -84,7 +84,7 @@ fn seconds(duration: Option<Duration>) -> String {
     )
 }
 
-/// Quotes a text. Bytes that are not printable, or would end the quotation, are written as `\xNN`.
+/// Quotes a string, escaping non-printable bytes, quotes and backslashes as `\xNN`.
 fn quoted(text: Option<&str>) -> String {
     let mut quoted = String::from("\"");
     for byte in text.unwrap_or("-").bytes() {

@@ -1,4 +1,4 @@
-//! The line of a request that is under way.
+//! Collects the log fields of an in-flight request.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::tls::Handshake;
 use crate::trace::Span;
 use crate::traffic::By;
 
-/// What ALB writes for a client that hung up before its answer.
+/// The status that ALB logs when the client disconnects before the response.
 const CLIENT_CLOSED: u16 = 460;
 const TRACE_ID: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-/// Who has sent a request, and to which listener.
+/// The client and listener of a request.
 #[derive(Debug)]
 pub(crate) struct Sender<'a> {
     pub(crate) address: IpAddr,
@@ -30,14 +30,14 @@ pub(crate) struct Sender<'a> {
     pub(crate) tls: Option<&'a Handshake>,
 }
 
-/// The line of a request that is under way. It goes to the access log and ends the span when this is dropped, however the request ends.
+/// The log entry of an in-flight request. Dropping it writes the line and ends the span, however the request ends.
 #[derive(Debug)]
 pub(crate) struct Entry {
     log: Option<AccessLog>,
     span: Option<Span>,
     line: Option<Box<Line>>,
     begun: Instant,
-    /// When it was sent to its last target.
+    /// When the request was sent to its most recent target.
     entered: Option<Instant>,
 }
 
@@ -54,7 +54,7 @@ impl Entry {
             let value = head.headers.get(name)?;
             Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
-        // An HTTP/2 request has its host in the URI, which is taken apart here. HTTP/1.1 is logged as it came.
+        // HTTP/2 carries the host in the URI, so split it off. HTTP/1.1 is logged as received.
         let (host, path) = match uri.authority() {
             Some(authority) if head.version == Version::HTTP_2 => {
                 let path = uri.path_and_query().map(ToString::to_string);
@@ -108,7 +108,7 @@ impl Entry {
         })
     }
 
-    /// A rule was followed.
+    /// Records the matched rule.
     pub(crate) fn rule(&mut self, priority: u32, action: &'static str) {
         if let Some(line) = &mut self.line {
             line.rule = Some(priority);
@@ -116,7 +116,7 @@ impl Entry {
         }
     }
 
-    /// The client is redirected.
+    /// Records the redirect location.
     pub(crate) fn redirect(&mut self, location: &http::HeaderValue) {
         if let Some(line) = &mut self.line {
             let location = String::from_utf8_lossy(location.as_bytes());
@@ -124,7 +124,7 @@ impl Entry {
         }
     }
 
-    /// The request is now sent to this target of this group.
+    /// Records an attempt to send the request to a target.
     pub(crate) fn target(&mut self, address: SocketAddr, group: &Arc<str>) {
         let now = Instant::now();
         self.entered = Some(now);
@@ -136,7 +136,7 @@ impl Entry {
         }
     }
 
-    /// The head of an answer has come, from a target or from the load balancer itself.
+    /// Records the response status, from a target or from the load balancer itself.
     pub(crate) fn status(&mut self, status: StatusCode, by: By) {
         let Some(line) = &mut self.line else {
             return;
@@ -151,14 +151,14 @@ impl Entry {
         }
     }
 
-    /// There is no complete answer from a target, for this reason.
+    /// Records why no target delivered a complete response.
     pub(crate) fn fell_short(&mut self, reason: Reason) {
         if let Some(line) = &mut self.line {
             line.error.get_or_insert(reason.name());
         }
     }
 
-    /// Sets how many bytes of the request's body have come.
+    /// Records the number of request body bytes received.
     pub(crate) fn received(&mut self, bytes: u64) {
         if let Some(line) = &mut self.line {
             line.bytes_received = bytes;

@@ -1,4 +1,4 @@
-//! What is known of one request when it is over.
+//! The log record of a finished request.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -6,16 +6,16 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Serialize, Serializer};
 
-/// One request. As JSON the fields have these names, and what does not apply is `null`.
+/// One request. In JSON, fields that do not apply are `null`.
 #[derive(Debug, Serialize)]
 pub(super) struct Line {
-    /// When its head had come.
+    /// When the request head was received.
     #[serde(serialize_with = "rfc3339")]
     pub(super) time: SystemTime,
     pub(super) client: IpAddr,
     pub(super) client_port: u16,
     pub(super) listener_port: u16,
-    /// `http`, `https`, `h2`, `ws` or `wss`, as ALB has it.
+    /// `http`, `https`, `h2`, `ws` or `wss`, as in ALB.
     #[serde(rename = "type")]
     pub(super) kind: &'static str,
     /// `HTTP/1.1` or `HTTP/2.0`.
@@ -24,32 +24,32 @@ pub(super) struct Line {
     pub(super) host: String,
     pub(super) path: String,
     pub(super) user_agent: Option<String>,
-    /// Priority of the rule that was followed; 0 is the default one.
+    /// The priority of the matched rule, or 0 for the default rule.
     pub(super) rule: Option<u32>,
     /// `forward`, `redirect` or `fixed-response`.
     pub(super) action: Option<&'static str>,
     pub(super) redirect: Option<String>,
     pub(super) target_group: Option<Arc<str>>,
-    /// The target that was asked last.
+    /// The last target tried.
     pub(super) target: Option<SocketAddr>,
-    /// How many targets were asked.
+    /// The number of targets tried.
     pub(super) attempts: u32,
-    /// The status that the client got; 460 if it hung up before.
+    /// The status sent to the client, or 460 if it disconnected first.
     pub(super) status: u16,
-    /// Why there is no complete answer from a target: the name of a `Reason`.
+    /// Why no target delivered a complete response: the name of a `Reason`.
     pub(super) error: Option<&'static str>,
-    /// The status that the target gave.
+    /// The status returned by the target.
     pub(super) target_status: Option<u16>,
-    /// Of bodies alone, as is `bytes_sent`.
+    /// Counts body bytes only, as does `bytes_sent`.
     pub(super) bytes_received: u64,
     pub(super) bytes_sent: usize,
-    /// From the head of the request to the last byte of the answer.
+    /// From the request head to the last byte of the response.
     #[serde(rename = "duration_ms", serialize_with = "milliseconds")]
     pub(super) duration: Duration,
     /// From the head of the request until it was sent to its last target.
     #[serde(rename = "waited_ms", serialize_with = "some_milliseconds")]
     pub(super) waited: Option<Duration>,
-    /// From that moment to the head of the target's answer.
+    /// From sending the request to its last target until the response head arrived.
     #[serde(rename = "target_ms", serialize_with = "some_milliseconds")]
     pub(super) target_took: Option<Duration>,
     /// `TLSv1.3` or `TLSv1.2`.

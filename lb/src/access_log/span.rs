@@ -1,13 +1,13 @@
-//! A request as a span, with the names of OpenTelemetry's conventions for HTTP servers.
+//! Describes a request as a span, following OpenTelemetry's semantic conventions for HTTP servers.
 
 use super::line::Line;
 use crate::reason::Reason;
 use crate::routing::host_of;
 use crate::trace::{Outcome, Value};
 
-/// The most bytes of an attribute, so that the queue of spans is bounded in bytes too.
+/// The maximum attribute size, so that the span queue is also bounded in bytes.
 const LONGEST_TEXT: usize = 512;
-/// Collectors index the names of spans, so clients must not invent them.
+/// Methods allowed in span names. Collectors index these names, so clients must not control them.
 const METHODS: [&str; 9] = [
     "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT",
 ];

@@ -13,11 +13,11 @@ use super::line::Line;
 use super::{Lost, Message, alb};
 use crate::config::AccessLogFormat;
 
-/// Lines are gathered up to this size while more of them wait.
+/// Queued lines are batched up to this size.
 const BUFFER: usize = 64 * 1024;
 /// How long to wait before a file that could not be opened is tried again.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The log's group may read it, for example to send it on.
+/// Group-readable, for example for a log shipper.
 const MODE: u32 = 0o640;
 
 /// Opens a log to append to it.
@@ -34,12 +34,12 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     }
 }
 
-/// Where lines are written, as far as that is possible.
+/// Best-effort buffered output to the log file.
 pub(super) struct Output {
     path: PathBuf,
     format: AccessLogFormat,
     file: Option<File>,
-    /// The file must be opened anew, and could not be.
+    /// Opening the file failed and must be retried.
     stale: bool,
     tried: Instant,
     /// Whole lines, so that another process that appends to the file, such as a successor, cannot split one.
@@ -148,7 +148,7 @@ impl Output {
         }
     }
 
-    /// Opens the file that is at the path now, and closes one that was moved away.
+    /// Reopens the path, closing the previous file, which may have been rotated.
     fn open(&mut self) {
         self.tried = Instant::now();
         match open(&self.path) {

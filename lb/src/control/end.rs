@@ -1,4 +1,4 @@
-//! The end of a control loop: listeners close, requests go on for a while.
+//! Control loop shutdown: closes listeners and gives in-flight requests time to finish.
 
 use std::time::Instant;
 
@@ -11,9 +11,9 @@ use crate::handover::Readiness;
 use crate::worker::{LAST_REQUEST, Worker};
 
 impl Control {
-    /// Closes every listener; returns the workers' threads, which end with their last requests.
+    /// Closes all listeners and returns the worker threads, which exit after their last request.
     pub(crate) fn stop(&mut self) -> Vec<std::thread::JoinHandle<()>> {
-        // Nobody would accept from a socket that is kept here.
+        // A socket left open here would queue connections that are never accepted.
         self.open.clear();
         drop(std::mem::take(&mut self.udp_ports));
         self.progress.send_replace(Readiness::default());
@@ -21,10 +21,11 @@ impl Control {
         workers.into_iter().map(Worker::stop).collect()
     }
 
-    /// After `stop`, still cuts requests at deadlines and says where some are left, until `ended`; returns its output.
+    /// After `stop`, keeps enforcing drain deadlines and reporting busy targets until `ended` resolves. Returns its
+    /// output.
     pub(crate) async fn finish<T>(&self, ended: impl Future<Output = T>) -> T {
         pin!(ended);
-        // By then, requests that were on their way have come.
+        // By then, requests that were in transit have arrived.
         let last_begin = self.shared.config.stop_timeout.max(LAST_REQUEST);
         let mut tick = interval_at((Instant::now() + last_begin).into(), REPORT_INTERVAL);
         loop {

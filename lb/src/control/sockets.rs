@@ -17,7 +17,7 @@ pub(super) struct Open {
     pub(super) listener: Arc<OpenListener>,
     /// Whether other listeners use its port.
     pub(super) is_shared: bool,
-    /// What the workers accept from, kept for a successor.
+    /// The workers' listening sockets, retained for a successor.
     pub(super) sockets: Vec<Arc<TcpListener>>,
 }
 

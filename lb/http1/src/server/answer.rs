@@ -1,4 +1,4 @@
-//! Writes the head of an answer, and the framing of its body (RFC 9112 4 and 6).
+//! Encodes response heads and selects body framing (RFC 9112 4 and 6).
 
 use std::time::SystemTime;
 
@@ -10,23 +10,23 @@ use crate::ResponseHead;
 use crate::body::has_no_body;
 use crate::encode::line;
 
-/// Room for most heads.
+/// Enough capacity for most heads.
 const USUAL_LENGTH: usize = 512;
 
-/// How a client knows where the body of an answer ends.
+/// How a response body is delimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Framing {
-    /// There is no body, whatever the head says.
+    /// There is no body, regardless of the headers.
     NoBody,
-    /// By the `Content-Length` that the head has.
+    /// By the existing `Content-Length` header.
     Length,
-    /// By a `Content-Length` that is still to be written.
+    /// By a `Content-Length` header that must be added.
     Exact(u64),
     Chunked,
     UntilClose,
 }
 
-/// The properties of a request that decide the form of its answer.
+/// The request properties that affect how the response is encoded.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RequestForm {
     is_head: bool,
@@ -41,13 +41,13 @@ impl RequestForm {
         }
     }
 
-    /// Stands for a request that could not be read.
+    /// Placeholder for a request that could not be parsed.
     pub(super) const UNKNOWN: Self = Self {
         is_head: false,
         is_1_0: false,
     };
 
-    /// Returns how the body ends; `exact` is its length, if that is known.
+    /// Selects the body framing. `exact` is the body length, if known.
     pub(super) fn framing(self, head: &ResponseHead, exact: Option<u64>) -> Framing {
         if self.is_head || has_no_body(head.status) {
             Framing::NoBody
@@ -62,7 +62,7 @@ impl RequestForm {
         }
     }
 
-    /// Writes an interim answer, unless the client speaks HTTP/1.0, which has none (RFC 9110 15.2).
+    /// Encodes an interim response, except for HTTP/1.0 clients, which do not support them (RFC 9110 15.2).
     pub(super) fn encode_interim(self, head: &ResponseHead, bytes: &mut Vec<u8>) {
         if self.is_1_0 {
             return;
@@ -72,7 +72,7 @@ impl RequestForm {
         bytes.extend_from_slice(b"\r\n");
     }
 
-    /// Writes the head of an answer; the connection ends after it if nothing follows.
+    /// Encodes a response head. `Follows::Nothing` marks the last response on the connection.
     pub(super) fn encode(
         self,
         head: &ResponseHead,
@@ -99,7 +99,7 @@ impl RequestForm {
             Framing::Chunked => own(bytes, &TRANSFER_ENCODING, b"chunked"),
             Framing::NoBody | Framing::Length | Framing::UntilClose => {}
         }
-        // RFC 9110 6.6.1: an answer that a target has not dated gets a date as well.
+        // RFC 9110 6.6.1: add `Date` if it is missing, including to responses from targets.
         if !is_dated {
             let now = httpdate::fmt_http_date(SystemTime::now());
             own(bytes, &DATE, now.as_bytes());

@@ -1,4 +1,4 @@
-//! The stream of a connection, with input that is not used yet and output that is not sent yet.
+//! A client stream with its input and output buffers.
 
 use std::io;
 use std::pin::Pin;
@@ -12,20 +12,20 @@ use super::output::Output;
 use crate::buffer::{Appetite, Keep, LEAST_READ, poll_read_into};
 use crate::{Clock, Stage};
 
-/// Whether more follows what is written now.
+/// Whether more data follows the current write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Follows {
     More,
     Nothing,
 }
 
-/// A connection that is in use. Each byte that moves on it sets its clock.
+/// An active connection. Every read and write updates its clock.
 #[derive(Debug)]
 pub(super) struct Connection<S> {
     pub(super) stream: S,
     pub(super) input: BytesMut,
     pub(super) output: Output,
-    /// How many requests it has had.
+    /// The number of requests so far.
     pub(super) requests: u64,
     appetite: Appetite,
     opening: Opening,
@@ -35,7 +35,7 @@ impl<S> Connection<S>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    /// Returns a connection from which `input` was read before.
+    /// Creates a connection. `input` holds bytes already read from `stream`.
     pub(super) fn new(stream: S, input: BytesMut, requests: u64, opening: Opening) -> Self {
         Self {
             stream,
@@ -47,7 +47,7 @@ where
         }
     }
 
-    /// Returns whether what comes next may be the beginning of HTTP/2.
+    /// Returns whether the next bytes may be the HTTP/2 preface.
     pub(super) fn may_be_http2(&self) -> bool {
         self.opening == Opening::Either && self.requests == 0
     }
@@ -58,7 +58,7 @@ where
         self.appetite = Appetite::default();
     }
 
-    /// Reads more of a head; returns how much, and zero at the end.
+    /// Reads more of a request head. Returns the number of bytes read, or zero at EOF.
     pub(super) fn poll_read(
         &mut self,
         clock: &Clock,
@@ -67,7 +67,7 @@ where
         self.poll_fill(clock, LEAST_READ, Keep::Together, cx)
     }
 
-    /// Reads more of a body. `left` is how much is still to come, if that is known.
+    /// Reads more of a body. `left` is the remaining length, if known.
     pub(super) fn poll_read_body(
         &mut self,
         clock: &Clock,
@@ -112,7 +112,7 @@ where
             }
             ready!(polled)?;
         }
-        // TLS may still hold some of it.
+        // The TLS layer may still have buffered data.
         let flushed = Pin::new(stream).poll_flush(cx);
         if flushed.is_pending() {
             clock.wrote_all(&Poll::Pending);

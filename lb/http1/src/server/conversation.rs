@@ -1,4 +1,4 @@
-//! Requests and answers on one connection, one after the other.
+//! The request-response loop of one connection.
 
 use std::error::Error;
 use std::io;
@@ -17,12 +17,12 @@ use super::request::{self, Head, Refused};
 use super::{Listening, PREFACE, Service};
 use crate::{Headers, ResponseHead};
 
-/// How a conversation has ended.
+/// How the request loop ended.
 #[derive(Debug)]
 pub(super) enum Ended<T> {
-    /// After the last answer, or between two requests.
+    /// After the last response, or between requests.
     Closed,
-    /// After the last answer, while the client may still be sending: what comes is read for at most so long.
+    /// After the last response, while the client may still be sending. Input is drained for at most this long.
     Unread(Duration),
     /// With a switch to another protocol.
     Switched(T),
@@ -30,7 +30,7 @@ pub(super) enum Ended<T> {
     Http2,
 }
 
-/// Why a conversation broke off.
+/// Why the request loop failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Broken {
     #[error("the connection broke")]
@@ -41,7 +41,7 @@ pub(super) enum Broken {
     Cut,
 }
 
-/// Answers requests until one of them is the last.
+/// Serves requests until the connection must close or switch protocols.
 pub(super) async fn run<S, V>(
     service: &V,
     connection: &mut Connection<S>,
@@ -71,13 +71,13 @@ where
             return Ok(ended);
         }
         if !connection.input.is_empty() {
-            // Some of the next request has come already.
+            // Part of the next request has already arrived.
             clock.read(connection.input.len());
         }
     }
 }
 
-/// Why there is no further head.
+/// Why no further request head was read.
 enum Stop {
     Http2,
     Refused(Refused),
@@ -99,7 +99,7 @@ where
     loop {
         let may_be_http2 = connection.may_be_http2();
         let input = &mut connection.input;
-        // The listener may have closed while the last answer was under way.
+        // The listener may have closed while the previous response was being sent.
         if input.is_empty() && service.listening() == Listening::Closed {
             return Poll::Ready(Err(Stop::Over));
         }
@@ -112,7 +112,7 @@ where
         }
         if !is_preface && !input.is_empty() {
             match request::take(input, looked_at, service.settings().most_head_bytes) {
-                // Only empty lines came, which do not begin a request.
+                // Only empty lines arrived, and those do not start a request.
                 Ok(None) if input.is_empty() => clock.read_nothing(),
                 Ok(None) => {}
                 Ok(Some(head)) => return Poll::Ready(Ok(head)),
@@ -131,7 +131,7 @@ where
     }
 }
 
-/// Writes an answer without a body, after which the connection ends.
+/// Queues a response that has no body and closes the connection.
 pub(super) fn refuse<S, V>(service: &V, connection: &mut Connection<S>, status: StatusCode)
 where
     V: Service,

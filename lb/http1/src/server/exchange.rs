@@ -1,5 +1,5 @@
-//! One request and its answer, in the connection's task. The body of the request is read while the answer is
-//! awaited and while it is written.
+//! Handles one request and its response on the connection's task. The request body is read concurrently with awaiting
+//! and writing the response.
 
 use std::io;
 use std::pin::{Pin, pin};
@@ -17,10 +17,10 @@ use super::upload::Feed;
 use super::{Answer, AnswerBody, Listening, Service};
 use crate::{Clock, Stage, encode};
 
-/// How much of a body is read while its request waits for a target.
+/// The maximum number of body bytes to read ahead while a request waits for a target.
 const MOST_AHEAD: usize = 64 * 1024;
 
-/// Answers one request; returns how the conversation has ended, if it has.
+/// Serves one request. Returns `Some` if the request loop must end.
 pub(super) async fn exchange<S, V>(
     service: &V,
     connection: &mut Connection<S>,
@@ -80,7 +80,7 @@ where
         || clock.age() >= settings.max_age;
     let next = follows(is_last);
     asked.encode(&head, framing, next, connection.output.bytes());
-    // The head keeps the buffer alive that was read from the target.
+    // The head holds a reference to the target's read buffer.
     drop(head);
     let mut is_written = framing == Framing::NoBody || body.is_end_stream();
     let mut broken = None;
@@ -90,7 +90,8 @@ where
             while !is_written && !waits && connection.output.has_room() {
                 match poll_part(connection, &mut body, framing, cx) {
                     Poll::Ready(Ok(written)) => is_written = written,
-                    // The client gets what has come. The end of the connection tells it that the answer is incomplete (RFC 9112 8).
+                    // Send the data received so far. Closing the connection tells the client that the response is
+                    // incomplete (RFC 9112 8).
                     Poll::Ready(Err(error)) => {
                         broken = Some(error);
                         is_written = true;
@@ -122,10 +123,10 @@ where
     } else if !is_last {
         None
     } else if !keep_alive && feed.is_over() && connection.input.is_empty() {
-        // The client has asked for the end, so it sends nothing more.
+        // The client asked to close, so it will send nothing more.
         Some(Ended::Closed)
     } else if feed.is_over() {
-        // It may have sent its next request already.
+        // The client may have sent its next request already.
         Some(Ended::Unread(LAST_WORD))
     } else {
         Some(Ended::Unread(ALL_PARTS))
@@ -140,7 +141,7 @@ fn follows(is_last: bool) -> Follows {
     }
 }
 
-/// Writes the next part of a body; returns whether it was the last.
+/// Writes the next body frame and returns whether it was the last.
 fn poll_part<S, B>(
     connection: &mut Connection<S>,
     body: &mut B,
@@ -175,8 +176,9 @@ where
     }))
 }
 
-/// Ready when the connection is broken. Meanwhile it sends the output and watches whether the client closes its side. Such a client may
-/// have finished sending or be gone; the clock allows for both.
+/// Resolves when the connection fails. Until then, flushes output and watches for a half-close.
+///
+/// A client that half-closes may have finished sending or may have disconnected. The clock allows for both.
 fn poll_end<S>(
     connection: &mut Connection<S>,
     feed: &Feed,
@@ -190,9 +192,9 @@ where
         return Poll::Ready(error.into());
     }
     loop {
-        // The next request stays in the input, and what follows it in the kernel. While a request waits for its turn, its body is
-        // read up to a limit, to see whether the client has sent all and gone: such a request must not be carried out later,
-        // beside the client's next attempt.
+        // A pipelined request stays in the input buffer, and later data stays in the kernel. While a request is queued,
+        // read its body up to a limit to detect a client that sent everything and disconnected. Such a request must not
+        // run later, in addition to the client's retry.
         let is_looked_for = match clock.stage() {
             Stage::Untimed => connection.input.len() < MOST_AHEAD,
             _ => feed.is_over() && connection.input.is_empty(),

@@ -1,4 +1,4 @@
-//! Closes connections as TCP and TLS require; TLS has a closing message.
+//! Graceful shutdown of TCP and TLS connections, including the TLS `close_notify`.
 
 use std::io;
 use std::pin::Pin;
@@ -8,15 +8,18 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-/// How long a client that still sends after its last answer has for the next part, and for all parts.
+/// Per-read and total timeouts for draining a client that is still sending after its last response.
 pub const NEXT_PART: Duration = Duration::from_secs(5);
 pub const ALL_PARTS: Duration = Duration::from_secs(30);
-/// The same for a client that was too slow before, or has sent all of its request. A process that stops waits for this.
+/// The drain timeout for a client that has already timed out or sent its whole request. Process shutdown waits for
+/// this.
 pub const LAST_WORD: Duration = Duration::from_secs(1);
 const BUFFER: usize = 8 * 1024;
 
-/// Closes a connection whose client may still be sending. For at most `longest`, it reads what comes and throws it away: if the connection
-/// were closed meanwhile, a reset could take the last answer from the client (RFC 9112 9.6).
+/// Closes a connection whose client may still be sending.
+///
+/// Reads and discards input for at most `longest`. Closing immediately could cause a reset that makes the client lose
+/// the last response (RFC 9112 9.6).
 pub async fn linger<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, longest: Duration) {
     let discarding = async {
         stream.shutdown().await?;
@@ -24,7 +27,7 @@ pub async fn linger<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, longest: D
         while timeout(NEXT_PART, stream.read(&mut rest)).await?? > 0 {}
         io::Result::Ok(())
     };
-    // The client has its answer, or does not want it.
+    // The client has either received the response or is not reading it.
     let _ended = timeout(longest, Box::pin(discarding)).await;
 }
 

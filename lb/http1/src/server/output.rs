@@ -1,4 +1,4 @@
-//! Output for a client that is not sent yet.
+//! The output buffer of a client connection.
 
 use std::cell::Cell;
 use std::io::{self, IoSlice};
@@ -13,11 +13,11 @@ use super::connection::Follows;
 use crate::buffer::JOINED;
 use crate::encode;
 
-/// Once this many bytes wait, they are sent before more is written.
+/// Once this many bytes are buffered, they are flushed before more are added.
 const FULL: usize = 16 * 1024;
 
 thread_local! {
-    /// The buffer of this thread's last answer. The next answer uses it again, because it is still in the processor's cache.
+    /// The buffer of this thread's last response, reused because it is still in the CPU cache.
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -35,12 +35,12 @@ impl Output {
         self.sent == self.bytes.len() && self.data.is_empty() && self.behind.is_empty()
     }
 
-    /// Returns whether another part may be written before this is sent.
+    /// Returns whether more data may be added before flushing.
     pub(super) fn has_room(&self) -> bool {
         self.data.is_empty() && self.behind.is_empty() && self.bytes.len() < FULL
     }
 
-    /// Returns the buffer to which heads are written. Call it only if there is room.
+    /// Returns the buffer for encoding heads. Requires `has_room`.
     pub(super) fn bytes(&mut self) -> &mut Vec<u8> {
         if self.bytes.capacity() == 0 {
             self.bytes = SPARE.take();
@@ -48,7 +48,7 @@ impl Output {
         &mut self.bytes
     }
 
-    /// Writes a part of a body, and the end of the body with the last part. Call it only if there is room.
+    /// Appends body data, plus the body terminator if nothing follows. Requires `has_room`.
     pub(super) fn push(&mut self, data: Bytes, framing: Framing, follows: Follows) {
         let is_chunked = framing == Framing::Chunked;
         // An empty chunk would end the body.

@@ -1,6 +1,6 @@
-//! Reads the head of a request, and from it how the body ends (RFC 9112 3 and 6.3).
+//! Parses request heads and determines body framing (RFC 9112 3 and 6.3).
 //!
-//! A head that a proxy before us or a target behind us could read differently is refused. Nothing is guessed.
+//! Parsing is strict: a head that a front proxy or a target could interpret differently is rejected.
 
 use std::mem::MaybeUninit;
 
@@ -15,14 +15,15 @@ use crate::body::{self, Body};
 use crate::buffer::cut;
 use crate::hop;
 
-/// Why a head is refused.
+/// Why a request head was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Refused {
     Malformed,
     TooLong,
-    /// The first line alone is too long (RFC 9112 3).
+    /// The request line alone is too long (RFC 9112 3).
     TargetTooLong,
-    /// The body has another coding besides chunks. It would be lost, because the body is sent on as plain chunks (RFC 9112 6.1).
+    /// The body has a transfer coding besides `chunked`, which would be lost because the body is forwarded as plain
+    /// chunks (RFC 9112 6.1).
     Coding,
 }
 
@@ -42,14 +43,15 @@ pub(super) struct Head {
     /// Boxed, because they are moved often.
     pub(super) parts: Box<request::Parts>,
     pub(super) body: Body,
-    /// Whether the client lets the connection be used again.
+    /// Whether the client allows connection reuse.
     pub(super) keep_alive: bool,
     /// Whether the client waits for 100 (Continue) before it sends the body (RFC 9110 10.1.1).
     pub(super) expects_continue: bool,
 }
 
-/// Takes the head of a request from `input`; `None` when more input is needed. `looked_at` is how much of the input was searched before, so
-/// that nothing is searched twice, however slowly it comes.
+/// Consumes a request head from `input`, or returns `None` if more input is needed.
+///
+/// `looked_at` counts the bytes already scanned, so that slowly arriving input is never scanned twice.
 pub(super) fn take(
     input: &mut BytesMut,
     looked_at: &mut usize,
@@ -75,10 +77,10 @@ pub(super) fn take(
     parse(&cut(input, end)).map(Some)
 }
 
-/// Returns where the first empty line ends. A line that ends in LF alone is refused, because readers differ on
-/// whether it ends there (RFC 9112 2.2).
+/// Returns the offset just past the first empty line. A bare LF is rejected, because parsers disagree on whether it
+/// ends a line (RFC 9112 2.2).
 fn end(input: &[u8], looked_at: &mut usize) -> Result<Option<usize>, Refused> {
-    // A byte that cannot begin a method is not HTTP. Such a client may never send the end of a line.
+    // Reject non-HTTP input at its first byte: such a client may never send a line ending.
     let begins = input.iter().find(|byte| **byte != b'\r');
     if begins.is_some_and(|byte| !byte.is_ascii_graphic()) {
         return Err(Refused::Malformed);
@@ -109,7 +111,7 @@ fn parse(bytes: &Bytes) -> Result<Head, Refused> {
     let (Some(minor), Some(method), Some(target)) = (head.version, head.method, head.path) else {
         return Err(Refused::Malformed);
     };
-    // `Uri` would cut the target off at `#`. A proxy before us may not have done so.
+    // `Uri` would truncate the target at `#`, but a front proxy may not have.
     if memchr::memchr(b'#', target.as_bytes()).is_some() {
         return Err(Refused::Malformed);
     }
@@ -158,7 +160,7 @@ fn has_a_form(parts: &request::Parts) -> bool {
         && (!is_asterisk || parts.method == Method::OPTIONS)
 }
 
-/// The headers of a request, and what they say about it.
+/// A request's headers and the properties derived from them.
 struct Fields {
     headers: HeaderMap,
     minor: u8,
@@ -188,7 +190,7 @@ impl Fields {
     fn add(&mut self, name: HeaderName, value: HeaderValue) -> Result<(), Refused> {
         if name == CONTENT_LENGTH {
             let length = body::length(value.as_bytes()).map_err(|_| Refused::Malformed)?;
-            // Equal lengths may be taken for one (RFC 9110 8.6), but not every reader does so.
+            // Identical lengths may be merged (RFC 9110 8.6), but not every parser does so.
             if self.length.replace(length).is_some() {
                 return Err(Refused::Malformed);
             }
@@ -214,8 +216,8 @@ impl Fields {
         let body = match (self.codings, self.length) {
             (0, None) => Body::NONE,
             (0, Some(length)) => Body::Length(length),
-            // All others are refused (RFC 9112 6.1 and 6.3). With a length and a coding, readers differ on which counts; HTTP/1.0 has no
-            // codings; and a body whose last coding is not chunked has no end.
+            // Reject all other combinations (RFC 9112 6.1 and 6.3). Parsers disagree on whether a length or a coding
+            // wins, HTTP/1.0 has no transfer codings, and a body whose last coding is not chunked has no delimiter.
             (1, None) if self.is_chunked && !is_1_0 => Body::in_chunks(hop::private(&self.headers)),
             (_, None) if self.is_chunked && !is_1_0 => return Err(Refused::Coding),
             (_, _) => return Err(Refused::Malformed),

@@ -1,7 +1,7 @@
-//! The body of a request, on its way from the connection to the service.
+//! Streams a request body from the connection to the service.
 //!
-//! The connection reads only what the service asks for. Both usually run in one task and wake nobody: the connection looks again after it
-//! has polled the request. For a target that speaks HTTP/2, a task of its own takes the body.
+//! The connection reads only on demand. Both halves usually run in one task and need no wakeups, because the connection
+//! checks for demand after polling the request. For HTTP/2 targets, a separate task consumes the body.
 
 use std::io;
 use std::pin::Pin;
@@ -19,7 +19,7 @@ use crate::{Clock, Progress};
 
 const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
-/// The body of a request did not come to its end.
+/// A request body could not be read completely.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokenUpload {
     #[error("the connection broke")]
@@ -30,7 +30,7 @@ pub enum BrokenUpload {
     Malformed(#[from] FramingError),
 }
 
-/// What the two sides share.
+/// State shared by `Upload` and `Feed`.
 #[derive(Debug, Default)]
 struct Slot {
     wanted: bool,
@@ -52,13 +52,13 @@ impl Slot {
         }
     }
 
-    /// Returns whether nothing more will come.
+    /// Returns whether the body has ended or failed.
     fn is_last(&self) -> bool {
         self.ended || self.broken.is_some()
     }
 }
 
-/// The side of the service.
+/// The receiving half of a request body, held by the service.
 #[derive(Debug)]
 pub struct Upload {
     /// `None` when there is no body.
@@ -113,7 +113,7 @@ impl Body for Upload {
     }
 }
 
-/// The side of the connection.
+/// The sending half of a request body, held by the connection.
 #[derive(Debug)]
 pub(super) struct Feed {
     framing: body::Body,
@@ -124,7 +124,8 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    /// Returns the two sides of a body. What came with the head is handed over at once, so that it can be sent on with the head.
+    /// Creates both halves. Body data that arrived with the head is available immediately, so that it can be forwarded
+    /// with the head.
     pub(super) fn new(
         mut framing: body::Body,
         expects_continue: bool,
@@ -160,12 +161,12 @@ impl Feed {
         self.framing.is_complete()
     }
 
-    /// The answer has begun, and replaces the 100 (Continue) for which the client may wait.
+    /// Records that the response has started, so 100 (Continue) must no longer be sent.
     pub(super) fn is_answered(&mut self) {
         self.expects_continue = false;
     }
 
-    /// Hands over the next frame if it is wanted and there is one. When this is ready, the service must be polled.
+    /// Delivers the next frame if one is requested and available. Poll the service after this returns `Ready`.
     pub(super) fn poll<S>(
         &mut self,
         connection: &mut Connection<S>,
@@ -203,7 +204,7 @@ impl Feed {
 }
 
 impl Drop for Feed {
-    /// Tells a task that still takes the body that no more of it comes.
+    /// Fails the body for any task that is still reading it.
     fn drop(&mut self) {
         if let Some(slot) = &self.slot {
             let mut slot = slot.lock();
@@ -247,7 +248,7 @@ fn remember(waker: &mut Option<Waker>, cx: &Context<'_>) {
     }
 }
 
-/// Wakes `waker` if it belongs to another task than this one.
+/// Wakes `waker` unless it belongs to the current task.
 fn wake_another(waker: Option<&Waker>, cx: &Context<'_>) {
     if let Some(waker) = waker
         && !waker.will_wake(cx.waker())

@@ -1,4 +1,4 @@
-//! Random heads of requests are read in one way only, wherever they are cut.
+//! Property tests: request heads parse unambiguously, wherever the input is split.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use crate::mutation::{Cut, any_or_mutated, cut};
 
 const MOST: usize = 64 * 1024;
 
-/// Most are valid.
+/// Seed requests, mostly valid.
 const REQUESTS: [&str; 12] = [
     "GET / HTTP/1.1\r\nHost: a\r\n\r\n",
     "\r\n\r\nGET /a/b?c=d&e HTTP/1.1\r\nHost: shop.example:8080\r\nAccept: */*\r\nCookie: a=b; c=d\r\n\r\nGET / HTTP/1.1\r\n",
@@ -24,7 +24,7 @@ const REQUESTS: [&str; 12] = [
     "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 ];
 
-/// Reads a head; returns it and what is left of the input.
+/// Parses a head and returns it with the remaining input.
 fn read<'a>(parts: impl Iterator<Item = &'a [u8]>) -> Result<Option<(Head, Vec<u8>)>, Refused> {
     let (mut input, mut looked_at, mut head) = (BytesMut::new(), 0, None);
     for part in parts {
@@ -41,7 +41,7 @@ fn count(bytes: &[u8], wanted: &[u8]) -> usize {
     windows.filter(|window| *window == wanted).count()
 }
 
-/// Checks that a reader that goes line by line finds the same end, length and coding.
+/// Checks that a line-based parser finds the same end, length and coding.
 fn assert_is_read_in_one_way(request: &Cut) -> Result<(), TestCaseError> {
     let whole = read(request.whole());
     prop_assert_eq!(

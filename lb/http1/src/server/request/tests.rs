@@ -2,7 +2,7 @@ use super::*;
 
 const MOST: usize = 64 * 1024;
 
-/// Reads a head in two parts, cut at each place in turn; returns it, and what is left of the input.
+/// Parses a head split in two at every offset. Returns it with the remaining input.
 fn read(text: &str) -> Result<Option<(Head, String)>, Refused> {
     let mut results = (0..=text.len()).map(|cut| {
         let (first, second) = text.as_bytes().split_at(cut);
