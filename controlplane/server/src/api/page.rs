@@ -1,7 +1,7 @@
-//! Lists in pages: `maxResults` and `nextToken`, as ECS has them.
+//! ECS-style pagination with `maxResults` and `nextToken`.
 //!
-//! A token names the last item of the page before by its key, so a page is right even when that item
-//! and others have come and gone since.
+//! A token holds the key of the previous page's last item, so it stays valid when items, including that one, are added
+//! or removed.
 
 use std::cmp::Ordering;
 
@@ -12,14 +12,14 @@ const PREFIX: &str = "after:";
 /// One page and the token of the next.
 pub(super) type Page = (Vec<String>, Option<String>);
 
-/// An item of a list, and the text by which the list is sorted.
+/// A list item and its sort key.
 pub(super) struct Item {
     pub(super) key: String,
     pub(super) text: String,
 }
 
 impl From<String> for Item {
-    /// An item that is sorted by what it says.
+    /// Uses the text as its own sort key.
     fn from(text: String) -> Self {
         Self {
             key: text.clone(),
@@ -28,7 +28,7 @@ impl From<String> for Item {
     }
 }
 
-/// What a request says of the page that it wants.
+/// The pagination parameters of a request.
 pub(super) struct Wanted<'a> {
     pub(super) token: Option<&'a str>,
     pub(super) most: Option<i32>,
@@ -37,7 +37,7 @@ pub(super) struct Wanted<'a> {
 }
 
 impl<'a> Wanted<'a> {
-    /// Returns what a request wants of a list that has pages of 100 by default, in ascending order.
+    /// Uses ascending order and a default page size of 100.
     pub(super) fn hundred(token: Option<&'a str>, most: Option<i32>) -> Self {
         Self {
             token,
@@ -48,7 +48,7 @@ impl<'a> Wanted<'a> {
     }
 }
 
-/// Cuts a page out of `items`.
+/// Returns the requested page of `items`.
 pub(super) fn page<T: Into<Item>>(
     items: impl IntoIterator<Item = T>,
     wanted: &Wanted<'_>,

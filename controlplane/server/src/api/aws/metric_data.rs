@@ -1,4 +1,5 @@
-//! Metrics of Amazon CloudWatch: listed here, read in `get`, written in `put`. Nobody calls it by gRPC: its messages are here.
+//! Amazon CloudWatch metrics: listed here, read in `get`, written in `put`. The API has no gRPC clients, so its
+//! messages are defined here.
 
 mod get;
 mod math;
@@ -132,7 +133,7 @@ fn at_most(length: usize, most: usize, member: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Forms have dates where JSON and CBOR have seconds.
+/// Parses a time into epoch seconds. Form-encoded requests send dates; JSON and CBOR send seconds.
 fn time(text: &str, member: &str) -> Result<u64, Refusal> {
     let seconds = metrics::parse_time(text).map(|milliseconds| milliseconds / 1000);
     seconds.ok_or_else(|| {

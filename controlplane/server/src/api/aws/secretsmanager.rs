@@ -1,4 +1,4 @@
-//! AWS Secrets Manager over gRPC: each operation and the handler that carries it out.
+//! Maps the AWS Secrets Manager operations served over gRPC to their handlers.
 
 pub(in crate::api) mod policy;
 pub(in crate::api) mod secret;

@@ -1,4 +1,4 @@
-//! The parameters of AWS Systems Manager over gRPC: each operation and the handler that carries it out.
+//! Maps the AWS Systems Manager parameter operations served over gRPC to their handlers.
 
 pub(in crate::api) mod parameter;
 

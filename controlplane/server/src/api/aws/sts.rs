@@ -1,4 +1,4 @@
-//! AWS Security Token Service. Nobody calls it by gRPC: its messages are here.
+//! AWS Security Token Service. It has no gRPC clients, so its messages are defined here.
 
 mod session;
 
@@ -29,7 +29,7 @@ operations! {
 const SHORTEST: i32 = 900;
 const USUAL: i32 = 3600;
 const MAX_POLICY_ARNS: usize = 10;
-/// Of all session policies together. They travel in the session token.
+/// Limit on the combined size of the session policies, which are embedded in the session token.
 const MAX_POLICY_BYTES: usize = 2048;
 
 #[derive(Debug, Default, Deserialize)]
@@ -178,7 +178,7 @@ fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<
         .try_for_each(|arn| managed_policy::check_there(state, arn))
 }
 
-/// Makes the credentials of a session that may begin.
+/// Issues credentials for an already authorized session.
 async fn begin(
     api: &Api,
     state: &ClusterState,
@@ -226,7 +226,7 @@ struct AssumeRoleWithWebIdentityRequest {
     duration_seconds: Option<i32>,
 }
 
-/// Nobody has signed the request: the token says who asks.
+/// The request is unsigned: the token identifies the caller.
 async fn assume_role_with_web_identity(
     api: &Api,
     request: AssumeRoleWithWebIdentityRequest,

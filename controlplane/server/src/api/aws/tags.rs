@@ -14,10 +14,10 @@ pub(in crate::api) type Pairs = Vec<(String, String)>;
 
 /// A document with tags.
 pub(in crate::api) trait Tagged: Document {
-    /// How its API writes them.
+    /// The API's wire format for tags.
     type Tags;
 
-    /// Returns the one with this ARN, and its name.
+    /// Finds a document by ARN, and returns it with its name.
     fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), Refusal>;
     fn tags(&mut self) -> &mut Pairs;
     fn read(tags: Self::Tags) -> Pairs;

@@ -1,7 +1,7 @@
 //! Serves the action log: `ctl why` and `ctl events`.
 //!
-//! A server that has caught up by a snapshot lacks the actions before it, so the other servers are asked too. Nothing here needs a
-//! leader or a quorum: people ask why when things are broken.
+//! A server that caught up from a snapshot lacks earlier actions, so the other servers are queried too. No leader or
+//! quorum is required, because operators use these commands during outages.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ operations! {
 const DEFAULT_RESULTS: u32 = 50;
 const MOST_RESULTS: u32 = 1000;
 const LONGEST_NAME: usize = 1024;
-/// Another server that takes longer is not asked again for this request.
+/// A server that exceeds this timeout is skipped for the rest of the request.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 async fn list_actions(
@@ -67,7 +67,7 @@ async fn list_actions(
         None => {
             let found = search.find(&query).await?;
             let is_known = found.actions.iter().any(|action| action.cluster.is_some());
-            // This server may be behind, so the cluster is missing only if a quorum says so.
+            // This server may be behind, so confirm with a quorum read that the cluster is missing.
             if !is_known && !api.node.newest().clusters.contains_key(&query.cluster) {
                 let state = api.node.read().await?;
                 state
@@ -141,7 +141,7 @@ async fn read_actions(api: &Api, request: Payload) -> Result<Payload, Status> {
     Ok(Payload { body })
 }
 
-/// Checks what both requests have. An ARN names its own cluster.
+/// Validates the fields common to both requests. The cluster in an ARN overrides `cluster`.
 fn query(cluster: Option<&str>, name: &str, most: Option<u32>) -> Result<Query, Status> {
     let most = most.unwrap_or(DEFAULT_RESULTS);
     if !(1..=MOST_RESULTS).contains(&most) {
@@ -161,7 +161,7 @@ fn query(cluster: Option<&str>, name: &str, most: Option<u32>) -> Result<Query, 
     Ok(Query::new(convert::name::cluster(cluster), most as usize))
 }
 
-/// The queries of one request, to all servers that answer.
+/// Runs one request's queries on all reachable servers.
 struct Search<'a> {
     node: &'a Node,
     unreachable: Vec<String>,
@@ -175,7 +175,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns what a user means. The log still knows what the state has forgotten.
+    /// Resolves a user-supplied name. Falls back to the log for resources that are no longer in the state.
     async fn subject(&mut self, cluster: &ClusterName, typed: &str) -> Result<Subject, Status> {
         let name = Name::new(typed);
         let mut meant = name.in_state(&self.node.newest(), cluster);

@@ -1,5 +1,5 @@
-//! The certificate authority for `ctl`: look at it, rotate it, revoke a host, readmit those that have expired.
-//! Also starts rotations of the sealing key.
+//! Certificate authority operations for `ctl`: describe, rotate, revoke a host, and readmit hosts with expired
+//! certificates. Also starts rotations of the sealing key.
 
 use std::time::Duration;
 
@@ -99,7 +99,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
             "The role must be server, agent or load-balancer; `ctl operator delete` is for people.",
         )
     })?;
-    // A host that the state has forgotten may still have its certificate, so any id counts that one can have.
+    // A host that is no longer in the state may still hold a certificate, so accept any well-formed ID.
     let is_id = match role {
         Role::Server => id
             .parse::<u64>()
@@ -133,7 +133,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
         holder: holder.clone(),
     })];
     let instance = state.container_instances.get(&ContainerInstanceId::new(id));
-    // Its tasks are replaced, and it leaves the task network.
+    // Deregister the instance, so that its tasks are replaced and it leaves the task network.
     if let Some(instance) =
         instance.filter(|one| role == Role::Agent && one.status != InstanceStatus::Inactive)
     {

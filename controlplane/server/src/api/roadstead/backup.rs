@@ -1,4 +1,4 @@
-//! The schedule of backups, and the end of a restore.
+//! Operations to schedule backups and to finish a restore.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -90,7 +90,7 @@ async fn checked(
     })
 }
 
-/// Tries the place now, while somebody reads the answer.
+/// Tests the destination immediately, so that the caller sees any error.
 async fn destination(
     api: &Api,
     request: &wire::PutBackupScheduleRequest,

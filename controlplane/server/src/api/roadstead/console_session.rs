@@ -1,6 +1,7 @@
-//! Who is logged in to the console. Sessions are documents, so every server knows them and each can be ended.
+//! Console login sessions. They are stored as documents, so every server knows them and each can be revoked.
 //!
-//! A link is a session that has not begun. Its use replaces its secret, and raft lets only one such change through.
+//! A login link is a session that has not started. Redeeming it replaces its secret, and raft lets only one such change
+//! succeed.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -34,22 +35,22 @@ operations! {
 
 const LINK_VALID: Duration = Duration::from_mins(10);
 const SESSION_VALID: Duration = Duration::from_hours(12);
-/// Beyond it, those go that would end first.
+/// Per-user session limit. Above it, the sessions closest to expiry are deleted.
 const MOST_OF_A_USER: usize = 50;
 
-/// Returns the session of a token, while it holds.
+/// Returns a token's session, if it is still valid.
 pub(crate) fn of_token(state: &ClusterState, token: &str) -> Result<ConsoleSession, Fault> {
     find(state, token)
         .filter(|one| one.has_begun)
         .ok_or_else(|| refusal("Your session has ended."))
 }
 
-/// Returns the fault on which a page asks for a login.
+/// Returns the fault that makes the console prompt for a login.
 pub(crate) fn refusal(text: &str) -> Fault {
     Fault::new("NotLoggedIn", text)
 }
 
-/// Uses up a link, and returns the token of its session.
+/// Redeems a single-use link and returns the session token.
 pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, Refusal> {
     let (id, _) = code.split_once('.').unwrap_or_default();
     let token = new_token(id);
@@ -68,7 +69,7 @@ pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, Refusal> {
     Ok(token)
 }
 
-/// Makes a link and returns its code. Sessions that are over go meanwhile.
+/// Creates a login link and returns its code. Also deletes expired sessions.
 pub(crate) async fn link(
     api: &Api,
     principal: Principal,
@@ -106,7 +107,7 @@ pub(crate) async fn end(session: &ConsoleSession, api: &Api) -> Result<(), Refus
         .map(drop)
 }
 
-/// Returns the commands that end the sessions which `ctl` has begun for the holder of this name.
+/// Returns the commands that delete the sessions that the certificate holder `name` started with `ctl`.
 pub(in crate::api) fn removals(
     state: &ClusterState,
     name: &str,

@@ -1,4 +1,4 @@
-//! The status of the control plane, for `ctl status`. Any server answers, also without a leader.
+//! Control plane status for `ctl status`. Any server can respond, even without a leader.
 
 use roadstead_proto::console::{
     AwsEndpoint, ControlPlaneMember, DescribeControlPlaneRequest, DescribeControlPlaneResponse,
@@ -26,7 +26,7 @@ pub(super) async fn describe(
     let (term, _) = api.node.progress();
     let state = api.node.newest();
     let members = api.node.survey().await.into_iter();
-    // Only who leads has heard them.
+    // Only the leader receives load balancer reports.
     let reports = report::newest(&api.node, &api.services.reigns).await;
     let load_balancers = reports.iter().map(describe_node).collect();
     Ok(DescribeControlPlaneResponse {
@@ -80,7 +80,7 @@ fn describe_member((member, progress): (Member, Result<u64, String>)) -> Control
     ControlPlaneMember {
         id: i64::try_from(member.id).ok(),
         endpoint: Some(member.endpoint),
-        // What this server heard last may be long ago: who does not answer leads nobody.
+        // This server's view may be stale, so never report an unreachable member as the leader.
         leader: Some(member.leads && progress.is_ok()),
         voter: Some(member.votes),
         applied_index: progress

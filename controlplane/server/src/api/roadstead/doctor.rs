@@ -1,4 +1,4 @@
-//! The checks of `ctl doctor`: collects the facts here, and judges them in `findings`.
+//! The `ctl doctor` checks. This module collects the facts, and `findings` evaluates them.
 
 mod findings;
 mod permissions;

@@ -1,4 +1,5 @@
-//! The receipts of drills: the newest one for each fault. `ctl drill` carries a drill out, because it must outlast the leader.
+//! Stores the latest drill receipt for each fault. `ctl drill` runs the drill itself, because a drill must survive the
+//! loss of the leader.
 
 use roadstead_core::document::drill::Receipt;
 use roadstead_core::{ClusterState, Rejection};

@@ -22,7 +22,7 @@ operations! {
     }
 }
 
-/// Less than `ctl` waits.
+/// Shorter than `ctl`'s timeout.
 const DEADLINE: Duration = Duration::from_secs(12);
 
 pub(super) async fn inspect(

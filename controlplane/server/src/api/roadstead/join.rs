@@ -1,4 +1,5 @@
-//! What needs no certificate, because it hands them out: for a token, for a login, or for one that is shown again.
+//! Operations that issue certificates and therefore need no client certificate: joining with a token, login and
+//! renewal.
 
 mod ec2;
 
@@ -27,15 +28,16 @@ use crate::pki::{Details, Holder};
 use crate::raft::Node;
 use crate::{clock, id, pki};
 
-/// A signing request for an elliptic key has some 300 bytes, one for a large RSA key some 2,000.
+/// A signing request is about 300 bytes for an elliptic-curve key, and about 2,000 for a large RSA key.
 const MOST_REQUEST_BYTES: usize = 16 * 1024;
 const MOST_AT_ONCE: usize = 16;
 
-/// Hands out certificates.
+/// The gRPC service that issues certificates.
 #[derive(Debug)]
 pub(crate) struct Join {
     api: Api,
-    /// Anybody may ask, and each question costs a majority's confirmation, or a call of the identity provider.
+    /// Limits concurrency: callers are unauthenticated, and each request costs a quorum read or a call to the identity
+    /// provider.
     places: Semaphore,
 }
 
@@ -90,7 +92,7 @@ impl join_server::Join for Join {
         if certificate.len() > MOST_REQUEST_BYTES {
             return Err(Status::invalid_argument("the certificate is too long"));
         }
-        // Without a quorum too, unless this server may just be behind.
+        // Renewal needs no quorum, unless this server may be behind.
         let mut state = self.api.newest();
         if state.authority().is_none()
             || Details::of(&certificate).is_ok_and(|one| one.authority > state.trust.number())
@@ -199,7 +201,7 @@ fn certified(
 async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse), Status> {
     let state = api.read().await?;
     let token = token_of(&state, request)?;
-    // Before a number is given away for it.
+    // Validate the key before allocating a member ID.
     let key = key_of(&request.certificate_signing_request)?;
     let member_id = if token.role == Role::Server {
         admit(&api.node, &request.endpoint).await?
@@ -233,14 +235,14 @@ async fn join(api: &Api, request: &JoinRequest) -> Result<(Holder, JoinResponse)
     Ok((holder, answer))
 }
 
-/// Who has no valid token learns nothing else.
+/// Validates the join token. A caller without a valid token learns only that it is invalid.
 fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a JoinToken, Status> {
     let now = clock::now();
     let hash = Sha256::digest(&request.secret);
     let token = state
         .join_tokens
         .get(&JoinTokenId::new(&request.token_id))
-        // Hashes, so that how far they agree tells nothing of the secret.
+        // Compare hashes, so that timing reveals nothing about the secret.
         .filter(|token| token.expires_at > now && token.secret_hash == hash[..])
         .ok_or_else(|| {
             Status::permission_denied(
@@ -267,8 +269,8 @@ fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a Jo
     )))
 }
 
-/// A certificate is made once for each agent and load balancer: a second one for the same id would let its holder speak
-/// for the first.
+/// Rejects invalid names and names that have already joined. A second certificate for an agent or load balancer ID
+/// would let its holder impersonate the first.
 fn check_name(state: &ClusterState, role: Role, name: &str) -> Result<(), Status> {
     if !pki::is_label(name) {
         return Err(Status::invalid_argument(format!(

@@ -56,10 +56,10 @@ operations! {
     }
 }
 
-/// Views on their way to one caller.
+/// Number of views buffered per caller.
 const QUEUE: usize = 8;
 const DEFAULT_PAUSE_SECONDS: i32 = 60;
-/// A caller opens all of them at once.
+/// Limited because a caller opens all listed streams concurrently.
 const MOST_LOG_STREAMS: usize = 500;
 
 async fn watch_service(
@@ -82,7 +82,7 @@ async fn watch_service(
         };
         if moved {
             let moved = Status::unavailable("this server no longer leads; watch again");
-            // A caller that has hung up needs no answer.
+            // The caller may have disconnected.
             drop(views.try_send(Err(moved)));
         }
     });

@@ -1,4 +1,4 @@
-//! Who may join, and which servers are members: what operators decide.
+//! Operations on join tokens and server membership.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ async fn remove_member(
     let id = id.and_then(|id| u64::try_from(id).ok());
     let id = id.ok_or_else(|| Status::invalid_argument("id must be a server's number"))?;
     api.services.registry.check_can_spare(id).await?;
-    // First, so that it does not come back by itself in between.
+    // Dismiss the server first, so that it cannot rejoin automatically during the removal.
     let dismissed = api.node.write(Command::DismissServer { id }).await?;
     dismissed.map_err(|rejection| crate::error::rejected(&rejection))?;
     // A client that disconnects must not leave a removed server with a valid certificate.
@@ -57,7 +57,7 @@ async fn remove_and_revoke(node: Arc<Node>, id: u64) -> Result<RemoveMemberRespo
     if let Err(leader) = node.remove_member(id).await? {
         return Err(roadstead_client::not_leader(leader.endpoint().as_ref()));
     }
-    // Last, because the change of the membership may need its answer.
+    // Revoke last, because the membership change may need this server's acknowledgment.
     let holder = Role::Server.holder(&id.to_string());
     if was_member
         && let Err(rejection) = node
@@ -95,7 +95,7 @@ pub(in crate::api) fn validity(seconds: Option<i32>) -> Result<Duration, Rejecti
         .ok_or_else(|| Rejection::invalid("validSeconds must be 1 to 86400."))
 }
 
-/// Makes a token; the answer is the only place where its secret stands.
+/// Creates a join token. Its secret appears only in the response.
 pub(in crate::api) async fn make_token(
     api: &Api,
     role: Role,

@@ -1,4 +1,4 @@
-//! What `ctl metrics` and `ctl cost` ask. Queries need no leader, so they also work while the servers have no majority.
+//! Serves `ctl metrics` and `ctl cost`. Queries need no leader, so they work without a quorum.
 
 mod cost;
 

@@ -1,4 +1,5 @@
-//! People with a role. Each is a user of Identity and Access Management, so one set of policies holds for `ctl`, the console and AWS's tools.
+//! Operators and their roles. Each operator is an IAM user, so the same policies apply to `ctl`, the console and AWS
+//! tools.
 
 mod group;
 pub(in crate::api) mod login;
@@ -111,7 +112,7 @@ async fn list(
     })
 }
 
-/// Who has joined with a token for all rights is no user, and is known by the name alone.
+/// Deletes an operator. One that joined with a full-access token has no IAM user and is identified by name only.
 async fn delete(
     api: &Api,
     request: wire::DeleteOperatorRequest,

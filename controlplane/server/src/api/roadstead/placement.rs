@@ -1,4 +1,4 @@
-//! What `ctl` needs for placement beside the operations of Amazon ECS: plans, attributes, default strategies and the host pool.
+//! Placement operations that `ctl` needs beyond Amazon ECS's: plans, attributes, default strategies and the host pool.
 
 use std::time::{Duration, Instant};
 
@@ -27,7 +27,7 @@ operations! {
     }
 }
 
-/// Well within the patience of `ctl`.
+/// Well below `ctl`'s timeout.
 const LONGEST_PLANNING: Duration = Duration::from_secs(8);
 const MOST_MOVES: usize = 1000;
 const MOST_INSTANCES: usize = 1000;
@@ -40,7 +40,7 @@ pub(crate) async fn foresee(
     let cluster = name::cluster(request.cluster.as_deref());
     let change = read_change(&mut state, &cluster, request)?;
     let (now, began) = (clock::now(), Instant::now());
-    // A large plan takes seconds, in which the server has heartbeats to answer.
+    // A large plan takes seconds and must not block heartbeats.
     let planned = roadstead_client::spawn_blocking(move || {
         let plan = plan::foresee(&state, &cluster, change.clone(), now, || {
             began.elapsed() < LONGEST_PLANNING
@@ -53,7 +53,7 @@ pub(crate) async fn foresee(
     Ok(planned?)
 }
 
-/// Reads what is asked about, and registers its new revision in the `copy`.
+/// Parses the proposed change, and registers its new revision in `copy`.
 fn read_change(
     copy: &mut ClusterState,
     cluster: &ClusterName,

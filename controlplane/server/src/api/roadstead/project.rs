@@ -65,7 +65,7 @@ async fn put(
         if stored.is_none() {
             state.check_project_limit(update.preview_of.is_some())?;
         }
-        // An admin may run `ctl down` later, so the caller cannot add what it could not delete itself.
+        // An admin may run `ctl down` later, so the caller can add only resources that it could delete itself.
         let inventory = inventory::Inventory {
             state,
             cluster: &cluster,
@@ -79,7 +79,7 @@ async fn put(
                 .all(|call| call.authorize(api).is_ok())
         });
         declare_writers(api, state, &cluster, stored.as_ref(), &mut project);
-        // The data is there, so the folder never changes.
+        // The folder never changes, because it holds the project's data.
         project.host_folder = stored
             .as_ref()
             .and_then(|stored| stored.host_folder.clone())

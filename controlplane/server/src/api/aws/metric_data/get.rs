@@ -296,7 +296,7 @@ fn range(start: &str, end: &str) -> Result<Range<u64>, Refusal> {
     Ok(range)
 }
 
-/// Widens the range to whole steps of the tier that answers.
+/// Builds a query, widening the range to whole steps of the tier that serves it.
 fn query(
     metric: &Metric,
     statistic: &str,

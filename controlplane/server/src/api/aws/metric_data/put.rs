@@ -1,4 +1,4 @@
-//! `PutMetricData`: samples of clients' own metrics. A request is kept whole or refused whole.
+//! `PutMetricData`: stores custom metric samples. A request is accepted or rejected as a whole.
 
 use roadstead_core::alarm::builtin;
 use roadstead_store::metrics::{Point, Tier};
@@ -35,7 +35,7 @@ struct MetricDatum {
     values: Vec<f64>,
     counts: Vec<f64>,
     unit: Option<String>,
-    /// Every metric is kept in steps of ten seconds.
+    /// Ignored: every metric is stored at 10-second resolution.
     #[serde(rename = "StorageResolution")]
     _storage_resolution: Option<i32>,
 }

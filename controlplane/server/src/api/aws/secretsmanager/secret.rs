@@ -1,4 +1,4 @@
-//! Operations on secrets. A value is sealed before it is written, and opened only for who asks for it.
+//! Operations on secrets. A value is sealed before it is stored, and unsealed only on request.
 
 mod filter;
 pub(in crate::api) mod several;
@@ -29,10 +29,10 @@ use crate::convert::{seconds, secret as convert};
 use crate::error::Refusal;
 use crate::{clock, id, sealing};
 
-/// Days in which a deleted secret can be restored, unless a request says it.
+/// The maximum and default recovery window of a deleted secret, in days.
 const LONGEST_RECOVERY: i64 = 30;
 
-/// A value as a request has it.
+/// A plaintext value from a request.
 struct Value {
     bytes: Vec<u8>,
     binary: bool,
@@ -46,7 +46,7 @@ pub(super) async fn create(
     let token = version_id(request.client_request_token)?;
     if let Ok(known) = api.read().await?.secret(&name) {
         known.check_name_is_free()?;
-        // Before anything is sealed for it.
+        // Fail before sealing the value.
         return Err(Rejection::new(
             Exception::ResourceExistsException,
             format!("There is a secret {name} already; PutSecretValue gives it a new value."),
@@ -108,7 +108,7 @@ pub(super) async fn put_value(
     if stages.is_empty() {
         stages.push(CURRENT.to_owned());
     }
-    // A request that is sent again is carried out once.
+    // Retries of the same request are idempotent.
     let repeated = match secret.version(&id) {
         Some(known) => open(api, &name, known).await? == value.bytes,
         None => false,
@@ -222,7 +222,7 @@ pub(super) async fn delete(
     let state = api.read().await?;
     let force = request.force_delete_without_recovery.unwrap_or(false);
     let secret = match found(&state, request.secret_id.as_deref()) {
-        // As in AWS, so that scripts may do it twice.
+        // A forced delete is idempotent, as in AWS.
         Err(gone) if force && api.context.dialect.is_aws() => {
             let name = request.secret_id.filter(|id| !id.is_empty()).ok_or(gone)?;
             return Ok(DeleteSecretResponse {
@@ -337,7 +337,7 @@ fn value(text: Option<String>, binary: Option<Vec<u8>>) -> Result<Option<Value>,
     Ok(Some(value))
 }
 
-/// Refuses a value that has nothing, or more than is taken.
+/// Rejects an empty or oversized value.
 pub(in crate::api) fn check_value(value: &[u8]) -> Result<(), Rejection> {
     let length = value.len();
     if (1..=MOST_VALUE_BYTES).contains(&length) {

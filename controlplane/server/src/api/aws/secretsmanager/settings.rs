@@ -1,4 +1,4 @@
-//! The operations of AWS Secrets Manager that nobody calls by gRPC: their messages are here.
+//! AWS Secrets Manager operations that have no gRPC clients, and their messages.
 
 use std::collections::BTreeMap;
 

@@ -124,7 +124,7 @@ fn position(topic: &Topic, arn: &str) -> Result<usize, Refusal> {
         .ok_or_else(|| fault("NotFound", "Subscription does not exist"))
 }
 
-/// Only those who may subscribe to the topic see a whole URL.
+/// Describes a subscription. Only callers allowed to subscribe to the topic see the full URL.
 async fn describe(api: &Api, topic: &Topic, subscription: &Subscription) -> Result<Value, Refusal> {
     let state = api.newest();
     let arn = state.arns().of("sns", &topic.name);

@@ -1,4 +1,4 @@
-//! Operations on parameters. Every value is sealed, whatever its type.
+//! Operations on parameters. Values of every type are sealed.
 
 pub(in crate::api) mod filter;
 mod public;
@@ -306,7 +306,7 @@ async fn open(
             .await?;
         Some(String::from_utf8_lossy(&value).into_owned())
     } else {
-        // AWS's clients expect a value that says nothing.
+        // AWS clients expect ciphertext when they do not request decryption.
         let sealed = &parameter.value.bytes;
         api.context
             .dialect

@@ -1,4 +1,5 @@
-//! Credentials that end. No state has them: the token holds the session, sealed with the key that all servers have.
+//! Temporary credentials. They are stateless: the token contains the session, sealed with the key that all servers
+//! share.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub(crate) struct Credentials {
     pub(crate) expiration: String,
 }
 
-/// What a token holds.
+/// The payload of a session token.
 #[derive(Serialize, Deserialize)]
 struct Sealed {
     session: Session,
@@ -39,7 +40,7 @@ pub(crate) struct Opened {
     pub(crate) is_over: bool,
 }
 
-/// Makes credentials for a session that holds for so many seconds.
+/// Issues session credentials that are valid for `seconds`.
 pub(crate) async fn make(
     api: &Api,
     session: Session,
@@ -66,11 +67,11 @@ pub(crate) async fn make(
     })
 }
 
-/// Opens the token that came with a signature; `None` if no server here has made it for this key.
+/// Unseals the token of a signed request. Returns `None` unless this control plane issued it for `key`.
 pub(crate) async fn open(api: &Api, key: &AccessKeyId, token: &str) -> Option<Opened> {
     let (with, bytes) = token.split_once('.')?;
     let bytes = URL_SAFE_NO_PAD.decode(bytes).ok()?;
-    // Only a key that the state names is looked for on other servers.
+    // Only the sealing key recorded in the state may be requested from other servers.
     if api.newest().sealing_key.as_deref() != Some(with) {
         return None;
     }

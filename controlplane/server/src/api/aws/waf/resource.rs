@@ -1,4 +1,4 @@
-//! What IP sets and web ACLs have in common: names, IDs, lock tokens and tags.
+//! Code shared by IP sets and web ACLs: names, IDs, lock tokens and tags.
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;

@@ -1,4 +1,4 @@
-//! Checks names and records, and writes them in one way. Pure.
+//! Validates and normalizes DNS names and records. Performs no I/O.
 
 use std::net::IpAddr;
 
@@ -75,7 +75,7 @@ fn is_health_check(url: &Url) -> bool {
     ["http", "https", "tcp"].contains(&url.scheme()) && url.port_or_known_default() > Some(0)
 }
 
-/// Adds a record that was read. It replaces the one with its value, and a CNAME replaces a CNAME.
+/// Adds a validated record, replacing any with the same name and value. A CNAME replaces the name's existing CNAME.
 pub(super) fn put(zone: &mut Zone, new: Record) -> Result<(), Rejection> {
     let is_alias = |one: &Record| one.r#type == "CNAME";
     let is_replaced = |old: &Record| old.value == new.value || (is_alias(old) && is_alias(&new));

@@ -1,4 +1,4 @@
-//! Judges what the hosts say of themselves: what is wrong, and what to do about it.
+//! Turns host reports into findings, each with a suggested fix.
 
 use std::time::Duration;
 
@@ -26,9 +26,10 @@ pub(super) const CHECKS: [&str; 13] = [
     "permissions",
 ];
 
-/// Seconds: beyond the first, logs of two hosts are out of order; beyond the second, AWS's signatures are about to fail.
+/// Clock offset thresholds, in seconds. Above the first, logs from different hosts are out of order. Above the second,
+/// AWS signatures are about to fail.
 const CLOCK_OFFSETS: (f64, f64) = (2.0, 240.0);
-/// Percent of a disk that is free: below the first, agents remove images early.
+/// Free disk space thresholds, in percent. Below the first, agents remove images early.
 const FREE_PERCENT: (u64, u64) = (15, 5);
 /// What RHEL 8 has.
 const OLDEST_KERNEL: (u32, u32) = (5, 6);
@@ -67,7 +68,7 @@ pub(super) struct Finding {
     pub(super) advice: String,
 }
 
-/// The findings so far, and whom the next ones are about.
+/// The findings so far, and the subject of the next ones.
 struct Findings(Vec<Finding>, String);
 
 impl Findings {
@@ -83,7 +84,7 @@ impl Findings {
     }
 }
 
-/// Returns the problems first. `now` is in seconds since the epoch.
+/// Returns the findings, problems first. `now` is in seconds since the epoch.
 pub(super) fn of(
     status: &DescribeControlPlaneResponse,
     roles: &[RoleReport],
@@ -92,7 +93,7 @@ pub(super) fn of(
 ) -> Vec<Finding> {
     let mut findings = Findings(Vec::new(), "control plane".to_owned());
     of_control_plane(&mut findings, status, now);
-    // One that is silent is soon forgotten.
+    // A load balancer that stops reporting soon drops out of `roles`.
     if has_listeners && roles.iter().all(|role| role.role() != "load-balancer") {
         let found = "listeners exist, but no load balancer is connected";
         let advice = "Start a load balancer, or check the roadstead-lb journal on its host.";

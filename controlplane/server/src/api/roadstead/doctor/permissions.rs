@@ -81,7 +81,8 @@ fn host_mounts(state: &ClusterState) -> Vec<String> {
     found.map(|definition| definition.id.to_string()).collect()
 }
 
-/// Tries what is possible now on a copy of the state that has the setting.
+/// Lists the currently allowed actions that strict permissions would reject, using a copy of the state with the setting
+/// enabled.
 fn rejected_if_strict(state: &ClusterState, users: &[User], now: Timestamp) -> Vec<String> {
     let mut strict = state.clone();
     strict.settings.strict_permissions = true;

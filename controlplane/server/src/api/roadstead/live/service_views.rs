@@ -14,10 +14,10 @@ use crate::error::Refusal;
 use crate::leader::Reign;
 use crate::raft::Node;
 
-/// Counts change without a write: a view is looked at again so often.
+/// Interval for rebuilding the view, because counts change without a write to the state.
 const REFRESH: Duration = Duration::from_millis(250);
 
-/// Sends a view at once and after every change, until the caller hangs up.
+/// Sends a view immediately and after every change, until the caller disconnects.
 pub(super) async fn watch(
     node: &Node,
     reign: &Reign,
@@ -37,7 +37,7 @@ pub(super) async fn watch(
         let state = Arc::clone(&newest.borrow_and_update());
         match view(&state, id, clock::now(), &reign.presence) {
             Ok(view) => {
-                // The duration moves with every look and is no news by itself.
+                // Durations differ on every refresh, so they do not count as a change.
                 let news = without_durations(view.clone());
                 if sent.as_ref() != Some(&news) {
                     sent = Some(news);

@@ -1,4 +1,4 @@
-//! Commands in containers, their files and their ports: finds the container that is meant, and the agent that has it.
+//! Exec, file copy and port forwarding streams. Resolves the target container and its agent.
 
 use prost::Message as _;
 use roadstead_core::id::ContainerInstanceId;
@@ -24,7 +24,7 @@ use crate::convert::name;
 use crate::error::Refusal;
 use crate::session::Half;
 
-/// Far more than a person types; a script goes through standard input.
+/// Ample for a typed command. Scripts can use standard input.
 const LONGEST_COMMAND: usize = 128 << 10;
 const LONGEST_PATH: usize = 4096;
 
@@ -183,7 +183,7 @@ fn check(purpose: &Wanted) -> Result<(), Rejection> {
     }
 }
 
-/// Returns the running container that is meant.
+/// Resolves the target container, which must be running.
 fn container(
     state: &ClusterState,
     task: &Task,
@@ -211,7 +211,8 @@ fn container(
     }
 }
 
-/// Returns the container in whose network a port is to be looked for: the one that maps it, or any where all share one.
+/// Selects the container whose network to use for `port`: the one that maps the port, or any container if they share a
+/// network.
 fn listener(state: &ClusterState, task: &Task, port: u32) -> Option<String> {
     let content = &state.task_definitions.get(&task.task_definition)?.content;
     let maps = |mapping: &PortMapping| u32::from(mapping.container_port) == port;
@@ -224,7 +225,7 @@ fn listener(state: &ClusterState, task: &Task, port: u32) -> Option<String> {
     found.or(shared).map(|one| one.name.clone())
 }
 
-/// Says for the log what is done; never what is sent.
+/// Describes the operation for the log, never including the streamed data.
 fn describe(purpose: &Wanted) -> String {
     match purpose {
         Wanted::Execute(execute) => format!("run {:?}", execute.command),

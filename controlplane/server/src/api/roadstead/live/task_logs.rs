@@ -22,7 +22,7 @@ use crate::error::Refusal;
 /// Without a tail or a start time, a follower gets about as much history as a host stores.
 const FOLLOWED_BYTES: u64 = 20 << 20;
 
-/// Opens the log that a request means.
+/// Opens the requested log.
 pub(super) async fn open(
     api: &Api,
     request: TaskLogsRequest,
@@ -76,7 +76,7 @@ pub(super) async fn open(
                         host.lines,
                     ));
                 }
-                // The host has forgotten the task, or is gone before anybody has noticed.
+                // The host no longer knows the task, or has failed and this has not been detected yet.
                 Ok(_) | Err(_) => host
                     .lines
                     .recv()
@@ -94,12 +94,12 @@ pub(super) async fn open(
     Ok(if is_stopped || is_disconnected {
         Box::pin(answered.await?)
     } else {
-        // Its first line may be long in coming.
+        // Respond without waiting for the first line, which may take a long time.
         Box::pin(stream::once(answered).try_flatten())
     })
 }
 
-/// Opens the log of a task that the state does not have any more.
+/// Opens the log of a task that is no longer in the state.
 async fn forgotten(
     api: &Api,
     state: &ClusterState,
@@ -139,7 +139,8 @@ fn wanted(request: &TaskLogsRequest, task: TaskId, container: String) -> Wanted 
     }
 }
 
-/// Returns whether more may come of a log, as the status of its container; `None` when the task is forgotten.
+/// Returns the status of a log's container, which shows whether more lines may follow. Returns `None` if the task is no
+/// longer in the state.
 pub(super) fn last_status(state: &ClusterState, stream: &LogStream) -> Option<String> {
     let task = state.tasks.get(&TaskId::new(stream.task.clone()))?;
     let mut containers = task.containers.iter();
@@ -148,7 +149,7 @@ pub(super) fn last_status(state: &ClusterState, stream: &LogStream) -> Option<St
     Some(convert::task::last_status(status).to_owned())
 }
 
-/// Returns from when on lines are wanted, in milliseconds since the epoch.
+/// Returns the requested start time, in milliseconds since the epoch.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "a conversion that saturates, far from any time that a log holds"

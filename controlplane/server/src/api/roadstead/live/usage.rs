@@ -1,4 +1,4 @@
-//! What the hosts of a cluster and their containers use, read when somebody asks.
+//! Resource usage of a cluster's hosts and containers, fetched on demand.
 
 use futures_util::future::join_all;
 use roadstead_core::ClusterState;
@@ -13,7 +13,7 @@ use crate::api::Api;
 use crate::convert::name;
 use crate::error::Refusal;
 
-/// Asks every agent of a cluster at the same time.
+/// Queries all of a cluster's agents concurrently.
 pub(super) async fn describe(
     api: &Api,
     request: DescribeUsageRequest,
@@ -47,7 +47,7 @@ pub(super) async fn describe(
     })
 }
 
-/// Adds what agents do not say of themselves.
+/// Adds details from the state that agents do not report.
 fn named(
     state: &ClusterState,
     instance: &ContainerInstance,

@@ -1,4 +1,4 @@
-//! The files of volumes that outlive their tasks: as an archive to clients, and from them.
+//! Streams the files of persistent volumes to and from clients as archives.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::raft::Node;
 use crate::session::Half;
 use crate::{clock, id};
 
-/// What a client wants of a volume.
+/// A request to read or write a volume.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Asked<'a> {
     Read(&'a ReadVolume),
@@ -93,7 +93,7 @@ pub(super) async fn open_volume(
                     in_use,
                 )));
             }
-            // Also when the client hangs up now.
+            // Spawned so that the restore completes even if the client disconnects.
             let restored = roadstead_client::spawn(async move {
                 let _unsettled = unsettled;
                 restore(&node, &volume).await
@@ -104,7 +104,8 @@ pub(super) async fn open_volume(
     })))
 }
 
-/// Files that a host may have got. When the stream is over, however it ended, the host removes them unless they are the volume.
+/// A guard for files that a host may have received. When the stream ends for any reason, the host deletes them unless
+/// they have become the volume's contents.
 struct Unsettled {
     node: Arc<Node>,
     files: VolumeFiles,
@@ -127,7 +128,7 @@ impl Drop for Unsettled {
     }
 }
 
-/// The files of a volume, or what is to become them.
+/// A volume's current files, or those that will replace them.
 struct Files {
     id: VolumeId,
     files: VolumeFiles,
@@ -191,7 +192,7 @@ fn files(id: VolumeId, container_instance: ContainerInstanceId, generation: u64)
     Files { id, files }
 }
 
-/// Chooses the host of restored files: the one that is asked for, else that of the volume, else the only one there is.
+/// Selects the host for restored files: the requested host, else the volume's current host, else the only host.
 fn host(
     state: &ClusterState,
     id: &VolumeId,
@@ -230,7 +231,8 @@ fn host(
     }
 }
 
-/// Returns why what was read is not what the volume had: its files went meanwhile, or a task came to them.
+/// Returns why a read may be inconsistent: the volume was removed or restored during it, or a task started using the
+/// volume.
 fn changed(state: &ClusterState, volume: &Files, in_use: bool) -> Option<String> {
     let Files { id, files } = volume;
     let same = |now: &Volume| now.generation == files.generation;
@@ -244,7 +246,7 @@ fn changed(state: &ClusterState, volume: &Files, in_use: bool) -> Option<String>
     unused.map(|rejection| rejection.message)
 }
 
-/// Whether an agent says that it has all files.
+/// Returns whether the agent reports a complete transfer.
 fn is_whole(message: &ToClient) -> bool {
     matches!(&message.message, Some(Message::End(end)) if end.exit_code == Some(0) && end.failure.is_none())
 }
@@ -259,7 +261,7 @@ fn end(failure: Option<String>) -> ToClient {
     }
 }
 
-/// Makes files that are on their host the volume's; returns why that cannot be.
+/// Makes the uploaded files the volume's contents. Returns the reason if that is rejected.
 async fn restore(node: &Node, volume: &Files) -> Result<Option<String>, Refusal> {
     let Files { id, files } = volume;
     let restored = Command::RestoreVolume {

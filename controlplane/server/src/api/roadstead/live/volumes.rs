@@ -1,4 +1,4 @@
-//! The volumes that outlive their tasks, for people.
+//! User-facing operations on persistent volumes.
 
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::volume::{DeletedVolume, VolumeChange};

@@ -1,4 +1,4 @@
-//! Reads what services have used, has the core make the bill, and sets prices.
+//! Cost reports and prices. Reads service usage and passes it to the core crate, which computes the bill.
 
 use std::collections::BTreeMap;
 
@@ -64,8 +64,8 @@ pub(super) async fn describe(
     described.await
 }
 
-/// Peaks are of the busiest task of each step: the highest for memory, and the 95th percentile for CPU, whose lack only slows a task.
-/// They need samples of half the time, or of a day.
+/// Reads a service's usage. Peaks use the busiest task in each step: the maximum for memory, and the 95th percentile
+/// for CPU, since a CPU shortage only slows a task. They require samples covering half the period, or one day.
 fn used(store: &MetricStore, service: &ServiceId, since: u64) -> Result<Option<Use>, MetricsError> {
     let tier = if since > 3600 {
         Tier::MINUTES
@@ -142,7 +142,7 @@ fn size(amount: Amount) -> TaskSize {
     }
 }
 
-/// Rounds to two decimals. Adding zero makes 0 of -0.
+/// Rounds to two decimals. Adding zero turns -0 into 0.
 fn cents(amount: f64) -> f64 {
     (amount * 100.0).round() / 100.0 + 0.0
 }

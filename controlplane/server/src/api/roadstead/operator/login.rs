@@ -1,7 +1,7 @@
-//! Logins by OpenID Connect, with the device flow (RFC 8628): it works in a terminal on any host.
+//! OpenID Connect login with the device flow (RFC 8628), which works in a terminal on any host.
 //!
-//! The server speaks with the provider, so the client's secret stays here. The provider says who somebody is, and they get in if their name
-//! or one of their groups has a role.
+//! The server calls the provider, so the client secret never reaches `ctl`. The provider authenticates the user, and
+//! the login succeeds if the user or one of their groups has a role.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::pki::{self, Holder};
 use crate::store::document::{self};
 use crate::{clock, issuer};
 
-/// So long the certificate of a login lasts.
+/// Lifetime of a login certificate.
 pub(in crate::api) const LIFETIME: Duration = Duration::from_hours(12);
 const DEFAULT_SCOPES: [&str; 3] = ["openid", "email", "profile"];
 const MAX_SCOPES: usize = 20;
@@ -52,7 +52,7 @@ pub(super) async fn put_provider(
     };
     let state = document::change(api, NAME, |_, old: Option<Provider>| {
         let mut provider = provider.clone();
-        // At another issuer, the same group names mean other people.
+        // Group names are specific to an issuer, so keep them only if the issuer is unchanged.
         if let (Some(new), Some(old)) = (&mut provider, old)
             && new.issuer == old.issuer
         {
@@ -144,7 +144,7 @@ fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, Ref
     })
 }
 
-/// What either endpoint answers.
+/// A response from the device authorization endpoint or the token endpoint.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Answer {
@@ -152,7 +152,7 @@ struct Answer {
     error_description: Option<String>,
     device_code: String,
     user_code: String,
-    /// Google has another name for it.
+    /// Google calls this `verification_url`.
     #[serde(alias = "verification_url")]
     verification_uri: String,
     interval: Option<u64>,
@@ -160,11 +160,11 @@ struct Answer {
     access_token: String,
 }
 
-/// What has become of a login.
+/// The result of polling a login.
 pub(in crate::api) enum Login {
-    /// The person has not confirmed the code; ask so many seconds less often.
+    /// The user has not confirmed the code yet. Increase the polling interval by this many seconds.
     Pending(u64),
-    /// The provider knows them, and no operator has this name.
+    /// The provider authenticated the user, but no operator has this name.
     Stranger(String),
     Known(Holder),
 }
@@ -225,7 +225,7 @@ pub(in crate::api) async fn finish(api: &Api, device_code: &str) -> Result<Login
     )
     .await?;
     let state = api.read().await?;
-    // A user without a role is a program's, and nobody logs in as it.
+    // A user without a role is for programmatic access and cannot log in.
     let user = document::find::<User>(&state, &name)
         .map_err(Refusal::from)?
         .filter(|user| {

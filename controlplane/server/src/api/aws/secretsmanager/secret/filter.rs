@@ -1,10 +1,10 @@
-//! Which secrets a list is to have.
+//! Filters for listing secrets.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::secret::Secret;
 use roadstead_proto::secretsmanager::Filter;
 
-/// Returns whether a secret fits all filters, each by one of its values.
+/// Returns whether a secret matches at least one value of every filter.
 pub(super) fn fits(filters: &[Filter], secret: &Secret) -> Result<bool, Rejection> {
     let name = || vec![secret.name.as_str()];
     let description = || {

@@ -1,4 +1,5 @@
-//! Several secrets or versions at once, and random passwords. Nobody calls these by gRPC: their messages are here.
+//! Batch reads, version lists and random passwords. These operations have no gRPC clients, so their messages are
+//! defined here.
 
 use roadstead_core::Rejection;
 use roadstead_proto::secretsmanager::{GetSecretValueRequest, GetSecretValueResponse};
@@ -51,7 +52,7 @@ async fn get_values(
     if request.secret_id_list.is_empty() {
         return Err(Rejection::invalid("SecretIdList must name 1 to 20 secrets.").into());
     }
-    // The one in which it was looked up who may read them.
+    // This is the state that the request was authorized against.
     let state = api.read().await?;
     let (mut secret_values, mut errors) = (Vec::new(), Vec::new());
     for secret_id in request.secret_id_list {
@@ -85,7 +86,7 @@ async fn get_values(
 struct ListSecretVersionIdsRequest {
     secret_id: Option<String>,
     include_deprecated: Option<bool>,
-    /// Versions come whole: there are few.
+    /// Ignored: a secret has few versions, so results are not paginated.
     #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
@@ -189,7 +190,7 @@ fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {
     let all: Vec<char> = kinds.concat();
     let mut password: Vec<char> = (0..length).map(|_| all[id::below(all.len())]).collect();
     if each {
-        // One of each kind, at places that nobody can guess.
+        // Put one character of each class at a random position.
         let mut places: Vec<usize> = (0..length).collect();
         for letters in &kinds {
             let place = places.swap_remove(id::below(places.len()));

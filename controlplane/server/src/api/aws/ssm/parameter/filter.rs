@@ -1,4 +1,4 @@
-//! Which parameters a list is to have.
+//! Filters for listing parameters.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::parameter::Parameter;
@@ -6,7 +6,7 @@ use roadstead_proto::ssm::ParameterStringFilter;
 
 use crate::convert::parameter::kind_name;
 
-/// Returns whether a parameter with these tags fits all filters.
+/// Returns whether a parameter with these tags matches all filters.
 pub(super) fn fits(
     filters: &[ParameterStringFilter],
     parameter: &Parameter,
@@ -16,7 +16,7 @@ pub(super) fn fits(
     for filter in filters {
         let key = filter.key.as_deref().unwrap_or_default();
         let option = filter.option.as_deref();
-        // A name may be written with a slash in front or without.
+        // The leading slash of a name is optional.
         let name = parameter.written.trim_start_matches('/');
         let found = match key {
             "Name" => name.to_owned(),
@@ -63,7 +63,8 @@ pub(super) fn fits(
     Ok(fits)
 }
 
-/// Returns whether a name is below a path, both without slashes around them: directly, or however deep.
+/// Returns whether `name` is directly under `path`, or at any depth if `is_deep`. Neither may have a leading or
+/// trailing slash.
 pub(in crate::api) fn is_below(name: &str, path: &str, is_deep: bool) -> bool {
     let rest = match path {
         "" => Some(name),

@@ -1,4 +1,4 @@
-//! The operations of AWS Systems Manager that nobody calls by gRPC: their messages are here.
+//! AWS Systems Manager operations that have no gRPC clients, and their messages.
 
 use roadstead_core::id::ParameterName;
 use roadstead_core::state::tagged::Tagged;
@@ -32,7 +32,7 @@ struct DeleteParametersRequest {
 #[serde(rename_all = "PascalCase")]
 struct DeleteParametersResponse {
     deleted_parameters: Vec<String>,
-    /// Those that are not there.
+    /// Names that were not found.
     invalid_parameters: Vec<String>,
 }
 
