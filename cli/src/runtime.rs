@@ -1,4 +1,4 @@
-//! The runtime that a command or a role lives on.
+//! The Tokio runtime for commands and roles.
 
 use std::future::Future;
 use std::time::Duration;
@@ -7,15 +7,15 @@ use tokio::runtime::Builder;
 
 use crate::error::Error;
 
-/// File system calls run here; more threads than this would only wait for the same disk.
+/// Size of the blocking pool, which runs file system calls. More threads would only contend for the same disk.
 const BLOCKING_THREADS: usize = 16;
-/// How long a file system call may still take when everything else has ended.
+/// How long shutdown waits for outstanding file system calls.
 const LAST_CALLS: Duration = Duration::from_secs(2);
 
-/// Runs a future to its end on this thread.
+/// Runs a future to completion on the current thread.
 ///
 /// # Errors
-/// Fails when the system refuses the poller, or as the future does.
+/// Fails if the runtime cannot be created or the future fails.
 pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let runtime = Builder::new_current_thread()
         .enable_all()

@@ -1,6 +1,6 @@
-//! Finds the name that a misspelt one was meant to be.
+//! Suggests corrections for misspelt names.
 
-/// Returns the closest candidate, if it is within one typing error for every three letters, or starts with what was typed.
+/// Returns the closest candidate that starts with `typed` or is within one typo per three letters (two at most).
 pub(crate) fn closest<'a>(
     typed: &str,
     candidates: impl IntoIterator<Item = &'a str>,

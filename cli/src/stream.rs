@@ -1,4 +1,4 @@
-//! A stream to a host: what `ctl exec`, `cp`, `port-forward` and `volume backup` have in common.
+//! Streams to a host, shared by `ctl exec`, `cp`, `port-forward` and `volume backup`.
 
 pub(crate) mod archive;
 
@@ -14,39 +14,39 @@ use tonic::{Status, Streaming};
 use crate::connection::Connection;
 use crate::error::Error;
 
-/// What is read, and sent, at once.
+/// Bytes per read and per message.
 pub(crate) const CHUNK: usize = 32 << 10;
-/// Messages on their way to the agent.
+/// Capacity of the outgoing message queue.
 const QUEUE: usize = 4;
 
-/// Where a stream leads.
+/// The container that a stream connects to.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     pub(crate) task: String,
-    /// May be left out where only one can be meant.
+    /// Optional if the choice is unambiguous.
     pub(crate) container: Option<String>,
 }
 
-/// A stream that has begun.
+/// An open stream.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) sender: Sender,
     pub(crate) receiver: Receiver,
-    /// Whether a directory comes, when files were asked for.
+    /// For a file download, whether the source is a directory.
     pub(crate) directory: bool,
 }
 
-/// The way to the agent. The stream ends with the last clone.
+/// Sends messages to the agent. Dropping the last clone closes the stream.
 #[derive(Debug, Clone)]
 pub(crate) struct Sender(pub(crate) mpsc::Sender<ToAgent>);
 
 impl Sender {
-    /// Sends a message. When nobody takes it any more, the receiver tells why.
+    /// Sends a message. Returns `false` if the stream is closed, in which case the receiver reports the cause.
     pub(crate) async fn send(&self, message: to_agent::Message) -> bool {
         self.0.send(wrapped(message)).await.is_ok()
     }
 
-    /// Does the same on a thread that may wait.
+    /// Blocking version of `send`.
     pub(crate) fn send_blocking(&self, message: to_agent::Message) -> bool {
         self.0.blocking_send(wrapped(message)).is_ok()
     }
@@ -58,15 +58,15 @@ fn wrapped(message: to_agent::Message) -> ToAgent {
     }
 }
 
-/// What the agent sends.
+/// Receives messages from the agent.
 #[derive(Debug)]
 pub(crate) struct Receiver(Streaming<ToClient>);
 
 impl Receiver {
-    /// Returns the next message; there is always one until `End`.
+    /// Returns the next message. It is an error for the stream to close before `End`.
     pub(crate) async fn next(&mut self) -> Result<Message, Error> {
         let message = self.0.message().await;
-        // A status that was made on this side speaks of frames and bodies.
+        // A locally generated status only has low-level details about HTTP frames and bodies.
         let lost = |status: Status| match status.source() {
             Some(_) => "the connection to the control plane was lost".to_owned(),
             None => status.message().to_owned(),
@@ -78,10 +78,10 @@ impl Receiver {
     }
 }
 
-/// Opens a stream; returns when what was asked for has begun.
+/// Opens a stream and waits until the requested operation has started.
 ///
 /// # Errors
-/// Fails when there is no such container, or it cannot do what is wanted.
+/// Fails if the container does not exist or cannot perform the operation.
 pub(crate) async fn open(
     connection: &Connection,
     target: &Target,
@@ -94,7 +94,7 @@ pub(crate) async fn open(
 /// Opens a stream for a volume or an image.
 ///
 /// # Errors
-/// Fails when it cannot be read or written.
+/// Fails if the volume or image cannot be read or written.
 pub(crate) async fn open_without_task(
     connection: &Connection,
     wanted: Wanted,
@@ -140,7 +140,7 @@ async fn begin(
     }
 }
 
-/// Returns why a stream did not do what it was for.
+/// Converts a stream's final message into an error, if the operation failed.
 pub(crate) fn failure(end: End) -> Option<Error> {
     let End { exit_code, failure } = end;
     let code = exit_code.unwrap_or_else(|| failure.is_some().into());

@@ -1,6 +1,7 @@
-//! `ctl load-balancer top`: what every load balancer does now, by listener, target group and target.
+//! `ctl load-balancer top`: live traffic of all load balancers, by listener, target group and target.
 //!
-//! `rates` makes rates of two looks at the counters, `page` makes text of rates, both of them pure. Here is the thin loop.
+//! `rates` computes rates from two counter samples, and `page` renders them. Both are pure. This module is the I/O
+//! loop.
 
 mod page;
 mod rates;
@@ -21,7 +22,7 @@ use crate::output::{self, Format};
 use crate::{config, context, logging, runtime};
 use rates::{Look, Rates};
 
-/// Load balancers report once a second: with less there may be no new report between two looks.
+/// Load balancers report once a second, so with a shorter interval two samples could see the same report.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
@@ -36,10 +37,10 @@ pub(crate) struct Args {
     once: bool,
 }
 
-/// Finds the control plane and shows rates until the user ends it.
+/// Connects to the control plane and displays rates until interrupted.
 ///
 /// # Errors
-/// Fails when the control plane stays away, or standard output is closed.
+/// Fails if the control plane remains unreachable or standard output is closed.
 pub(crate) fn run(args: &Args, globals: &Globals, environment: &Environment) -> Result<(), Error> {
     logging::start(logging::Level::WARN)?;
     let interval = config::duration("interval", &args.interval)?;

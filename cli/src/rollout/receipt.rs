@@ -1,4 +1,4 @@
-//! What a rollout cost, as the load balancers counted it.
+//! Summary of a rollout's effect on traffic, from the load balancers' counters.
 
 use std::time::Duration;
 
@@ -18,22 +18,22 @@ pub(crate) struct Receipt {
     served: i64,
     /// Requests that were sent to a second target.
     retried: i64,
-    /// Requests that users saw fail.
+    /// Requests whose failure was visible to the client.
     failed: i64,
-    /// Requests that were broken off at the end of the deregistration delay.
+    /// Requests aborted when the deregistration delay expired.
     cut: i64,
     /// 5xx responses of the deployment's tasks, which `served` includes.
     server_errors: i64,
     deployment: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     rollout_state: Option<String>,
-    /// Why it has not completed, as far as that is known.
+    /// Why the rollout has not completed, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     rollout_state_reason: Option<String>,
-    /// The deployment that has taken its place, such as a rollback.
+    /// The deployment that superseded this one, such as a rollback.
     #[serde(skip_serializing_if = "Option::is_none")]
     replaced_by: Option<String>,
-    /// How the new and the old revision answered.
+    /// Comparison of the new and old revisions' responses.
     #[serde(skip_serializing_if = "Option::is_none")]
     comparison: Option<TrafficComparison>,
     /// Where clients reach the service.
@@ -42,7 +42,7 @@ pub(crate) struct Receipt {
 }
 
 impl Receipt {
-    /// Reads the receipt of the rollout's deployment; what the view does not count is 0.
+    /// Extracts the rollout's receipt from a view. Missing counters default to 0.
     pub(crate) fn of(rollout: &Rollout, view: &ServiceView) -> Self {
         let counted = view
             .receipts
@@ -74,7 +74,7 @@ impl Receipt {
         }
     }
 
-    /// Returns whether anything is known of the deployment.
+    /// Returns whether the deployment's state is known.
     pub(crate) fn is_known(&self) -> bool {
         self.rollout_state.is_some()
     }
@@ -85,20 +85,20 @@ impl Receipt {
         matches!(verdict, Some("MORE_ERRORS" | "SLOWER"))
     }
 
-    /// Takes in a newer view, unless the deployment is gone from it: what was known last stands then.
+    /// Updates the receipt from a newer view. Keeps the last known counts if the deployment is no longer listed.
     pub(crate) fn update(&mut self, rollout: &Rollout, view: &ServiceView) {
         let service = view.service.as_ref();
         if service.is_some_and(|s| progress::find(s, &rollout.deployment).is_some()) {
             *self = Self::of(rollout, view);
         } else if let Some(reason) = progress::rolled_back(view, &rollout.deployment) {
-            // The rollback was over between two views.
+            // The rollback finished between two views.
             self.rollout_state = Some("FAILED".to_owned());
             self.rollout_state_reason = Some(reason.to_owned());
             self.comparison = progress::comparison(view, &rollout.deployment).cloned();
         }
     }
 
-    /// Returns the receipt of an update that started no deployment, or of which nothing is known yet.
+    /// Returns an empty receipt, for an update that started no deployment or has no view yet.
     pub(crate) fn nothing(current: &Rollout, rollout_state: Option<String>) -> Self {
         let nothing = Self::of(current, &ServiceView::default());
         Self {
@@ -107,7 +107,7 @@ impl Receipt {
         }
     }
 
-    /// Returns the receipt for people.
+    /// Formats the receipt as text.
     pub(crate) fn text(&self, rollout: &Rollout) -> String {
         let mut text = self.result(rollout);
         if self.rollout_state.as_deref() == Some("COMPLETED") {
@@ -132,7 +132,7 @@ impl Receipt {
                 self.deployment
             )
         } else {
-            // The duration is that of the last view, which may be long ago.
+            // Omit the duration: it comes from the last view, which may be stale.
             format!(
                 "{service} did not reach {task_definition} ({})",
                 self.deployment

@@ -1,4 +1,4 @@
-//! Whether a rollout still comes further.
+//! Detects stalled rollouts.
 
 use std::time::Duration;
 
@@ -6,27 +6,26 @@ use roadstead_client::proto::console::{ServiceView, TaskView};
 
 use super::progress;
 
-/// The farthest that a rollout has come, and when it was there first.
+/// Tracks a rollout's best progress so far, and when it last progressed.
 #[derive(Debug, Default)]
 pub(crate) struct Standstill {
-    /// Most healthy tasks of the deployment at once.
+    /// Peak number of healthy tasks in the deployment.
     healthy: usize,
-    /// Fewest tasks of older deployments.
+    /// Lowest number of tasks seen in older deployments.
     older: Option<usize>,
     since: Duration,
-    /// For a bake time, a hook or a pause: that is no standstill.
+    /// Whether the rollout is waiting for a bake time, hook or pause, which does not count as a stall.
     waits: bool,
 }
 
 impl Standstill {
-    /// Takes in a newer view.
     pub(crate) fn update(&mut self, view: &ServiceView, deployment: &str, elapsed: Duration) {
         let ours = |task: &&TaskView| task.deployment.as_deref() == Some(deployment);
         let healthy = view.tasks.iter().filter(ours).filter(|task| serves(task));
         let healthy = healthy.count();
         let older = || view.tasks.iter().filter(|task| !ours(task));
         let left = older().count();
-        // An old task may finish its requests for as long as its target group lets it.
+        // Draining counts as progress: an old task may use its target group's whole deregistration delay.
         let drains = older().any(|task| task.target_health.as_deref() == Some("draining"));
         if healthy > self.healthy
             || self.older.is_none_or(|older| left < older)
@@ -40,7 +39,7 @@ impl Standstill {
         self.older = Some(self.older.map_or(left, |older| older.min(left)));
     }
 
-    /// Returns whether it has stood still for so long.
+    /// Returns whether the rollout has been stalled for at least `limit`.
     pub(crate) fn lasts(&self, limit: Duration, elapsed: Duration) -> bool {
         !self.waits && elapsed.saturating_sub(self.since) >= limit
     }
@@ -75,7 +74,7 @@ mod tests {
         }
     }
 
-    /// Returns whether a rollout that shows these views, one each minute, stands still at the last.
+    /// Feeds in the views one minute apart, and returns whether the rollout ends up stalled.
     fn stands_still(views: &[&[(&str, &str)]]) -> bool {
         let mut standstill = Standstill::default();
         let mut elapsed = Duration::ZERO;

@@ -1,4 +1,4 @@
-//! The loop behind a rollout's view: read, show, judge, and connect again when the server restarts.
+//! The rollout watch loop: reads, displays and evaluates views, and reconnects when the server restarts.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -20,21 +20,21 @@ use crate::connection::{Connection, MOST_BYTES, is_final};
 use crate::error::Error;
 use crate::output::{self, arn::target_group_name};
 
-/// How long the control plane may stay away before the watch gives up; the rollout does not need it.
+/// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// How long a server may take to open the stream and to send its first view.
 const OPENING: Duration = Duration::from_secs(10);
-/// How often the elapsed time is drawn again.
+/// Redraw interval for the elapsed time.
 const FRAME: Duration = Duration::from_millis(100);
 
-/// Where the view goes.
+/// How progress is displayed.
 #[derive(Debug)]
 pub(crate) enum Display {
     /// A terminal.
     Live(Box<Screen>),
     /// A pipe.
     Lines(Lines),
-    /// Nowhere: only the receipt is wanted.
+    /// No progress output, only the receipt.
     Silent,
 }
 
@@ -44,11 +44,11 @@ enum End {
     Lost(Status),
 }
 
-/// Shows the rollout until it is at its end, or has not come further for `patience`. The receipt is kept at what was
-/// seen last, also when this fails.
+/// Displays the rollout until it ends or makes no progress for `patience`. `receipt` holds the last known values, even
+/// on failure.
 ///
 /// # Errors
-/// Fails when the rollout does, when the control plane stays away, and when the user interrupts.
+/// Fails if the rollout fails, the control plane remains unreachable, or the user interrupts.
 pub(crate) async fn until_the_end(
     connection: &Connection,
     rollout: &Rollout,
@@ -151,7 +151,7 @@ async fn open(
     }
 }
 
-/// What one stream of views goes into.
+/// The state that a stream of views updates.
 struct Watched<'a> {
     rollout: &'a Rollout,
     display: &'a mut Display,

@@ -1,4 +1,4 @@
-//! An archive that comes or goes by a stream, while a thread of its own reads or writes the files.
+//! Sends and receives archives over a stream, with file I/O on a dedicated thread.
 
 use std::io::{self, Read, Write};
 
@@ -10,10 +10,10 @@ use tokio::sync::{mpsc, oneshot};
 use super::{CHUNK, Sender, Stream, failure};
 use crate::error::Error;
 
-/// Pieces that wait to be written here.
+/// Maximum number of received chunks waiting to be written.
 const QUEUE: usize = 4;
 
-/// Takes an archive in. What `read` returns counts only when the other side says that it was whole.
+/// Receives an archive. Returns the result of `read` only if the peer confirms that the archive was complete.
 pub(crate) async fn take<T: Send + 'static>(
     stream: Stream,
     read: impl FnOnce(Incoming) -> Result<T, Error> + Send + 'static,
@@ -29,7 +29,7 @@ pub(crate) async fn take<T: Send + 'static>(
         let mut warnings = Vec::new();
         loop {
             match receiver.next().await? {
-                // Who reads says why it does not take more.
+                // If the reader has stopped, it reports its own error.
                 Message::Data(data) => drop(pieces.send(data).await),
                 Message::ErrorData(line) => {
                     warnings.push(String::from_utf8_lossy(&line).into_owned());
@@ -44,7 +44,7 @@ pub(crate) async fn take<T: Send + 'static>(
     Ok(taken)
 }
 
-/// Sends an archive, and waits until the other side has all of it.
+/// Sends an archive and waits until the peer has received all of it.
 pub(crate) async fn give<T: Send + 'static>(
     stream: Stream,
     write: impl FnOnce(Outgoing) -> Result<T, Error> + Send + 'static,
@@ -54,7 +54,7 @@ pub(crate) async fn give<T: Send + 'static>(
         mut receiver,
         ..
     } = stream;
-    // The stream lasts until the other side has written everything.
+    // Keep the stream open until the peer has written everything.
     let _open = sender.clone();
     let given = aside(move || {
         let given = write(Outgoing(sender.clone()))?;
@@ -81,14 +81,14 @@ pub(crate) async fn give<T: Send + 'static>(
     Ok(given)
 }
 
-/// Prints what a copy did not preserve.
+/// Prints warnings about anything that the copy did not preserve.
 pub(crate) fn print_warnings(warnings: &[String]) {
     for warning in warnings {
         eprintln!("warning: {warning}");
     }
 }
 
-/// Works on a thread that this process does not wait for at its end.
+/// Runs `work` on a detached thread, so that it cannot delay process exit.
 async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
@@ -98,7 +98,7 @@ async fn aside<T: Send + 'static>(
     receive.await.unwrap_or_else(died)
 }
 
-/// An archive that comes.
+/// Reader for an incoming archive.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     pieces: mpsc::Receiver<Vec<u8>>,
@@ -131,14 +131,14 @@ impl Read for Incoming {
     }
 }
 
-/// The way of an archive to the other side.
+/// Writer for an outgoing archive.
 #[derive(Debug)]
 pub(crate) struct Outgoing(Sender);
 
 impl Write for Outgoing {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         let data = &data[..data.len().min(CHUNK)];
-        // When nobody takes it any more, the other side says why.
+        // If the stream is closed, the receiver reports the cause.
         self.0.send_blocking(ToThere::Data(data.to_vec()));
         Ok(data.len())
     }

@@ -1,9 +1,8 @@
-//! Rates as a page for people.
+//! Renders traffic rates as text.
 
 use super::rates::{Rates, Row};
 use crate::output::grid::grid;
 
-/// Returns the page.
 pub(super) fn page(rates: &Rates) -> String {
     let nodes = match rates.load_balancer_nodes {
         0 => "no load balancer is connected".to_owned(),
@@ -89,7 +88,7 @@ fn row(row: &Row) -> [String; 7] {
     ]
 }
 
-/// Small rates to a tenth, for one request in ten seconds is one too.
+/// Formats low rates with one decimal, so that one request in ten seconds does not show as 0.
 fn rate(rate: f64) -> String {
     if rate > 0.0 && rate < 10.0 {
         format!("{rate:.1}")
