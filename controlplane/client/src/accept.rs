@@ -1,4 +1,4 @@
-//! Accepts connections in TLS, each with the credentials that this process has at that moment.
+//! Accepts TLS connections, using the process's current credentials for each handshake.
 
 use std::io;
 use std::sync::Arc;
@@ -17,16 +17,17 @@ use tracing::{debug, warn};
 
 use crate::Credentials;
 
-/// Who connects and says nothing holds a descriptor for so long.
+/// Limits how long a silent client can hold a file descriptor.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const HANDSHAKES_AT_ONCE: usize = 16_384;
-/// After a failure to accept, for instance for want of descriptors.
+/// Delay after a failed accept, for example when out of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Returns the connections whose handshake has succeeded. A client need not show a certificate, but one that it shows is of the authority.
+/// Returns a stream of connections that completed the TLS handshake. A client certificate is optional, but must be
+/// signed by the CA if presented.
 ///
 /// # Errors
-/// Fails when the first credentials are unsound.
+/// Fails if the initial credentials are invalid.
 pub fn connections(
     listener: TcpListener,
     credentials: impl Fn() -> Arc<Credentials> + Send + 'static,
@@ -87,7 +88,7 @@ fn acceptor_of(credentials: &Credentials) -> io::Result<TlsAcceptor> {
             .with_client_cert_verifier(clients.allow_unauthenticated().build()?)
             .with_single_cert(chain?, key)?;
         config.alpn_protocols = vec![b"h2".to_vec()];
-        // A session that is resumed would not show its certificate again, which may have expired since.
+        // Disable session resumption. It skips the certificate check, and the certificate may have expired since.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(TlsAcceptor::from(Arc::new(config)))

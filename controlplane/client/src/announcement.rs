@@ -1,6 +1,8 @@
-//! How a restored server at a new address makes itself known to hosts that know only the old ones: by a datagram with its port.
+//! Announces a restored server's new address to hosts that only know the old ones, by sending its port in a UDP
+//! datagram.
 //!
-//! A host listens only while it reaches no server, and only tries the sender. The datagram proves nothing; TLS does.
+//! A host listens only while it cannot reach any server, and only tries the sender's address. The datagram is
+//! unauthenticated: TLS verifies the server.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -9,16 +11,16 @@ use tokio::net::UdpSocket;
 
 use crate::Endpoint;
 
-/// Where an agent listens, in UDP.
+/// The UDP port that agents listen on.
 pub const AGENT_PORT: u16 = 7444;
-/// Where a load balancer does.
+/// The UDP port that load balancers listen on.
 pub const LOAD_BALANCER_PORT: u16 = 7445;
 const PREFIX: &str = "roadstead server ";
 
-/// Tells a host of a server that listens at `bind`.
+/// Announces a server that listens on `bind` to the host at `to`.
 ///
 /// # Errors
-/// Fails when the datagram cannot be sent.
+/// Fails if the datagram cannot be sent.
 pub async fn send(bind: IpAddr, server: &Endpoint, to: SocketAddr) -> io::Result<()> {
     let Endpoint::Tls { port, .. } = server else {
         return Ok(());
@@ -35,10 +37,10 @@ pub async fn send(bind: IpAddr, server: &Endpoint, to: SocketAddr) -> io::Result
         .map(drop)
 }
 
-/// Waits for what somebody says is a server.
+/// Waits for an announcement and returns its unverified endpoint.
 ///
 /// # Errors
-/// Fails when the port cannot be had.
+/// Fails if the port cannot be bound.
 pub async fn receive(port: u16) -> io::Result<Endpoint> {
     let socket = match UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port)).await {
         Ok(socket) => socket,

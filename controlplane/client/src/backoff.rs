@@ -1,8 +1,8 @@
-//! Spaces retries: doubling with full jitter, so that clients of a restarted server do not come as one.
+//! Exponential backoff with jitter, so that the clients of a restarted server do not all retry at once.
 
 use std::time::Duration;
 
-/// The pauses between the attempts of one caller.
+/// Retry delays for one caller.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Duration,
@@ -11,7 +11,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Returns pauses that begin at `first` and grow to at most `most`.
+    /// Creates a backoff that starts at `first` and is capped at `most`.
     #[must_use]
     pub fn new(first: Duration, most: Duration) -> Self {
         Self {
@@ -21,14 +21,14 @@ impl Backoff {
         }
     }
 
-    /// Returns how long to wait now: between half of the current pause and all of it.
+    /// Returns the next delay, chosen at random between 50% and 100% of the current backoff.
     pub fn pause(&mut self) -> Duration {
         let pause = self.next;
         self.next = (self.next * 2).min(self.most);
         pause.mul_f64(rand::random_range(0.5..=1.0))
     }
 
-    /// Begins again after a success.
+    /// Resets the backoff after a success.
     pub fn reset(&mut self) {
         self.next = self.first;
     }

@@ -1,10 +1,10 @@
-//! What an error says, with its causes.
+//! Formats error chains.
 
 use std::error::Error;
 
 use tonic::Status;
 
-/// Returns an error and its causes in one line, each said once.
+/// Formats an error and its causes on one line, skipping repeated messages.
 #[must_use]
 pub fn with_causes(error: &(dyn Error + 'static)) -> String {
     let mut text = message(error);
@@ -20,7 +20,7 @@ pub fn with_causes(error: &(dyn Error + 'static)) -> String {
     text
 }
 
-/// A gRPC status displays itself with the debug output of its fields.
+/// Returns an error's message. Special-cases gRPC statuses, whose `Display` includes debug output of their fields.
 fn message(error: &(dyn Error + 'static)) -> String {
     let boxed = || error.downcast_ref::<Box<Status>>().map(AsRef::as_ref);
     match error.downcast_ref::<Status>().or_else(boxed) {

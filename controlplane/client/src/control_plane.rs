@@ -1,4 +1,4 @@
-//! A way to the control plane that survives the loss of any one server.
+//! A control plane client that fails over between servers.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -12,8 +12,7 @@ use tonic::{Code, Status};
 use crate::endpoint::ReachError;
 use crate::{Credentials, Endpoint};
 
-/// Metadata of an UNAVAILABLE answer by a server that does not lead: the endpoint of the leader, or
-/// nothing where the server knows none.
+/// Metadata key on a non-leader's UNAVAILABLE response. Its value is the leader's endpoint, or empty if unknown.
 pub const LEADER_METADATA: &str = "roadstead-leader";
 
 /// No server of the control plane could be reached.
@@ -25,10 +24,10 @@ pub struct ConnectError {
     pub cause: ReachError,
 }
 
-/// More servers than any control plane has.
+/// Limit on known servers, above the size of any real control plane.
 const MOST_SERVERS: usize = 32;
 
-/// Knows every server, and which one to ask next. Cheap to clone; clones share what they learn.
+/// Tracks the known servers and which one to try next. Clones are cheap and share their state.
 #[derive(Debug, Clone)]
 pub struct ControlPlane {
     known: Arc<Mutex<Known>>,
@@ -44,19 +43,19 @@ struct Known {
 }
 
 impl ControlPlane {
-    /// Returns a way to `endpoints` on this host; nothing is connected yet.
+    /// Creates a client for local `endpoints`, without connecting.
     ///
     /// # Panics
-    /// Panics if `endpoints` is empty: a caller's configuration has checked that.
+    /// Panics if `endpoints` is empty. Callers check this when they validate their configuration.
     #[must_use]
     pub fn new(endpoints: Vec<Endpoint>) -> Self {
         Self::with_credentials(endpoints, None)
     }
 
-    /// Returns a way to `endpoints`, with the credentials that those on other hosts ask for; nothing is connected yet.
+    /// Creates a client without connecting. Remote endpoints require `credentials`.
     ///
     /// # Panics
-    /// Panics if `endpoints` is empty: a caller's configuration has checked that.
+    /// Panics if `endpoints` is empty. Callers check this when they validate their configuration.
     #[must_use]
     pub fn with_credentials(endpoints: Vec<Endpoint>, credentials: Option<Credentials>) -> Self {
         let preferred = endpoints
@@ -74,18 +73,18 @@ impl ControlPlane {
         }
     }
 
-    /// Returns the credentials of this process, unless it uses a socket of its own host.
+    /// Returns this process's credentials, or `None` if it uses a local socket.
     #[must_use]
     pub fn credentials(&self) -> Option<Arc<Credentials>> {
         self.known.lock().credentials.clone()
     }
 
-    /// Makes new connections with these credentials.
+    /// Sets the credentials for new connections.
     pub fn identify(&self, credentials: Credentials) {
         self.known.lock().credentials = Some(Arc::new(credentials));
     }
 
-    /// Asks this server first from now on, beside those that were known.
+    /// Adds `server` to the known servers and tries it first from now on.
     pub fn prefer(&self, server: Endpoint) {
         let mut known = self.known.lock();
         known.endpoints.retain(|other| *other != server);
@@ -94,7 +93,7 @@ impl ControlPlane {
         known.preferred = server;
     }
 
-    /// Returns the servers that ask for a certificate, the one that answered last first.
+    /// Returns the TLS endpoints, starting with the preferred one.
     pub(crate) fn remote_endpoints(&self) -> Vec<Endpoint> {
         let known = self.known.lock();
         let mut endpoints = known.endpoints.clone();
@@ -136,7 +135,7 @@ impl ControlPlane {
         })
     }
 
-    /// Learns from a refusal: prefers the leader that it names, or else the next server. Returns whether it named one.
+    /// Switches to the leader named in an error, or else to the next server. Returns whether the error named a leader.
     pub fn learn(&self, refusal: &Status) -> bool {
         let leader = leader_of(refusal);
         let mut known = self.known.lock();
@@ -149,8 +148,7 @@ impl ControlPlane {
         named
     }
 
-    /// Learns every server from a session: those that joined after this process did are among them. None that was known
-    /// is forgotten.
+    /// Adds the servers reported by a session, including any that joined after this process. Never removes a server.
     pub fn learn_servers(&self, servers: &[String]) {
         let servers = servers.iter().filter_map(|text| text.parse().ok());
         let named: Vec<Endpoint> = servers.take(MOST_SERVERS).collect();
@@ -170,28 +168,28 @@ impl ControlPlane {
         });
     }
 
-    /// Returns the servers as a session has named them last, for who keeps them for the next start.
+    /// Subscribes to the server list last reported by a session, so that the caller can persist it for the next start.
     #[must_use]
     pub fn named_servers(&self) -> watch::Receiver<Vec<Endpoint>> {
         self.named.subscribe()
     }
 }
 
-/// Returns the leader that a refusal names.
+/// Returns the leader named in an error's metadata.
 #[must_use]
 pub fn leader_of(refusal: &Status) -> Option<Endpoint> {
     let named = refusal.metadata().get(LEADER_METADATA)?;
     named.to_str().ok()?.parse().ok()
 }
 
-/// Returns whether a call that failed with this status has certainly done nothing, so that it may be repeated: a server
-/// said UNAVAILABLE, or none was reached. A connection that broke during the call leaves the question open.
+/// Returns whether a failed call certainly had no effect and is safe to retry: a server returned UNAVAILABLE, or none
+/// was reached. If the connection broke during the call, the outcome is unknown.
 #[must_use]
 pub fn did_nothing(status: &Status) -> bool {
     if status.code() != Code::Unavailable {
         return false;
     }
-    // A status that was made on this side has a source.
+    // Only locally generated statuses have a source.
     let mut source = status.source();
     if source.is_none() {
         return true;
@@ -205,7 +203,7 @@ pub fn did_nothing(status: &Status) -> bool {
     false
 }
 
-/// Builds the answer of a server that is not the leader.
+/// Builds the error that a non-leader returns.
 #[must_use]
 pub fn not_leader(leader: Option<&Endpoint>) -> Status {
     let (mut status, name) = match leader {
@@ -221,7 +219,7 @@ pub fn not_leader(leader: Option<&Endpoint>) -> Status {
             String::new(),
         ),
     };
-    // An endpoint that does not fit a header is left out: the caller tries the next server.
+    // Omit an endpoint that is not a valid header value. The caller then tries the next server.
     let name = name
         .parse()
         .unwrap_or_else(|_| MetadataValue::from_static(""));

@@ -1,4 +1,4 @@
-//! Who a process is to the others: its certificate, its key, and the authority that signs for all of them.
+//! A process's TLS identity: its certificate, its private key and the shared certificate authority (CA).
 
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
@@ -9,14 +9,14 @@ use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
 use crate::durable;
 
-/// The name in every server's certificate. Servers are known by it and not by their addresses, which may change.
+/// The name in every server certificate. Clients verify this name, because server addresses may change.
 pub const SERVER_NAME: &str = "server.roadstead";
 
 const AUTHORITY: &str = "authority.pem";
 const CERTIFICATE: &str = "certificate.pem";
 const KEY: &str = "key.pem";
 
-/// Credentials cannot be read or kept.
+/// An error loading or saving credentials.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation} {}", .path.display())]
 pub struct CredentialsError {
@@ -26,7 +26,7 @@ pub struct CredentialsError {
     pub cause: io::Error,
 }
 
-/// A certificate with its key, and the certificates of the authorities that are trusted; all PEM.
+/// A certificate, its private key and the trusted CA certificates, all PEM-encoded.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     pub authority: String,
@@ -35,16 +35,16 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Returns the folder of a role's credentials below its data directory.
+    /// Returns the credentials directory inside a role's data directory.
     #[must_use]
     pub fn directory(data_dir: &Path) -> PathBuf {
         data_dir.join("tls")
     }
 
-    /// Reads what [`Credentials::save`] has kept; `None` when there is nothing.
+    /// Loads credentials written by [`Credentials::save`]. Returns `None` if there is no certificate.
     ///
     /// # Errors
-    /// Fails when a file is missing beside the others, or cannot be read.
+    /// Fails if one of the other files is missing, or a file cannot be read.
     pub fn load(directory: &Path) -> Result<Option<Self>, CredentialsError> {
         if !directory.join(CERTIFICATE).exists() {
             return Ok(None);
@@ -60,10 +60,11 @@ impl Credentials {
         }))
     }
 
-    /// Keeps the credentials for this user alone. At the first time the certificate comes last: with it, all are there.
+    /// Saves the credentials, readable only by the owner. The certificate is written last, so its presence implies that
+    /// the other files exist.
     ///
     /// # Errors
-    /// Fails when the folder cannot be written.
+    /// Fails if the directory cannot be written.
     pub fn save(&self, directory: &Path) -> Result<(), CredentialsError> {
         let made = DirBuilder::new()
             .recursive(true)
@@ -82,13 +83,13 @@ impl Credentials {
         Ok(())
     }
 
-    /// Returns what it takes to reach a server, and to be known there.
+    /// Returns the client configuration for mutual TLS.
     #[must_use]
     pub fn client_config(&self) -> ClientTlsConfig {
         self.trust_config().identity(self.identity())
     }
 
-    /// Returns what it takes to reach a server without being known there.
+    /// Returns a TLS configuration that verifies the server but presents no client certificate.
     pub(crate) fn trust_config(&self) -> ClientTlsConfig {
         ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
@@ -102,7 +103,7 @@ impl Credentials {
         Identity::from_pem(self.chain(), &self.key)
     }
 
-    /// The authority's own certificate goes along: who joins knows it by its digest alone.
+    /// Appends the CA certificate, because a joining client only knows its digest.
     pub(crate) fn chain(&self) -> String {
         format!("{}{}", self.certificate, self.authority)
     }

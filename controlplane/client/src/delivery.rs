@@ -70,7 +70,8 @@ impl std::fmt::Debug for Sender {
 }
 
 impl Sender {
-    /// Returns a sender whose failures leave out the response's body. Users who may set a URL must not read other servers' pages with it.
+    /// Returns a sender whose errors omit the response body, so that users cannot read other servers' pages by setting
+    /// a URL.
     #[must_use]
     pub fn without_error_text() -> Self {
         Self {

@@ -1,7 +1,7 @@
-//! Replaces a file as a whole: after a crash, or a power cut, there is the old one or the new one.
+//! Atomic file replacement: a crash or power loss leaves either the old contents or the new.
 //!
-//! Only the owner may read it: what the roles keep has keys in it, and the environments of containers. It is here because
-//! every role has something to keep, and this crate.
+//! Files are readable only by their owner, because they hold keys and container environments. The module lives here
+//! because every role persists state and depends on this crate.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -10,18 +10,18 @@ use std::path::Path;
 
 const OWNER_ONLY: u32 = 0o600;
 
-/// Replaces a file, or makes it with the directories above it. It is on the disk when this returns.
+/// Atomically replaces or creates a file, creating parent directories as needed. Syncs to disk before returning.
 ///
 /// # Errors
-/// Fails when the file, or the draft beside it (`NAME.new`), cannot be written.
+/// Fails if the file or its temporary file (`NAME.new`) cannot be written.
 pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
     replace_with(path, |file| file.write_all(contents))
 }
 
-/// Does the same with what `write` writes, piece by piece.
+/// Like [`replace`], but `write` streams the contents.
 ///
 /// # Errors
-/// Fails as [`replace`] does, and when `write` does.
+/// Fails as [`replace`] does, or if `write` fails.
 pub fn replace_with(
     path: &Path,
     write: impl FnOnce(&mut File) -> io::Result<()>,
@@ -38,16 +38,16 @@ pub fn replace_with(
         .truncate(true)
         .mode(OWNER_ONLY)
         .open(&draft)?;
-    // A draft that a crash has left may be open to others.
+    // A temporary file left by a crash may have looser permissions.
     file.set_permissions(Permissions::from_mode(OWNER_ONLY))?;
     if let Err(error) = write(&mut file).and_then(|()| file.sync_all()) {
-        // It may be what fills the disk. The error of the write says more than one of this would.
+        // The temporary file may have filled the disk. Ignore a removal error: the write error is more useful.
         drop(fs::remove_file(&draft));
         return Err(error);
     }
     crate::faults::crash_point("file-drafted");
     fs::rename(&draft, path)?;
-    // The new name is on the disk only with its directory.
+    // Sync the directory to make the rename durable.
     File::open(directory)?.sync_all()
 }
 

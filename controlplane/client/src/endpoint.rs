@@ -1,7 +1,7 @@
-//! Where a server of the control plane listens.
+//! Addresses of control plane servers.
 //!
-//! On its own host that is a Unix socket, whose file permissions say who may call. Between hosts it is TLS, with a
-//! certificate on both sides. Plain TCP is not offered.
+//! Local clients use a Unix socket, whose file permissions control access. Remote clients use mutual TLS. Plain TCP is
+//! not supported.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -14,13 +14,13 @@ use tonic::transport::{self, Channel, Uri};
 
 use crate::Credentials;
 
-/// The longest path that `sockaddr_un` takes, with its closing zero (unix(7)).
+/// The longest path that fits in `sockaddr_un`, leaving room for the terminating NUL (unix(7)).
 const LONGEST_SOCKET_PATH: usize = 107;
-/// Where servers listen when nothing else is said.
+/// The default server port.
 pub const DEFAULT_PORT: u16 = 7443;
 pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
-/// A server that is silent for so long, and does not answer a ping for a little longer, is gone. What has lost it has then
-/// time to find the next leader before that gives it up.
+/// Idle time before a ping. A server that does not reply within `KEEPALIVE_TIMEOUT` is considered down. This leaves a
+/// client time to find the next leader before that leader considers the client lost.
 const KEEPALIVE: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// tonic's connect timeout covers only TCP, and pings start after the TLS handshake. A server may be silent during the handshake
@@ -31,7 +31,7 @@ pub(crate) const HANDSHAKE_TIMEOUT: Duration = KEEPALIVE.saturating_add(KEEPALIV
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Endpoint {
     Unix(PathBuf),
-    /// The host as it stands in a URL: an IPv6 address is in brackets.
+    /// `host` uses URL syntax, so an IPv6 address is in brackets.
     Tls {
         host: String,
         port: u16,
@@ -48,7 +48,7 @@ pub enum ReachError {
 }
 
 impl Endpoint {
-    /// Returns the host that it names, without the brackets of an IPv6 address.
+    /// Returns the host of a TLS endpoint, without the brackets around an IPv6 address.
     #[must_use]
     pub fn host(&self) -> Option<&str> {
         match self {
@@ -66,12 +66,12 @@ impl Endpoint {
         }
     }
 
-    /// Connects now; the channel connects again by itself when the connection is lost.
+    /// Connects eagerly. The channel reconnects automatically if the connection is lost.
     ///
     /// # Errors
-    /// Fails when nobody listens there, or the two sides do not trust each other.
+    /// Fails if nothing is listening or the TLS handshake fails.
     pub async fn connect(&self, credentials: Option<&Credentials>) -> Result<Channel, ReachError> {
-        // The futures are large, and a connection is rare.
+        // Box the futures: they are large, and connecting is rare.
         match self {
             Self::Unix(path) => {
                 let settings = settings("http://control-plane")?;
@@ -82,10 +82,10 @@ impl Endpoint {
         }
     }
 
-    /// Returns a channel that connects with its first request.
+    /// Returns a channel that connects lazily, on its first request.
     ///
     /// # Errors
-    /// Fails when credentials are needed and missing, or unsound.
+    /// Fails if required credentials are missing or invalid.
     pub fn connect_when_needed(
         &self,
         credentials: Option<&Credentials>,
@@ -97,7 +97,7 @@ impl Endpoint {
         }
     }
 
-    /// Connects to a server that `credentials` trust, and shows no certificate.
+    /// Connects without a client certificate, verifying the server against the CA in `credentials`.
     pub(crate) async fn connect_as_nobody(
         &self,
         credentials: &Credentials,
@@ -120,14 +120,14 @@ fn connector(
 ) -> impl tower::Service<Uri, Response = TokioIo<UnixStream>, Error = std::io::Error, Future: Send>
 + Send
 + 'static {
-    // It alone decides where to go; the URI only fills the :authority header.
+    // The connector determines the destination. The URI only fills the :authority header.
     tower::service_fn(move |_: Uri| {
         let path = path.clone();
         async move { UnixStream::connect(path).await.map(TokioIo::new) }
     })
 }
 
-/// A person may read the logs of hundreds of containers at once, and keeps so much of each in memory.
+/// Bounds the data buffered per stream. A user may follow the logs of hundreds of containers at once.
 const STREAM_WINDOW: u32 = 256 << 10;
 
 pub(crate) fn settings(uri: &str) -> Result<transport::Endpoint, transport::Error> {
@@ -141,7 +141,7 @@ pub(crate) fn settings(uri: &str) -> Result<transport::Endpoint, transport::Erro
         .keep_alive_timeout(KEEPALIVE_TIMEOUT))
 }
 
-/// Why a text is not an endpoint.
+/// An error parsing an endpoint.
 #[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
 pub enum EndpointError {
     #[error("endpoint `{0}` is not of the form unix:/absolute/path or https://host:port")]
@@ -171,7 +171,7 @@ impl FromStr for Endpoint {
         let authority = authority.strip_suffix('/').unwrap_or(authority);
         let parsed: tonic::codegen::http::uri::Authority = authority.parse().map_err(|_| form())?;
         let host = parsed.host();
-        // What is not the host is its port; a user's name, or a port out of range, is refused with it.
+        // Only a port may accompany the host. This also rejects user names and out-of-range ports.
         let port = match authority.strip_prefix(host).ok_or_else(form)? {
             "" => DEFAULT_PORT,
             rest => {

@@ -1,7 +1,8 @@
-//! A token for a certificate.
+//! Exchanges a join token for a certificate.
 //!
-//! Who joins has no certificate yet and knows nobody's. The token says by which digest the control plane's authority is
-//! known, so the secret in it is told to nobody else; and the key never leaves this host, only a signing request does.
+//! A joining client has neither a certificate nor a trusted CA. The token includes the digest of the control plane's
+//! CA, so its secret is only sent to a verified server. The private key never leaves this host: only a signing request
+//! is sent.
 
 mod login;
 mod pinned;
@@ -16,7 +17,7 @@ use crate::{Credentials, Endpoint, EndpointError};
 pub use login::{authority_digest, login};
 pub use token::{Token, TokenError, read_digest, written_digest};
 
-/// Why a host, or a person, could not join.
+/// Why a host or user could not join.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error("cannot make a key")]
@@ -35,16 +36,16 @@ pub enum JoinError {
     Server(#[from] EndpointError),
 }
 
-/// Who joins.
+/// The role of the joining client.
 #[derive(Debug, Clone)]
 pub enum Applicant {
-    /// With the endpoint at which it will listen.
+    /// Contains the endpoint that the server will listen on.
     Server(Endpoint),
-    /// With its container instance's id.
+    /// Contains the container instance ID.
     Agent(String),
-    /// With its node's id.
+    /// Contains the node ID.
     LoadBalancer(String),
-    /// With a name for the servers' logs.
+    /// Contains a name for the servers' logs.
     Operator(String),
 }
 
@@ -68,20 +69,20 @@ impl Applicant {
     }
 }
 
-/// What it takes to be a part of the control plane's world.
+/// The result of a successful join.
 #[derive(Debug)]
 pub struct Joined {
     pub credentials: Credentials,
-    /// Every server.
+    /// Endpoints of all servers.
     pub servers: Vec<Endpoint>,
-    /// A server's number among the members.
+    /// The raft member ID, if a server joined.
     pub member_id: u64,
 }
 
-/// Joins by way of the server at `endpoint`.
+/// Joins through the server at `endpoint`.
 ///
 /// # Errors
-/// Fails when the server cannot be reached, is not of the control plane that made the token, or refuses the token.
+/// Fails if the server is unreachable, belongs to a different control plane, or rejects the token.
 pub async fn join(
     endpoint: &Endpoint,
     token: &Token,

@@ -1,11 +1,13 @@
-//! How others reach the control plane.
+//! Client library for the control plane.
 //!
-//! `Endpoint` says where a server listens, `Credentials` who a process is, `ControlPlane` keeps a channel to a server
-//! that answers and follows the leader when a server names another, and `Backoff` spaces retries. `join` turns a
-//! token into credentials, `renewal` keeps them young, `accept` takes connections with them, and `durable` keeps what must outlast a crash. `with_causes` says all of an error.
+//! - `Endpoint` is a server's address, and `Credentials` is a process's TLS identity.
+//! - `ControlPlane` connects to an available server and follows redirects to the leader. `Backoff` spaces retries.
+//! - `join` exchanges a token for credentials, `renewal` renews them, and `accept` accepts connections with them.
+//! - `durable` writes files atomically, and `with_causes` formats error chains.
 //!
-//! The roles also share clients for other systems: `http` for any URL, `oauth` for identity providers, and `registry` for pulls from OCI registries.
-//! They start tasks with `spawn` and `spawn_blocking`, which compile faster than tokio's.
+//! The roles also share clients for other systems: `http` for any URL, `oauth` for identity providers, and `registry`
+//! for pulls from OCI registries. They start tasks with `spawn` and `spawn_blocking`, which compile faster than
+//! tokio's.
 
 pub mod accept;
 pub mod announcement;

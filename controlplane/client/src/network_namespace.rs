@@ -1,11 +1,11 @@
-//! Names the network namespace that a process is in, so that the control plane can tell who shares ports with whom.
+//! Identifies a process's network namespace, so that the control plane can tell which processes share ports.
 
 use std::fs;
 
-/// Returns a name that is the same for all processes of this host that share its ports, and another one on other hosts.
+/// Returns an identifier that is shared by all processes in this network namespace and differs between hosts.
 ///
-/// The kernel's own number is the same on most hosts, and so is the machine id of those that were copied. Empty where the
-/// kernel does not tell.
+/// It includes the hostname, because most hosts have the same namespace inode number and cloned hosts share a machine
+/// ID. Returns an empty string if the namespace cannot be read.
 #[must_use]
 pub fn network_namespace() -> String {
     let Ok(namespace) = fs::read_link("/proc/self/ns/net") else {

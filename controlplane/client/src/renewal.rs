@@ -1,6 +1,7 @@
-//! Keeps a certificate young. The holder asks now and then, and the server decides: so a holder needs neither a right clock nor a setting.
+//! Certificate renewal. The holder polls and the server decides when to renew, so the holder needs no accurate clock or
+//! configuration.
 //!
-//! The key stays the same, so each file is replaced by itself and a crash between two leaves credentials that work.
+//! The key never changes, so files can be replaced one at a time: a crash in between still leaves working credentials.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use crate::{Backoff, ControlPlane, Credentials, CredentialsError, Endpoint, with
 const DEADLINE: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
-/// A server that does not renew yet is asked so often whether it does now.
+/// Polling interval while the servers do not support renewal yet.
 const UNTIL_UPGRADE: Duration = Duration::from_hours(1);
 
 /// Why a certificate was not renewed.
@@ -25,7 +26,7 @@ const UNTIL_UPGRADE: Duration = Duration::from_hours(1);
 pub enum RenewalError {
     #[error("no server answers: {0}")]
     Unreachable(String),
-    /// Only an operator can change that.
+    /// The server rejected the renewal. Only an operator can fix this.
     #[error("{0}")]
     Refused(String),
     #[error("the key cannot be used")]
@@ -34,10 +35,10 @@ pub enum RenewalError {
     Keep(#[from] CredentialsError),
 }
 
-/// Asks once, keeps in `directory` what has changed, and returns when to ask again.
+/// Makes one renewal attempt, saves any changes in `directory`, and returns the delay until the next attempt.
 ///
 /// # Errors
-/// Fails when no server answers, one refuses, or the directory cannot be written.
+/// Fails if no server responds, a server rejects the request, or the directory cannot be written.
 pub async fn once(
     control_plane: &ControlPlane,
     directory: &Path,
@@ -84,7 +85,7 @@ pub async fn once(
     failure
 }
 
-/// An expired certificate would fail the handshake, so it is shown in the request alone.
+/// Sends the certificate only in the request body, because an expired one would fail the TLS handshake.
 async fn ask(
     server: &Endpoint,
     known: &Credentials,
@@ -95,7 +96,7 @@ async fn ask(
     Ok(JoinClient::new(channel).renew(request).await?.into_inner())
 }
 
-/// Renews for as long as it is polled, and at once when `now` says so.
+/// Runs the renewal loop until dropped. Notifying `now` triggers an immediate attempt.
 pub async fn keep(control_plane: &ControlPlane, directory: &Path, now: &Notify) {
     let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
     loop {
@@ -104,7 +105,7 @@ pub async fn keep(control_plane: &ControlPlane, directory: &Path, now: &Notify) 
                 pauses.reset();
                 again
             }
-            // The role's session says so already.
+            // The role's session already reports unreachable servers.
             Err(error @ RenewalError::Unreachable(_)) => {
                 debug!(%error, "the certificate is not renewed now");
                 pauses.pause()

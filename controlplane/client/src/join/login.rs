@@ -1,4 +1,5 @@
-//! A login for a certificate: a person confirms a code at the identity provider (RFC 8628), and the server asks there who it was.
+//! Obtains a certificate through the device authorization flow (RFC 8628). The user confirms a code at the identity
+//! provider, and the server fetches the user's identity from there.
 
 use std::time::Duration;
 
@@ -12,10 +13,11 @@ use tokio::time::sleep;
 use super::{JoinError, Joined, connect, joined};
 use crate::{Credentials, Endpoint};
 
-/// Logs in by way of the server at `endpoint`, and returns the person's name too. `show` tells them where to go.
+/// Logs in through the server at `endpoint`, and returns the user's name and credentials. `show` displays the login
+/// instructions.
 ///
 /// # Errors
-/// Fails when the server cannot be reached or is of another authority, or when the login is refused or expires.
+/// Fails if the server is unreachable or has a different CA, or if the login is rejected or expires.
 pub async fn login(
     endpoint: &Endpoint,
     authority_digest: [u8; 32],
@@ -36,7 +38,7 @@ pub async fn login(
         certificate_signing_request: signing.der().to_vec(),
     };
     let mut seconds = begun.interval_seconds;
-    // The provider ends it: a code expires after some minutes.
+    // This terminates because the provider expires the code after a few minutes.
     loop {
         sleep(Duration::from_secs(seconds)).await;
         let answer = client.finish_login(request.clone()).await;
@@ -48,7 +50,7 @@ pub async fn login(
     }
 }
 
-/// Returns the digest of the authority that some credentials trust first.
+/// Returns the digest of the first CA certificate in `credentials`.
 #[must_use]
 pub fn authority_digest(credentials: &Credentials) -> Option<[u8; 32]> {
     let authority = CertificateDer::from_pem_slice(credentials.authority.as_bytes()).ok()?;

@@ -1,4 +1,4 @@
-//! A connection to a server whose authority is known by its digest.
+//! TLS connections that pin the server's CA by digest.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use tonic::transport::{self, Channel, Uri};
 use crate::SERVER_NAME;
 use crate::endpoint::{CONNECT_DEADLINE, settings};
 
-/// A server cannot be reached, or is not the one that is meant.
+/// The server is unreachable or failed verification.
 #[derive(Debug, thiserror::Error)]
 pub enum PinnedError {
     #[error(transparent)]
@@ -29,7 +29,7 @@ pub enum PinnedError {
     Tls(#[from] rustls::Error),
 }
 
-/// Connects to a server that shows a certificate of the authority with this digest.
+/// Connects to a server whose certificate is signed by the CA with this digest.
 pub(super) async fn connect(
     host: &str,
     port: u16,
@@ -63,7 +63,7 @@ pub(super) async fn connect(
         .await?)
 }
 
-/// Trusts the authority that the server itself shows, if it has the digest that is expected.
+/// Trusts the CA certificate that the server presents, if it has the expected digest.
 #[derive(Debug)]
 struct Pinned {
     provider: Arc<CryptoProvider>,

@@ -1,4 +1,4 @@
-//! The token, as it is passed from hand to hand.
+//! Join tokens and their text encoding.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 
 const PREFIX: &str = "rsj1";
 
-/// The right to join, and by which digest the authority of the control plane that gave it is known.
+/// A credential for joining, with the digest of the issuing control plane's CA.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token {
     pub id: String,
@@ -17,13 +17,13 @@ pub struct Token {
     pub authority_digest: [u8; 32],
 }
 
-/// A text is not a token.
+/// An error parsing a join token.
 #[derive(Debug, Clone, Copy, thiserror::Error, PartialEq, Eq)]
 #[error("this is not a join token; `ctl token create` on a server makes one")]
 pub struct TokenError;
 
 impl fmt::Display for Token {
-    /// Writes the token itself, with its secret.
+    /// Writes the full token, including its secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let digest = written_digest(self.authority_digest);
         write!(formatter, "{PREFIX}.{}.{}.{digest}", self.id, self.secret)
@@ -61,13 +61,13 @@ impl FromStr for Token {
     }
 }
 
-/// Returns the digest of an authority as people pass it on.
+/// Encodes a CA digest as base64.
 #[must_use]
 pub fn written_digest(digest: [u8; 32]) -> String {
     BASE64.encode(digest)
 }
 
-/// Reads what [`written_digest`] returns.
+/// Decodes the output of [`written_digest`].
 #[must_use]
 pub fn read_digest(text: &str) -> Option<[u8; 32]> {
     BASE64.decode(text).ok()?.try_into().ok()
