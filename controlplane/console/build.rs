@@ -1,4 +1,4 @@
-//! Lists the files of `web/` for `include_bytes!`, so that a new page needs no line of Rust.
+//! Lists the files in `web/` for `include_bytes!`, so that adding a page needs no Rust changes.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};

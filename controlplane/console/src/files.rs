@@ -1,4 +1,4 @@
-//! Serves the files of `web/` out of the binary, under a policy that lets a page reach nothing but this server.
+//! Serves the embedded `web/` files, with a Content Security Policy that restricts pages to this server.
 
 use std::borrow::Cow;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -12,14 +12,14 @@ use http::header::{
 use http::{HeaderMap, Response, StatusCode};
 
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/files.rs"));
-/// A debug build reads the files from this directory, so that a change shows without a build.
+/// Environment variable naming a directory that debug builds serve from, so that edits appear without a rebuild.
 const DIRECTORY: &str = "ROADSTEAD_CONSOLE_FILES";
 
-/// With trusted types and no policy for them, a browser refuses to read any text as markup or code.
+/// Requiring Trusted Types while allowing no policy stops the browser from interpreting any string as markup or code.
 const POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 const POLICY_OF_PAGES: &str = "style-src 'self'; frame-src 'self'; frame-ancestors 'none'";
-/// The terminal writes style sheets, so it has a frame of its own.
+/// The terminal generates inline styles, so it runs in a separate frame.
 const POLICY_OF_TERMINAL: &str = "style-src 'self' 'unsafe-inline'; frame-ancestors 'self'";
 
 /// Answers a request for a path below `web/`; `None` if there is no such file.
