@@ -94,7 +94,7 @@ impl IdentityCertificates {
         InstanceIdentity::parse(&identity.document)
     }
 
-    /// Returns `None` if the signature is malformed. The algorithms are fixed, whatever the message names.
+    /// Returns `None` if the signature is malformed. The algorithms are fixed: those named in the message are ignored.
     fn is_signed(&self, identity: &SignedIdentity) -> Option<bool> {
         let message = STANDARD
             .decode(String::from_iter(identity.signature.split_whitespace()))

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::api::STS;
 use crate::{Client, Credentials, Error, Expiring};
 
-/// What a role's trust policy can check.
+/// Proof of identity for a role's trust policy to check.
 #[derive(Debug, Clone)]
 pub enum Proof {
     /// The call is signed with this client's credentials, and carries this external ID.

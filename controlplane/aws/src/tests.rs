@@ -150,7 +150,7 @@ async fn a_token_is_refreshed_halfway_and_outlasts_an_outage() {
     let (cache, minute) = (Cache::default(), |minutes| {
         UNIX_EPOCH + Duration::from_mins(minutes)
     });
-    // The time, what AWS would return then, and what the caller gets.
+    // Each case: the current time, AWS's response at that time, and the expected result.
     for (now, fetched, expected) in [
         (0, Some("a"), Some("a")),
         (29, Some("b"), Some("a")),
