@@ -145,7 +145,7 @@ pub(super) async fn list(connection: &Connection) -> Result<Vec<CertificateSumma
     .await
 }
 
-/// Splits the first certificate from those behind it: authorities hand out files with the whole chain.
+/// Splits the leaf certificate from the rest of the chain, because CAs often issue both in one file.
 fn split(pem: &str) -> (String, String) {
     const END: &str = "-----END CERTIFICATE-----";
     match pem.find(END) {

@@ -12,7 +12,7 @@ use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// DescribeClusters takes at most so many (ECS).
+/// The maximum number of clusters per DescribeClusters call (an ECS limit).
 const AT_ONCE: usize = 100;
 
 #[derive(Debug, Subcommand)]
@@ -177,7 +177,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
     output::write_line(&output::cluster::clusters(&clusters))
 }
 
-/// Returns clusters by name; without one, the default one.
+/// Describes the named clusters, or the default cluster if `clusters` is empty.
 pub(super) async fn describe(
     connection: &Connection,
     clusters: Vec<String>,

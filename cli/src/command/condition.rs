@@ -1,4 +1,4 @@
-//! What a rule asks of a request, as it is written on the command line.
+//! Command-line flags for a rule's conditions.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use roadstead_client::proto::elb::{
 
 use crate::error::Error;
 
-/// Every kind that is given must hold; several of a kind are alternatives. `*` and `?` are wildcards.
+/// Conditions of different types must all match. Values of one type are alternatives. `*` and `?` are wildcards.
 #[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {

@@ -1,13 +1,13 @@
-//! Asks before what cannot be undone.
+//! Confirmation prompts for irreversible actions.
 
 use std::io::{self, IsTerminal as _};
 
 use crate::error::Error;
 
-/// Returns when the operator has agreed, by `--yes` or at a terminal.
+/// Requires confirmation, either through `--yes` or at a terminal.
 ///
 /// # Errors
-/// Fails otherwise.
+/// Fails if the user does not confirm.
 pub(crate) fn ask(question: &str, yes: bool) -> Result<(), Error> {
     let mut answer = String::new();
     if !yes && io::stdin().is_terminal() {

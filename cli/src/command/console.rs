@@ -1,4 +1,4 @@
-//! `ctl console`: a link that logs a browser in.
+//! `ctl console`: prints a login link for the web console.
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
@@ -50,7 +50,7 @@ async fn link(connection: &Connection, request: CreateConsoleLinkRequest) -> Res
     let link = connection
         .call(console_sessions_rpc::CreateConsoleLink, &request)
         .await?;
-    // A browser sends no fragment, so the code is in no proxy's log.
+    // Browsers do not send the fragment, so the code stays out of proxy logs.
     let path = format!("/console/#/login/{}", link.code());
     let shown = json!({"url": format!("{url}{path}"), "expiresAt": link.expires_at, "authority": endpoint.authority});
     connection.show(&shown, |_| format!("{url}{path}"))?;

@@ -32,7 +32,7 @@ Examples:
     List,
 }
 
-/// The context in force.
+/// The effective context.
 #[derive(Debug, Serialize)]
 struct Shown {
     file: String,

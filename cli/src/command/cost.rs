@@ -1,4 +1,4 @@
-//! `ctl cost`: what services cost a month, the prices of hosts, and the rollout of a proposed size.
+//! `ctl cost`: shows monthly service costs, sets host prices and deploys proposed task sizes.
 
 mod page;
 

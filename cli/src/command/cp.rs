@@ -68,7 +68,7 @@ async fn find(
     Ok(Target { task, container })
 }
 
-/// Reads `TASK:PATH`. A path of this host that has a colon is written with `./` before it.
+/// Parses `TASK:PATH`. A local path that contains a colon needs a `./` prefix.
 fn remote(text: &str) -> Option<(&str, &str)> {
     let (name, path) = match text.starts_with("arn:") {
         true => text.rsplit_once(':')?,

@@ -1,4 +1,4 @@
-//! `ctl daemon`: managed daemons. Each is a service too, whose rollouts are followed and described as any other's.
+//! `ctl daemon`: managed daemons. Each is also a service, so its rollouts are followed and described the same way.
 
 use clap::Subcommand;
 use roadstead_client::proto::ecs::{

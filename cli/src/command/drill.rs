@@ -1,6 +1,6 @@
-//! `ctl drill`: causes one fault after the other, waits each time until everything is well again, and keeps a receipt.
+//! `ctl drill`: injects faults one at a time, waits for the cluster to recover from each, and records a receipt.
 //!
-//! Every fault ends by itself, so a drill that is interrupted leaves nothing broken.
+//! Every fault ends automatically, so an interrupted drill leaves nothing broken.
 
 mod plan;
 mod restore;
@@ -25,9 +25,9 @@ use crate::error::Error;
 use crate::output::{self, arn::last_part};
 use plan::{Fault, Step, Victim};
 
-/// So long everything must stay well; the load balancers report their counts meanwhile.
+/// How long the cluster must stay healthy. The load balancers report their counters during this time.
 const SETTLE: Duration = Duration::from_secs(3);
-/// What DescribeServices takes at once.
+/// The maximum number of services per DescribeServices call.
 const SERVICES_AT_ONCE: usize = 10;
 const DEFAULT_LIMIT: &str = "2m";
 
@@ -116,7 +116,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
     confirm::ask("Cause these faults", drill.yes)?;
     let mut receipts: Vec<DrillReceipt> = Vec::new();
     for fault in faults {
-        // Anew: an earlier fault may have moved the leader or the task.
+        // Inspect again, because an earlier fault may have moved the leader or the task.
         let (roles, victim) = look(connection, drill.service.as_deref()).await?;
         let step = plan::step(fault, &roles, victim.as_ref()).map_err(Error::Unfit)?;
         eprintln!("now: {}", step.description);
@@ -156,7 +156,7 @@ async fn record(connection: &Connection, receipt: DrillReceipt) -> DrillReceipt 
         .unwrap_or(receipt)
 }
 
-/// Returns the roles and a task that may be killed, unless something is not well.
+/// Returns the roles and a task to kill. Fails if the cluster is unhealthy.
 async fn look(
     connection: &Connection,
     wanted: Option<&str>,
@@ -252,7 +252,7 @@ async fn carry_out(
     let seconds = well
         .as_ref()
         .map_or(began.elapsed(), |since| *since - began);
-    // Without a leader nobody has counts, and the receipt says so.
+    // Request counts are unavailable without a leader, and the receipt shows that.
     let counted = counts(connection).await.ok().map(|after| {
         let since = after
             .iter()
@@ -285,7 +285,7 @@ async fn carry_out(
     })
 }
 
-/// Returns the requests of each load balancer's process so far, and those of them that no target has answered.
+/// Returns the cumulative total and failed request counts of each load balancer process.
 async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>, Error> {
     let traffic = connection
         .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
@@ -301,7 +301,7 @@ async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>,
             .listeners
             .iter()
             .filter_map(|one| one.by_load_balancer.get(4));
-        // A request that a target has failed is mostly one of the load balancer's own 5xx too.
+        // Most target failures are also counted in the load balancer's own 5xx responses.
         let failed = by_targets.max(own_errors.sum());
         (node.node_id + &node.incarnation, (requests, failed))
     });

@@ -78,7 +78,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
 }
 
-/// Turns the address that people see in S3 into the ARN that definitions have.
+/// Converts an `s3://` URL to the ARN that task definitions use.
 fn arn_of(text: &str) -> String {
     match text.strip_prefix("s3://") {
         Some(object) => format!("arn:aws:s3:::{object}"),

@@ -63,10 +63,10 @@ fn variable(text: &str) -> Result<String, String> {
     }
 }
 
-/// Runs a command in a container to its end.
+/// Runs a command in a container and waits for it to exit.
 ///
 /// # Errors
-/// Fails as the command does.
+/// Fails if the command fails.
 pub(super) async fn run(connection: &Connection, exec: Exec) -> Result<(), Error> {
     if exec.interactive && exec.tty && !io::stdin().is_terminal() {
         return Err(Error::Unfit(
@@ -98,7 +98,7 @@ pub(super) async fn run(connection: &Connection, exec: Exec) -> Result<(), Error
     }
 }
 
-/// Sends standard input to its end. A thread that may wait for it for ever does not hold up the end of this process.
+/// Forwards standard input until EOF. Uses a detached thread so that a blocked read cannot delay process exit.
 fn send_input(sender: Sender) {
     std::thread::spawn(move || {
         let (mut input, mut chunk) = (io::stdin().lock(), vec![0; CHUNK]);
@@ -110,7 +110,7 @@ fn send_input(sender: Sender) {
                     }
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                // What cannot be read any more has ended.
+                // Treat read errors as EOF.
                 Ok(0) | Err(_) => break,
             }
         }
@@ -118,16 +118,16 @@ fn send_input(sender: Sender) {
     });
 }
 
-/// Prints what the command does, in a terminal that follows the size of this one.
+/// Prints the command's output, and forwards local terminal size changes.
 async fn on_terminal(raw: bool, sender: &Sender, receiver: Receiver) -> Result<(), Error> {
-    // Listened to first: whatever ends this process, the terminal is as it was.
+    // Install signal handlers before entering raw mode, so that the terminal is restored on exit.
     let mut resized = signal(SignalKind::window_change())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;
     let _raw = if raw { Some(Raw::begin()?) } else { None };
     let mut printed = std::pin::pin!(print(receiver));
-    // It may have changed since it was asked for.
+    // The size may have changed since the initial request.
     let mut changed = true;
     loop {
         if changed {
@@ -161,7 +161,7 @@ async fn print(mut receiver: Receiver) -> Result<(), Error> {
     }
 }
 
-/// Writes aside: who reads slowly must not keep this process from answering the control plane.
+/// Writes on a blocking thread, so that a slow reader cannot stall the control plane connection.
 async fn write<T: Write + 'static>(to: fn() -> T, data: Vec<u8>) -> io::Result<()> {
     let written = roadstead_client::spawn_blocking(move || {
         let mut to = to();

@@ -1,4 +1,4 @@
-//! The roles on all hosts, as `ctl doctor`, `ctl upgrade` and `ctl drill` see them and give them orders.
+//! Inspects and sends commands to the roles on all hosts, for `ctl doctor`, `ctl upgrade` and `ctl drill`.
 
 use std::time::Duration;
 
@@ -41,12 +41,12 @@ pub(super) async fn order(
         .map(drop)
 }
 
-/// Returns `agent 0af1c2d3 on web-1`.
+/// Returns a display name such as `agent 0af1c2d3 on web-1`.
 pub(super) fn name(role: &RoleReport) -> String {
     role.title()
 }
 
-/// Says why a role is not well.
+/// Returns the reason that a role is unhealthy, if it is.
 pub(super) fn trouble(role: &RoleReport) -> Option<String> {
     let silent = role.facts.is_none().then_some(
         "it does not accept commands: it is starting, or its binary is of an older version",
@@ -57,10 +57,11 @@ pub(super) fn trouble(role: &RoleReport) -> Option<String> {
         .map(|why| format!("{}: {why}", name(role)))
 }
 
-/// Waits until `trouble` has found nothing for `settle`, and returns when that began. A look that fails is trouble too.
+/// Polls `trouble` until it has reported no problem for `settle`, and returns the start of that healthy period. A
+/// failed poll counts as a problem.
 ///
 /// # Errors
-/// Returns the last trouble when there is still one after `limit`.
+/// Returns the last problem if there is still one after `limit`.
 pub(super) async fn until_well(
     limit: Duration,
     settle: Duration,

@@ -16,7 +16,7 @@ use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// DescribeContainerInstances takes at most so many (ECS).
+/// The maximum number of instances per DescribeContainerInstances call (an ECS limit).
 const AT_ONCE: usize = 100;
 
 #[derive(Debug, Subcommand)]

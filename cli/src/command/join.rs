@@ -1,4 +1,4 @@
-//! `ctl join` and `ctl login`: how a person gets a certificate, and keeps it.
+//! `ctl join` and `ctl login`: obtain and renew a user's client certificate.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -13,7 +13,7 @@ use crate::context::{self, ContextFile, Environment};
 use crate::error::Error;
 use crate::{config, join, output, runtime};
 
-/// Beside the certificate: when to ask again whether it is to be renewed.
+/// The file, next to the certificate, that stores the time of the next renewal check.
 const NEXT_RENEWAL: &str = "next-renewal";
 
 #[derive(Debug, clap::Args)]
@@ -43,10 +43,10 @@ pub(crate) struct Login {
     authority: Option<String>,
 }
 
-/// Joins as an operator, and makes the control plane the one that the commands go to.
+/// Joins as an operator, and saves the control plane in the context.
 ///
 /// # Errors
-/// Fails when the token is refused, or the context cannot be written.
+/// Fails if the token is rejected or the context cannot be written.
 pub(crate) fn run(args: &Args, environment: &Environment) -> Result<(), Error> {
     let (path, _) = context::file_path(environment)?;
     let before: ContextFile = config::read_file_if_any(&path)?;
@@ -58,10 +58,10 @@ pub(crate) fn run(args: &Args, environment: &Environment) -> Result<(), Error> {
     ))
 }
 
-/// Does the same by a login at the identity provider.
+/// Logs in through the identity provider, and saves the control plane in the context.
 ///
 /// # Errors
-/// Fails when no server is known or reached, the login is refused, or the context cannot be written.
+/// Fails if no server is known or reachable, the login is rejected, or the context cannot be written.
 pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error> {
     let (path, _) = context::file_path(environment)?;
     let before: ContextFile = config::read_file_if_any(&path)?;
@@ -100,7 +100,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
     output::write_line(&format!("logged in to {servers} as {name}, for 12 hours"))
 }
 
-/// Returns the servers, for people.
+/// Saves the credentials and endpoints. Returns the server list for display.
 pub(super) fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Error> {
     joined
         .credentials
@@ -114,7 +114,8 @@ pub(super) fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<
     Ok(file.endpoints.join(", "))
 }
 
-/// Renews this person's certificate before a command: now and then, or `in_any_case`. The command is tried whatever comes of it.
+/// Tries to renew the user's certificate if a check is due or `in_any_case` is set. A failure does not prevent the
+/// command from running.
 pub(super) async fn renew(connection: &Connection, environment: &Environment, in_any_case: bool) {
     let (Some(_), Ok((path, _))) = (
         connection.control_plane.credentials(),
@@ -132,7 +133,7 @@ pub(super) async fn renew(connection: &Connection, environment: &Environment, in
     match renewal::once(&connection.control_plane, &directory).await {
         Ok(again) => {
             let due = humantime::format_rfc3339_seconds(now + again).to_string();
-            // A folder that cannot be written costs a question with each command.
+            // If the write fails, the only cost is a renewal check on every command.
             durable::replace(&directory.join(NEXT_RENEWAL), due.as_bytes()).unwrap_or_default();
         }
         // The command's own error would only say that TLS has failed.

@@ -1,11 +1,11 @@
-//! What a listener lets through, as it is written on the command line.
+//! Command-line flags for a listener's rate limits and source restrictions.
 
 use std::net::IpAddr;
 
 use clap::builder::NonEmptyStringValueParser;
 use roadstead_client::proto::elb::ListenerAttribute;
 
-/// What is not given stays as it is.
+/// Omitted settings keep their current values.
 #[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
@@ -65,7 +65,8 @@ impl Args {
     }
 }
 
-/// Returns the range that an address alone is. What is none is left to the API, which takes ranges only, and says what is wrong.
+/// Converts a bare IP address to a CIDR range, because the API accepts only ranges. Other text is passed through for
+/// the API to validate.
 fn range(text: &str) -> String {
     match text.trim().parse() {
         Ok(IpAddr::V4(address)) => format!("{address}/32"),

@@ -1,6 +1,8 @@
-//! `ctl logs`: the lines of many containers as one log. A line is named as CloudWatch names its stream: `prefix/container/task`.
+//! `ctl logs`: prints the logs of many containers as one. Each line is labelled with its CloudWatch-style stream name,
+//! `prefix/container/task`.
 //!
-//! The servers `search` the stored logs. With `--follow` or `--tail`, this file reads each log, and `merge` orders their lines.
+//! Stored logs are searched by the servers (`search`). With `--follow` or `--tail`, this module reads each log, and
+//! `merge` orders the lines.
 
 mod args;
 mod merge;
@@ -30,10 +32,10 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// How often a log that is followed looks for new tasks, and for logs that broke off.
+/// How often `--follow` checks for new tasks and disconnected streams.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Reads a time, or how long ago it was.
+/// Parses a timestamp, or a duration before now.
 pub(super) fn since(text: &str) -> Result<SystemTime, String> {
     if let Ok(ago) = humantime::parse_duration(text) {
         return Ok(SystemTime::now().checked_sub(ago).unwrap_or(UNIX_EPOCH));
@@ -43,7 +45,7 @@ pub(super) fn since(text: &str) -> Result<SystemTime, String> {
     })
 }
 
-/// One line, as `-o json` prints it: the members of CloudWatch's events, with the container's output.
+/// One line of `-o json` output: the fields of a CloudWatch event, plus the container's output stream.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Event<'a> {
@@ -81,11 +83,11 @@ impl Event<'_> {
 struct Source {
     of: LogStream,
     printed: Printed,
-    /// Nobody reads it now: it has ended, or broke off with an error.
+    /// Set once the stream has ended or failed.
     closed: Option<Result<(), Error>>,
 }
 
-/// What came of asking a container's log for its next line, with what goes on reading it.
+/// The result of reading a log's next line, with the stream to continue from.
 struct Answer {
     source: usize,
     next: Result<Option<(LogChunk, Streaming<LogChunk>)>, Error>,
@@ -93,10 +95,10 @@ struct Answer {
 
 type Asked<'a> = Pin<Box<dyn Future<Output = Answer> + 'a>>;
 
-/// Prints the lines of all containers by their time, and those that are written from now on if asked to.
+/// Prints the lines of all selected containers in time order, and follows new output if requested.
 ///
 /// # Errors
-/// Fails when nothing has the name, or a log cannot be read.
+/// Fails if a name matches nothing or a log cannot be read.
 pub(super) async fn run(connection: &Connection, mut logs: Logs) -> Result<(), Error> {
     let folder = || super::apply::inspect::Selection::default().resolve(connection);
     if logs.names.is_empty() && logs.project.is_none() {
@@ -161,7 +163,7 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
             Some(answer) = reading.asked.next() => reading.take(answer),
             () = sleep(due.min(LOOK)) => {}
             _ = look.tick(), if logs.follow => {
-                // A control plane that is away for a moment is asked again.
+                // If the control plane is briefly unavailable, retry on the next tick.
                 match find(connection, &logs).await {
                     Ok(found) => reading.open_new(found.log_streams),
                     Err(error) if error.is_denial() => return Err(error),
@@ -182,13 +184,13 @@ async fn find(connection: &Connection, logs: &Logs) -> Result<ListLogStreamsResp
     connection.call(console_rpc::ListLogStreams, &request).await
 }
 
-/// The logs that are read, and where each of them is.
+/// The open logs and their read positions.
 struct Reading<'a> {
     connection: &'a Connection,
     logs: &'a Logs,
     matcher: Matcher,
     sources: Vec<Source>,
-    /// By the name of its stream.
+    /// Indexes into `sources`, keyed by stream name.
     known: BTreeMap<String, usize>,
     merge: Merge<Streaming<LogChunk>>,
     asked: FuturesUnordered<Asked<'a>>,
@@ -207,7 +209,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Opens the logs that are new, and again those that broke off while their container runs.
+    /// Opens new logs, and reopens disconnected ones whose containers are still running.
     fn open_new(&mut self, found: Vec<LogStream>) {
         for of in found {
             let name = of.log_stream_name.clone().unwrap_or_default();
@@ -282,7 +284,7 @@ impl<'a> Reading<'a> {
 
     async fn print_what_is_due(&mut self) -> Result<(), Error> {
         loop {
-            // What has come meanwhile may be older than the next line: a terminal can take its time.
+            // Printing can be slow, and lines that arrived meanwhile may be older than the next one.
             yield_now().await;
             while let Some(Some(answer)) = self.asked.next().now_or_never() {
                 self.take(answer);
@@ -310,7 +312,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// A log that cannot be read is not passed over in silence: what was printed is not everything.
+    /// Fails if any log could not be read, so that the user knows the output is incomplete.
     fn all_read(self) -> Result<(), Error> {
         let mut unread = Vec::new();
         for source in &self.sources {

@@ -1,4 +1,4 @@
-//! `ctl metrics`: the history of services and hosts. Each view is a few queries in PromQL, and `page` draws their curves.
+//! `ctl metrics`: metric history for services and hosts. Each view is a set of PromQL queries, which `page` renders.
 
 mod page;
 
@@ -18,7 +18,7 @@ use page::Curves;
 
 const DAY: u64 = 86_400;
 
-/// Titles and queries; `$of` stands for conditions on labels, and `$range` for the range of a step.
+/// Titles and queries. `$of` is replaced with label matchers, and `$range` with a step's range.
 type View = [(&'static str, &'static str)];
 
 const SERVICE: &View = &[
@@ -188,7 +188,7 @@ async fn show(
         Some(step) => config::duration("step", step)?.as_secs(),
         None => (since / 90).max(1).next_multiple_of(10),
     };
-    // A rate needs two points of the tier that reaches so far back.
+    // A rate needs two samples from the retention tier that covers this period.
     let shortest = if since > 13 * DAY {
         7200
     } else if since > DAY {

@@ -1,4 +1,4 @@
-//! Turns the names that people type into the ARNs that ELB wants. An ARN is taken as it is.
+//! Resolves resource names to the ARNs that the ELB API requires. ARNs are passed through unchanged.
 
 use roadstead_client::proto::acm::CertificateSummary;
 use roadstead_client::proto::elb::{
@@ -10,7 +10,6 @@ use super::certificate;
 use crate::connection::Connection;
 use crate::error::Error;
 
-/// Whether a text is an ARN already.
 fn is_arn(text: &str) -> bool {
     text.starts_with("arn:")
 }
@@ -61,7 +60,7 @@ pub(super) async fn load_balancer(connection: &Connection, name: &str) -> Result
     })
 }
 
-/// Returns the ARN of a certificate, which people call by one of its names.
+/// Returns the ARN of a certificate, given one of its domain names.
 pub(super) async fn certificate(connection: &Connection, name: &str) -> Result<String, Error> {
     if is_arn(name) {
         return Ok(name.to_owned());
@@ -84,7 +83,7 @@ pub(super) async fn certificate(connection: &Connection, name: &str) -> Result<S
     }
 }
 
-/// Returns the ARN of a listener, which people write as `LOAD_BALANCER:PORT`.
+/// Returns the ARN of a listener, given as `LOAD_BALANCER:PORT`.
 pub(super) async fn listener(connection: &Connection, name: &str) -> Result<String, Error> {
     if is_arn(name) {
         return Ok(name.to_owned());
@@ -122,7 +121,7 @@ pub(super) async fn listeners(
     connection.call(elb_rpc::DescribeListeners, &request).await
 }
 
-/// Returns the ARN of a rule, which people write as `LOAD_BALANCER:PORT:PRIORITY`.
+/// Returns the ARN of a rule, given as `LOAD_BALANCER:PORT:PRIORITY`.
 pub(super) async fn rule(connection: &Connection, name: &str) -> Result<String, Error> {
     if is_arn(name) {
         return Ok(name.to_owned());

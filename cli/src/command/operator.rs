@@ -139,7 +139,7 @@ pub(crate) struct Provider {
     off: bool,
 }
 
-/// The connection's cluster is that of the flag alone: the context's must not narrow a role unseen.
+/// The connection's cluster comes only from `--cluster`, so that the context's cluster cannot silently narrow a role.
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Create { grant, valid } => {

@@ -1,4 +1,4 @@
-//! The commands of `ctl certificate` that order certificates from an authority, by ACME.
+//! The `ctl certificate` subcommands that order certificates through ACME.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::{input, output};
 
 const LOOK: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(300);
-/// One with each method, which follow each other at once.
+/// One attempt per validation method, made back to back.
 const ATTEMPTS: u32 = 2;
 
 #[derive(Debug, Subcommand)]
@@ -117,7 +117,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
 }
 
-/// Returns the ARN of the certificate for these names.
+/// Requests a certificate for `names` and returns its ARN.
 pub(in crate::command) async fn request(
     connection: &Connection,
     names: &[String],
@@ -143,7 +143,7 @@ async fn renew(connection: &Connection, arn: &str) -> Result<(), Error> {
         .map(drop)
 }
 
-/// Waits for a valid certificate that is newer than `than`. An order that has failed before is tried again at once.
+/// Waits for an issued certificate newer than `than`. A previously failed order is retried immediately.
 pub(in crate::command) async fn until_issued(
     connection: &Connection,
     arn: &str,

@@ -1,4 +1,4 @@
-//! The cost of a cluster as a page for people.
+//! Renders a cluster's cost report as text.
 
 use roadstead_client::proto::console::{DescribeCostResponse, GroupCost, TaskSize};
 

@@ -1,4 +1,4 @@
-//! Packs a file or a directory of this host.
+//! Archives a local file or directory.
 
 use std::fs;
 use std::io::{self, Write};
@@ -9,12 +9,12 @@ use roadstead_agent::streams::archive::{ArchiveKind, Packer, Warnings};
 use crate::error::Error;
 use crate::stream::CHUNK;
 
-/// What is copied.
+/// The file or directory to copy.
 #[derive(Debug)]
 pub(super) struct Source {
     path: PathBuf,
     pub(super) directory: bool,
-    /// How the copy is called in a directory that is there; empty when only the content is copied.
+    /// The copy's name inside an existing destination directory. Empty if only the contents are copied.
     pub(super) name: String,
 }
 
@@ -29,7 +29,7 @@ impl Source {
         let name = if content {
             None
         } else {
-            // `.` and `..` have a name too.
+            // Resolve `.` and `..` to get a name.
             let real = path.file_name().is_none().then(|| fs::canonicalize(path));
             let real = real.transpose().map_err(|error| about(path, &error))?;
             let named = real.as_deref().unwrap_or(path);
@@ -64,7 +64,7 @@ pub(super) fn run(source: &Source, to: impl Write) -> Result<Warnings, Error> {
     Ok(archive.finish()?)
 }
 
-/// Adds a directory with everything below it. What waits is kept aside, so that it may be nested to any depth.
+/// Adds a directory tree. Uses an explicit stack instead of recursion, so depth is unlimited.
 fn add_directory(archive: &mut Packer<impl Write>, top: &Path) -> Result<(), Error> {
     let mut directories = vec![PathBuf::new()];
     while let Some(name) = directories.pop() {

@@ -1,4 +1,4 @@
-//! Unpacks what comes from a container. Nothing in it can leave the place that the user gave.
+//! Extracts an archive from a container. No entry can escape the destination.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -12,7 +12,8 @@ use roadstead_agent::streams::archive::{
 
 use crate::error::Error;
 
-/// Decides where the copy of `source` goes, as `cp` does: into a directory that is there, else by the name that was given.
+/// Returns the path to copy `source` to, as `cp` does: inside `destination` if that is an existing directory, otherwise
+/// `destination` itself.
 pub(super) fn copy_path(
     destination: &Path,
     source: &str,
@@ -20,7 +21,7 @@ pub(super) fn copy_path(
 ) -> Result<PathBuf, Error> {
     if destination.is_dir() {
         let name = Path::new(source).file_name();
-        // Without a name, as that of /, or with /. at the end it is the content that is wanted.
+        // If the source has no name (`/`) or ends in `/.`, copy only its contents.
         let name = name.filter(|_| !source.ends_with("/."));
         return Ok(name.map_or_else(|| destination.to_owned(), |name| destination.join(name)));
     }

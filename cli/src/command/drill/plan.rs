@@ -1,4 +1,4 @@
-//! Whom each fault of a drill hits, and when it is over.
+//! Chooses the target of each drill fault, and detects recovery.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use roadstead_client::proto::maintenance::{Crash, CutNetwork, KillTask};
 
 use crate::command::hosts::{self, name};
 
-/// As long as systemd takes to start a role again.
+/// Matches systemd's restart delay for a role.
 const DOWN: Duration = Duration::from_secs(2);
 /// Long enough for the host to count as lost, and for its tasks to be replaced.
 const CUT_OFF: Duration = Duration::from_secs(10);
@@ -52,13 +52,14 @@ pub(super) struct Victim {
 pub(super) struct Step {
     pub(super) description: String,
     pub(super) target: String,
-    /// Who gets the order.
+    /// The role that receives the command.
     pub(super) role: RoleReport,
     pub(super) order: Kind,
     pub(super) lasts: Duration,
 }
 
-/// Returns what a fault would do, or why this cluster cannot survive it. It hits the host of `victim`, where that is one of those it may.
+/// Plans a fault, or explains why this cluster could not survive it. Prefers the host of `victim` if that host is
+/// eligible.
 pub(super) fn step(
     fault: Fault,
     roles: &[RoleReport],
@@ -148,7 +149,8 @@ pub(super) fn step(
 }
 
 impl Step {
-    /// Says so while nothing shows that the fault has happened: everything is well before it too.
+    /// Returns a message until the fault has visibly taken effect, so that the healthy state before it is not mistaken
+    /// for recovery.
     pub(super) fn is_still_to_come(&self, roles: &[RoleReport]) -> Option<String> {
         let now = roles.iter().find(|role| role.id == self.role.id)?;
         let started = |role: &RoleReport| role.facts.as_ref().and_then(|facts| facts.started_at);
@@ -161,7 +163,7 @@ impl Step {
     }
 }
 
-/// Says what is not well.
+/// Describes the first unhealthy role or unstable service, if any.
 pub(super) fn trouble(roles: &[RoleReport], services: &[Service]) -> Option<String> {
     let short = services.iter().find(|one| {
         one.running_count != one.desired_count
@@ -184,7 +186,7 @@ fn runs(role: &RoleReport, task: &str) -> bool {
     agent.is_some_and(|agent| agent.tasks.iter().any(|one| one.id() == task))
 }
 
-/// Tells hosts apart by their name and their network.
+/// Identifies a role's host by hostname and network namespace.
 fn host(role: &RoleReport) -> Option<(&str, &str)> {
     role.facts
         .as_ref()

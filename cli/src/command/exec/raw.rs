@@ -1,24 +1,24 @@
-//! The user's terminal while a command in a container has it: every key goes there, and it is put back at the end.
+//! Puts the user's terminal in raw mode for `ctl exec`, and restores it afterwards.
 
 use std::io;
 
 use roadstead_client::proto::stream::TerminalSize;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
-/// Where there is none: that of a VT100.
+/// The fallback size, that of a VT100.
 const USUAL: TerminalSize = TerminalSize {
     columns: 80,
     rows: 24,
 };
 
-/// A terminal that leaves every key to the other side, until this is dropped.
+/// A guard that keeps the terminal in raw mode until dropped.
 #[derive(Debug)]
 pub(super) struct Raw {
     before: Termios,
 }
 
 impl Raw {
-    /// Takes over the terminal of standard input.
+    /// Puts standard input's terminal in raw mode.
     pub(super) fn begin() -> io::Result<Self> {
         let before = tcgetattr(io::stdin())?;
         let mut raw = before.clone();
@@ -30,7 +30,7 @@ impl Raw {
 
 impl Drop for Raw {
     fn drop(&mut self) {
-        // A terminal that is gone needs no care.
+        // Ignore errors: a closed terminal does not need restoring.
         let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.before);
     }
 }

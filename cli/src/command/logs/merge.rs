@@ -1,4 +1,4 @@
-//! Puts the lines of many logs in order, each of which is in order itself.
+//! Merges individually sorted logs into timestamp order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,20 +6,20 @@ use std::time::Duration;
 use roadstead_client::proto::console::LogChunk;
 use tokio::time::Instant;
 
-/// How long lines wait for a log that does not answer, where nobody knows whether it has more.
+/// How long to hold lines back for a silent log that may have older ones.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// The next line of each log that has one, with what goes on reading it, and the logs that were asked for one.
+/// A k-way merge that tracks each log's next line and stream, and the pending reads.
 #[derive(Debug)]
 pub(super) struct Merge<L> {
-    /// By time, in microseconds since the epoch.
+    /// Keyed by timestamp (microseconds since the epoch) and source.
     heads: BTreeMap<(i64, usize), Head<L>>,
     asked: BTreeMap<usize, Instant>,
-    /// Logs that have said something.
+    /// Logs that have produced at least one line.
     began: BTreeSet<usize>,
-    /// Those that had nothing to say for a while since: what they say now is new.
+    /// Logs that have since been idle for `WINDOW`, so their lines are now live rather than backlog.
     up_to_date: BTreeSet<usize>,
-    /// Logs that are followed may have nothing to say for hours.
+    /// A followed log may be idle for hours, so waits must be bounded.
     follow: bool,
 }
 
@@ -42,12 +42,12 @@ impl<L> Merge<L> {
         }
     }
 
-    /// Notes that a log was asked for its next line.
+    /// Records a pending read of a log's next line.
     pub(super) fn ask(&mut self, source: usize, now: Instant) {
         self.asked.insert(source, now);
     }
 
-    /// Takes the next line of a log.
+    /// Adds a log's next line.
     pub(super) fn add(&mut self, source: usize, chunk: LogChunk, log: L, now: Instant) {
         let asked = self.asked.remove(&source);
         let was_silent = asked.is_some_and(|asked| now.duration_since(asked) >= WINDOW);
@@ -59,14 +59,14 @@ impl<L> Merge<L> {
         self.heads.insert(key, Head { chunk, log, came });
     }
 
-    /// Notes that a log has no more lines.
+    /// Records the end of a log.
     pub(super) fn end(&mut self, source: usize) {
         self.asked.remove(&source);
         self.began.remove(&source);
         self.up_to_date.remove(&source);
     }
 
-    /// Returns the oldest line, once no older one can come, or has had time to.
+    /// Returns the oldest line, once no older line can arrive or the wait has expired.
     pub(super) fn next(&mut self, now: Instant) -> Option<(usize, LogChunk, L)> {
         if self.due(now)? > Duration::ZERO {
             return None;
@@ -75,10 +75,10 @@ impl<L> Merge<L> {
         Some((source, head.chunk, head.log))
     }
 
-    /// Returns after what time the oldest line waits for no other any more; `None` without a line.
+    /// Returns how much longer to hold the oldest line, or `None` if no line is buffered.
     ///
-    /// A log that still gives what was written long ago is waited for from when it was asked, and one that is up to date
-    /// from when the line came: so lines that are written at once are printed at once.
+    /// The wait for a log that is replaying its backlog starts with the read. The wait for a live log starts no later
+    /// than the line's arrival, so lines written together are printed together.
     pub(super) fn due(&self, now: Instant) -> Option<Duration> {
         let (_, head) = self.heads.first_key_value()?;
         let waited = self.asked.iter().map(|(source, asked)| {
@@ -95,7 +95,7 @@ impl<L> Merge<L> {
         }
     }
 
-    /// Returns whether there is nothing left, and nothing asked.
+    /// Returns whether no lines are buffered and no reads are pending.
     pub(super) fn is_done(&self) -> bool {
         self.heads.is_empty() && self.asked.is_empty()
     }

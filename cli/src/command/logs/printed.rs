@@ -1,27 +1,27 @@
-//! How far a log was printed. One that broke off is read from its beginning again, and what is out already is passed over.
+//! Tracks how much of a log was printed, to skip duplicates when a disconnected log is read again from the start.
 
-/// Times are microseconds since the epoch; several lines may have the same.
+/// Timestamps are microseconds since the epoch. Several lines may share one.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Printed {
     time: i64,
-    /// How many lines of that time are out.
+    /// The number of printed lines with timestamp `time`.
     lines: usize,
-    /// How many of these come again.
+    /// How many of those lines are still to be skipped after a reopen.
     again: usize,
 }
 
 impl Printed {
-    /// Returns whether nothing is out.
+    /// Returns whether no line has been printed.
     pub(super) fn is_empty(&self) -> bool {
         self.lines == 0
     }
 
-    /// Returns when the last line that is out was written.
+    /// Returns the timestamp of the last printed line.
     pub(super) fn time(&self) -> Option<i64> {
         (!self.is_empty()).then_some(self.time)
     }
 
-    /// The log is read from its beginning again.
+    /// Prepares for reading the log again from the start.
     pub(super) fn reopen(&mut self) {
         self.again = self.lines;
     }
@@ -63,7 +63,7 @@ mod tests {
         assert_eq!(read(&[1, 2, 2]), [1, 2, 2]);
         assert_eq!(read(&[1, 2, 2, 2, 3]), [2, 3]);
         assert_eq!(read(&[1, 2, 2, 2, 3]), [0_i64; 0]);
-        // Its beginning is gone meanwhile.
+        // The start of the log has since been discarded.
         assert_eq!(read(&[5, 5, 6]), [5, 5, 6]);
     }
 }

@@ -1,4 +1,4 @@
-//! Series as rows of a table, each with a small curve.
+//! Renders time series as table rows with sparklines.
 
 use roadstead_client::proto::console::{MetricSeries, QueryMetricsResponse};
 use serde::Serialize;
@@ -8,7 +8,7 @@ use crate::output::grid::grid;
 const WIDTH: u64 = 45;
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// A query and its answer.
+/// A query and its result.
 #[derive(Debug, Serialize)]
 pub(super) struct Curves {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -50,7 +50,7 @@ fn row(curves: &Curves, series: &MetricSeries) -> [String; 6] {
         values().fold(f64::NAN, f64::min),
         values().fold(f64::NAN, f64::max),
     );
-    // The curve reaches from zero to the maximum, and a bar shows the highest value of its time.
+    // The scale runs from zero (or a negative minimum) to the maximum. Each bar shows the peak of its interval.
     let (floor, start) = (least.min(0.0), curves.answer.start());
     let span = curves.answer.end().saturating_sub(start) + 1;
     let width = WIDTH.min(span.div_ceil(10));
@@ -93,7 +93,7 @@ fn name(title: Option<&str>, series: &MetricSeries) -> String {
     format!("{name}{{{}}}", labels.join(","))
 }
 
-/// Shows about three digits.
+/// Formats a number to about three significant digits.
 fn number(value: f64) -> String {
     let mut units = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")].into_iter();
     let (size, unit) = units
